@@ -34,10 +34,10 @@ enum timed_protocol { TIMED_AMQP091, TIMED_AMQP10, TIMED_MQTT, TIMED_PROTOCOLS }
 struct quorum_rules {
     uint64_t delivery_limit; /* without an argument or a policy; UINT64_MAX: there is none */
     enum quorum_priorities priorities;
-    bool counts_releases;     /* a message that AMQP 1.0 releases has come back once more */
-    bool limits_failures;     /* x-delivery-count and the limit leave other returns out */
+    bool counts_releases;       /* a message that AMQP 1.0 releases has come back once more */
+    bool limits_failures;       /* x-delivery-count and the limit leave other returns out */
     bool letters_tell_failures; /* A dead letter keeps the delivery-count of AMQP 1.0. */
-    bool purges_dead_letters; /* also those that wait for at-least-once delivery */
+    bool purges_dead_letters;   /* also those that wait for at-least-once delivery */
 };
 
 /* This is everything that differs between the levels. No code compares levels: it reads a field.

@@ -20,9 +20,10 @@ struct queue_ref {
     uint16_t shard;
     union {
         bool is_durable; /* its persistent messages survive a restart */
-        bool paths_meet; /* with MEMORY_SLOT: the branches of the route overlap (routing/memory_chain.h) */
+        bool
+            paths_meet; /* with MEMORY_SLOT: the branches of the route overlap (routing/memory_chain.h) */
     };
-    uint8_t type;    /* enum queue_type */
+    uint8_t type; /* enum queue_type */
 };
 static_assert(sizeof(struct queue_ref) == 16, "a ref is passed in two registers");
 

@@ -115,6 +115,7 @@ def what_only_one_side_has():
     assert {"x-correlation-id", "t"} <= set(got.props["headers"])
     old.ch.publish("amq.topic", key, body, got.props | {"headers": {"x-list": [1], "list": [1], "n": -1}})
     got = new.into.get()
+    urn = by_level(urn.urn, urn)  # The receiver has an address of version 1.
     eq((got.value, got.properties.id, got.annotations["x-list"], got.application), ({"a": [1]}, urn, [1], {"n": -1}))
 
 

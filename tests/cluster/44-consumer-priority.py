@@ -76,6 +76,37 @@ def places_come_back_from_an_idle_queue_of_another_node():
 
 
 @check
+def a_consumer_keeps_its_turn_while_its_prefetch_is_lent_to_another_queue():
+    for node in nodes:
+        other.declare(idle := unique())
+        home.declare(queue := unique())
+        with node.visit() as first, home.visit() as second:
+            first.rpc("basic.qos", prefetch_count=1, global_=True)
+            first.consume(idle)
+            first.consume(queue)
+            first.count(queue)
+            second.consume(queue)
+            fill(home, queue, numbers(0, 3))
+            eq((bodies(second.deliveries(2)), first.delivery().body), (numbers(1, 3), b"0"))
+
+
+@check
+def one_nack_dead_letters_by_priority():
+    for node in nodes:
+        home.declare(letters := unique())
+        rules = {"x-max-priority": 9, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": letters}
+        home.declare(queue := unique(), rules)
+        with node.visit() as ch:
+            ch.consume(queue)
+            for priority in 1, 5, 0, 9:
+                ch.publish("", queue, str(priority), {"priority": priority})
+                last = ch.delivery()
+            ch.send("basic.nack", delivery_tag=last.delivery_tag, multiple=True, requeue=False)
+            ch.consume(letters)
+            eq([letter.body for letter in ch.deliveries(4)], [b"9", b"5", b"1", b"0"])
+
+
+@check
 def a_frozen_node_does_not_hold_up_lower_priorities_until_its_link_ends():
     home.declare(queue := unique())
     with home.visit() as low:

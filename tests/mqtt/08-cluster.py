@@ -30,6 +30,21 @@ def a_client_id_is_taken_over_from_another_node():
 
 
 @check
+def long_client_ids_move_between_nodes():
+    heir = c.client().subscribe("long/will")
+    for number, id in enumerate(["x" * 231, "x" * 232, "\u20ac" * 21000]):
+        old = a.lasting(id, will=("long/will", "taken", 1, False, {})).subscribe(f"long/{number}")
+        eq(old.connack.present, False)
+        new = b.lasting(id)
+        old.ends(0x8E)
+        heir.gets("taken")
+        new.disconnect()
+        heir.publish(f"long/{number}", "kept")
+        c.lasting(id).gets("kept")
+        a.client(id).disconnect()
+
+
+@check
 def a_goodbye_on_one_node_counts_when_the_client_is_already_on_the_next():
     heir = c.client().subscribe("hops")
     for node in [a, b] * 5:

@@ -83,10 +83,22 @@ def each_works_alone_and_as_a_term():
 def what_is_not_there_is_refused():
     assert_refused("false or true", KEY % ("timestamp", "1"))
     assert_refused("interceptor", "message_interceptors.incoming.other.enabled = true")
-    terms = TIMESTAMP_TERM % "incoming => true, overwrite => true, outgoing => true"
-    with Configured(terms=terms, starts=False) as broker:
-        code, said = broker.check()
-        assert code == 0 and "no annotation with the time of sending" in said, said
+
+
+@check
+def deliveries_get_the_time_of_sending():
+    name = "x-opt-rabbitmq-sent-time"
+    with Configured(terms=TIMESTAMP_TERM % "outgoing => true") as broker:
+        eq(list(passed(broker)["headers"]), [name])
+    with Configured("message_interceptors.outgoing.timestamp.enabled = true") as broker:
+        ch, session = connect(port=broker.port).channel(), session_at(broker)
+        for body in b"x", b"x" * 700_000:
+            session.sender(address := session.queue()).put(*[message(body, annotations={name: 7})] * 2)
+            began = int(time.time() * 1000)
+            assert session.receiver(address, credit=1).get().annotations[name] >= began
+            ch.consume(address.removeprefix("/queues/"))
+            got = ch.delivery()
+            assert got.props["headers"][name] >= began and got.body == body
 
 
 main()

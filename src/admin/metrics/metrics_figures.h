@@ -221,7 +221,7 @@ struct figures_row {
 struct figures_wish {
     uint64_t subjects; /* SUBJECT_BITs */
     bool sums; /* no rows of connections, channels, exchanges and queues, but one for all of each */
-    bool has_pairs; /* One of the subjects is a pair of objects. */
+    bool has_pairs;           /* One of the subjects is a pair of objects. */
     bool walks_messages;      /* queues tell what only a walk finds out */
     bool parts_memory;        /* connections tell what they take */
     const struct str *vhosts; /* only queues in these; NULL: in all */

@@ -53,7 +53,8 @@ void gathering_add_shares(struct node *node, struct listing *listing);
 void gathering_add_findings(const struct request *request, struct listing *listing);
 
 /* metrics_pairs.c, likewise: the rows of pairs. False: the request is refused. */
-MUST_CHECK bool gathering_add_pairs(struct request *request, const struct figures_wish *wish, struct listing *listing);
+MUST_CHECK bool gathering_add_pairs(struct request *request, const struct figures_wish *wish,
+                                    struct listing *listing);
 
 /* Behind the listing: what counts for the node. Levels are of what is there now, counters of all that ever was. */
 void gathering_sum_up(struct gathering *all);

@@ -15,7 +15,8 @@ static enum metric_subject subject_of(const struct pair_row *pair)
     return pair->count.key.exchange == 0 ? OF_CHANNEL_QUEUE : OF_CHANNEL_QUEUE_EXCHANGE;
 }
 
-static void write_labels(const struct node *node, const struct pair_row *pair, struct labels *labels)
+static void write_labels(const struct node *node, const struct pair_row *pair,
+                         struct labels *labels)
 {
     struct str vhost = pair->count.vhost->name;
     char pid[PID_TEXT_MAX];
@@ -34,7 +35,8 @@ static void write_labels(const struct node *node, const struct pair_row *pair, s
         labels_add(labels, "queue", pair->queue);
 }
 
-bool gathering_add_pairs(struct request *request, const struct figures_wish *wish, struct listing *listing)
+bool gathering_add_pairs(struct request *request, const struct figures_wish *wish,
+                         struct listing *listing)
 {
     struct listing *pairs = pair_rows_collect(request, 0);
 
@@ -46,10 +48,13 @@ bool gathering_add_pairs(struct request *request, const struct figures_wish *wis
         struct labels labels = {0};
 
         if (!(wish->subjects & SUBJECT_BIT(subject_of(pair))) ||
-            !figures_wish_has(wish, pair->count.vhost->name, pair->count.key.queue != 0 ? &pair->queue : NULL))
+            !figures_wish_has(wish, pair->count.vhost->name,
+                              pair->count.key.queue != 0 ? &pair->queue : NULL))
             continue;
         write_labels(request->node, pair, &labels);
-        gathering_add_named(listing, subject_of(pair), memcpy(listing_reserve(listing, bytes), pair->count.values, bytes), &labels);
+        gathering_add_named(listing, subject_of(pair),
+                            memcpy(listing_reserve(listing, bytes), pair->count.values, bytes),
+                            &labels);
     }
     listing_free(pairs);
     return true;

@@ -36,7 +36,7 @@
 #define WALK(title, member, text)                                                                  \
     QUEUE("queue_metrics", title, "gauge", member, text, .flags = METRIC_WALKS)
 #define PAIRS(whose, counter) .pair_subject = OF_##whose, .pair_counter = COUNTER_##counter
-#define CHANNEL(group, title, kind, member, text, ...)                                                  \
+#define CHANNEL(group, title, kind, member, text, ...)                                             \
     ROW(group, title, kind, OF_CHANNEL, AT(channel_figures, member), text, ##__VA_ARGS__)
 #define CONNECTION(group, title, kind, member, text)                                               \
     ROW(group, title, kind, OF_CONNECTION, AT(connection_figures, member), text)
@@ -292,17 +292,21 @@ const struct metric metrics[] = {
     CHANNEL("channel_exchange_metrics", "channel_messages_confirmed_total", "counter", confirmed,
             "Messages confirmed to the client", PAIRS(CHANNEL_EXCHANGE, CONFIRM)),
     CHANNEL("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "counter",
-            returned, "Unroutable mandatory messages that were returned", PAIRS(CHANNEL_EXCHANGE, RETURN_UNROUTABLE)),
+            returned, "Unroutable mandatory messages that were returned",
+            PAIRS(CHANNEL_EXCHANGE, RETURN_UNROUTABLE)),
     CHANNEL("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "counter",
-            dropped, "Unroutable messages that were dropped", PAIRS(CHANNEL_EXCHANGE, DROP_UNROUTABLE)),
+            dropped, "Unroutable messages that were dropped",
+            PAIRS(CHANNEL_EXCHANGE, DROP_UNROUTABLE)),
     CHANNEL("channel_queue_metrics", "channel_get_ack_total", "counter", got,
             "Messages fetched by basic.get, to be acknowledged", PAIRS(CHANNEL_QUEUE, GET)),
     CHANNEL("channel_queue_metrics", "channel_get_total", "counter", got_no_ack,
-            "Messages fetched by basic.get, not to be acknowledged", PAIRS(CHANNEL_QUEUE, GET_NO_ACK)),
+            "Messages fetched by basic.get, not to be acknowledged",
+            PAIRS(CHANNEL_QUEUE, GET_NO_ACK)),
     CHANNEL("channel_queue_metrics", "channel_messages_delivered_ack_total", "counter", delivered,
             "Messages sent to consumers that acknowledge them", PAIRS(CHANNEL_QUEUE, DELIVER)),
     CHANNEL("channel_queue_metrics", "channel_messages_delivered_total", "counter",
-            delivered_no_ack, "Messages sent to consumers that do not acknowledge them", PAIRS(CHANNEL_QUEUE, DELIVER_NO_ACK)),
+            delivered_no_ack, "Messages sent to consumers that do not acknowledge them",
+            PAIRS(CHANNEL_QUEUE, DELIVER_NO_ACK)),
     CHANNEL("channel_queue_metrics", "channel_messages_redelivered_total", "counter", redelivered,
             "Messages redelivered to consumers", PAIRS(CHANNEL_QUEUE, REDELIVER)),
     CHANNEL("channel_queue_metrics", "channel_messages_acked_total", "counter", acked,

@@ -72,7 +72,8 @@ json_t *fact_contexts(const struct request *request, bool has_node)
 
 const char *fact_rates_mode(const struct request *request)
 {
-    static const char *const names[] = {[RATES_BASIC] = "basic", [RATES_DETAILED] = "detailed", [RATES_NONE] = "none"};
+    static const char *const names[] = {
+        [RATES_BASIC] = "basic", [RATES_DETAILED] = "detailed", [RATES_NONE] = "none"};
 
     return names[request->node->settings.rates_mode];
 }

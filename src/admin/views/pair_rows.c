@@ -14,8 +14,8 @@
 
 /* ---- on the shards ---- */
 
-static void add_table(struct listing *listing, const struct broker_shard *here, const struct pair_counts *counts,
-                      const struct pair_row *common)
+static void add_table(struct listing *listing, const struct broker_shard *here,
+                      const struct pair_counts *counts, const struct pair_row *common)
 {
     uint64_t wanted = *(const uint64_t *)listing->context;
 
@@ -45,7 +45,9 @@ static void add_session(struct listing *listing, const struct session *session)
         return;
     session->events->describe(session, &about);
     add_table(listing, session->broker, session->counts.pairs,
-              &(struct pair_row){.has_channel = true, .channel = about.number, .connection = session->connection->id});
+              &(struct pair_row){.has_channel = true,
+                                 .channel = about.number,
+                                 .connection = session->connection->id});
 }
 
 /* ---- each pair once, with its names ---- */
@@ -65,7 +67,8 @@ static int compare_rows(const void *a, const void *b)
 }
 
 /* Returns false if the object was deleted. */
-static bool keep_name(struct listing *listing, const struct id_map *names, uint64_t incarnation, struct str *out)
+static bool keep_name(struct listing *listing, const struct id_map *names, uint64_t incarnation,
+                      struct str *out)
 {
     const struct str *name = incarnation != 0 ? id_map_find(names, incarnation) : NULL;
 
@@ -97,8 +100,10 @@ static void join_rows(struct listing *listing, const struct id_map *names)
 
 struct listing *pair_rows_collect(struct request *request, uint64_t incarnation)
 {
-    static const struct collector of_one = {.row_bytes = sizeof(struct pair_row), .shard = add_shard};
-    static const struct collector of_all = {.row_bytes = sizeof(struct pair_row), .shard = add_shard, .session = add_session};
+    static const struct collector of_one = {.row_bytes = sizeof(struct pair_row),
+                                            .shard = add_shard};
+    static const struct collector of_all = {
+        .row_bytes = sizeof(struct pair_row), .shard = add_shard, .session = add_session};
     uint64_t *wanted = mem_alloc(sizeof *wanted);
     struct listing *listing;
     struct reclaim_pin pin;
@@ -106,7 +111,8 @@ struct listing *pair_rows_collect(struct request *request, uint64_t incarnation)
     int rc;
 
     *wanted = incarnation;
-    rc = listing_collect(request->node, incarnation != 0 ? &of_one : &of_all, wanted, ANSWER_MS, &listing);
+    rc = listing_collect(request->node, incarnation != 0 ? &of_one : &of_all, wanted, ANSWER_MS,
+                         &listing);
     if (rc != 0) {
         request_end(request, rc);
         return NULL;
@@ -140,9 +146,12 @@ json_t *pair_rows_describe(struct request *request, uint64_t incarnation)
         const struct pair_row *row = (const struct pair_row *)listing->rows + i;
         bool is_of_queue = row->count.key.queue == incarnation;
 
-        json_array_append_new(pairs, json_pack("{s:o, s:{s:o, s:o}}", "stats",
-            stats_of((json_int_t)row->count.values[COUNTER_PUBLISH], row->rate), is_of_queue ? "exchange" : "queue", "name",
-            json_of_text(is_of_queue ? row->exchange : row->queue), "vhost", json_of_text(row->count.vhost->name)));
+        json_array_append_new(
+            pairs, json_pack("{s:o, s:{s:o, s:o}}", "stats",
+                             stats_of((json_int_t)row->count.values[COUNTER_PUBLISH], row->rate),
+                             is_of_queue ? "exchange" : "queue", "name",
+                             json_of_text(is_of_queue ? row->exchange : row->queue), "vhost",
+                             json_of_text(row->count.vhost->name)));
     }
     listing_free(listing);
     return pairs;
@@ -168,11 +177,14 @@ static void add_up(const json_t *parts, json_t *sums)
     for (size_t i = 0; i < json_array_size(parts); i++) {
         json_t *part = json_array_get(parts, i);
         const json_t *queue = json_object_get(part, "queue");
-        const char *name = json_string_in(queue ? queue : json_object_get(part, "exchange"), "name");
+        const char *name =
+            json_string_in(queue ? queue : json_object_get(part, "exchange"), "name");
         json_t *sum = json_object_get(by_name, name);
 
         if (sum) {
-            json_object_set_new(sum, "stats", stats_of(count_in(sum) + count_in(part), rate_in(sum) + rate_in(part)));
+            json_object_set_new(
+                sum, "stats",
+                stats_of(count_in(sum) + count_in(part), rate_in(sum) + rate_in(part)));
         } else {
             json_object_set(by_name, name, part);
             json_array_append(sums, part);

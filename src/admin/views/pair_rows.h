@@ -24,6 +24,7 @@ struct listing *pair_rows_collect(struct request *request, uint64_t incarnation)
 /* Returns this node's part of an exchange's "outgoing" or a queue's "incoming", or NULL if the request is refused. */
 json_t *pair_rows_describe(struct request *request, uint64_t incarnation);
 /* Adds that member to `row`, for all nodes. False: the request is refused. */
-MUST_CHECK bool row_add_routed(struct request *request, json_t *row, const char *member, uint64_t incarnation);
+MUST_CHECK bool row_add_routed(struct request *request, json_t *row, const char *member,
+                               uint64_t incarnation);
 
 #endif

@@ -311,7 +311,8 @@ static void read_relayed(const struct message *message, struct publication *out)
 
 /* In no transaction: what is remembered of a message cannot be undone with it. */
 static void send_on(struct broker_shard *here, const struct relayed *one,
-                    const struct publication *publication, struct message *message, struct itinerary *itinerary)
+                    const struct publication *publication, struct message *message,
+                    struct itinerary *itinerary)
 {
     struct exchange_memories *memories = memories_of(here);
     uint64_t transaction = here->stage.transaction;
@@ -353,7 +354,8 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
     itinerary_fini(&itinerary);
 }
 
-void memory_pass_on(struct broker_shard *here, struct message *message, struct publisher *publishers)
+void memory_pass_on(struct broker_shard *here, struct message *message,
+                    struct publisher *publishers)
 {
     const struct relayed one = {.position = NO_POSITION, .publishers = publishers};
 
@@ -504,7 +506,8 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
             memory_drop_duplicate(here, memory, position, &message, &rest);
             return;
         }
-        position = NO_POSITION; /* The original may yet be refused, and a duplicate is better than a loss. */
+        position =
+            NO_POSITION; /* The original may yet be refused, and a duplicate is better than a loss. */
     }
     number = memories_here(here)->first + memories_here(here)->count;
     if (position != NO_POSITION)

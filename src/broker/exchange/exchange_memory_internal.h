@@ -174,7 +174,8 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
 
 /* The exchange drops the message, which goes on to the next memory of its itinerary. Takes the message's reference, and the
  * list of `publishers`, who get the answer. */
-void memory_pass_on(struct broker_shard *here, struct message *message, struct publisher *publishers);
+void memory_pass_on(struct broker_shard *here, struct message *message,
+                    struct publisher *publishers);
 /* Returns askers that must be answered twice. Then `by` gets a confirm, or a nack if either answer was one. */
 struct askers memory_split_askers(struct broker_shard *here, const struct askers *by);
 

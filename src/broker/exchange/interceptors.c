@@ -88,7 +88,8 @@ void interceptors_stamp(struct broker_shard *here, struct message *message)
 }
 
 void interceptors_deliver(struct subscription *subscription, struct message *message, uint64_t tag,
-    void (*deliver)(struct subscription *subscription, struct message *message, uint64_t tag))
+                          void (*deliver)(struct subscription *subscription,
+                                          struct message *message, uint64_t tag))
 {
     struct broker_shard *here = subscription->session->broker;
     struct message copy = message_reference(here->shard, message);

@@ -23,6 +23,7 @@ static inline bool interceptors_stamp_deliveries(const struct broker_shard *here
 void interceptors_stamp(struct broker_shard *here, struct message *message);
 /* Calls a protocol's `deliver` with such a copy of the borrowed `message`. */
 void interceptors_deliver(struct subscription *subscription, struct message *message, uint64_t tag,
-    void (*deliver)(struct subscription *subscription, struct message *message, uint64_t tag));
+                          void (*deliver)(struct subscription *subscription,
+                                          struct message *message, uint64_t tag));
 
 #endif

@@ -77,7 +77,8 @@ void shared_keys_take(struct broker_shard *here, struct exchange_memory *memory,
     if (is_under_way && itinerary.holds_key) {
         key = (struct message_key){0}; /* It must not wait, so it is routed. */
     } else if (is_under_way || (has_key && memory_find_key(here, memory, &key, &position))) {
-        const struct askers rest = itinerary.pending > 0 ? pass_copy_on(here, sharing, message, by) : *by;
+        const struct askers rest =
+            itinerary.pending > 0 ? pass_copy_on(here, sharing, message, by) : *by;
 
         if (is_under_way) {
             message_unref(here->shard, &here->queues.descriptors, message);
@@ -132,8 +133,8 @@ static void send_claims(struct broker_shard *here, struct sharing *sharing)
 /* A publisher that is refused sends the message again through another node, which can tell whether it is a duplicate. */
 static bool is_better_refused(const struct broker_shard *here, const struct transit *transit)
 {
-    return (transit->publishers || transit->onward) && transit->key.word[0] != 0 && !transit->is_claimed &&
-           atomic_load(&here->shard->stop_requested);
+    return (transit->publishers || transit->onward) && transit->key.word[0] != 0 &&
+           !transit->is_claimed && atomic_load(&here->shard->stop_requested);
 }
 
 static void end_as_duplicate(struct broker_shard *here, struct transit *transit)

@@ -97,7 +97,8 @@ void transit_end(struct broker_shard *here, struct transit *transit, lsn_t lsn)
 
     memory_request_withdraw(here, &transit->request);
     memory_answer_all(here, transit->publishers, lsn, transit->is_refused);
-    memory_answer_all(here, transit->onward, 0, true); /* The message has missed the rest of its itinerary. */
+    memory_answer_all(here, transit->onward, 0,
+                      true); /* The message has missed the rest of its itinerary. */
     if (transit->has_message)
         message_unref(here->shard, &here->queues.descriptors, &transit->message);
     if (transit->key.word[0] != 0 && id_map_find(by_key, transit->key.word[0]) == transit)

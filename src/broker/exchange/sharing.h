@@ -60,8 +60,10 @@ struct transit {
 
     struct message_key key; /* all 0: it has none */
     bool is_claimed;
-    bool is_duplicate; /* It only keeps its place in the line, on its way to the next memory of its itinerary. */
-    struct publisher *onward; /* If that has more memories: who waits for them, also when the message is a duplicate. */
+    bool
+        is_duplicate; /* It only keeps its place in the line, on its way to the next memory of its itinerary. */
+    struct publisher *
+        onward; /* If that has more memories: who waits for them, also when the message is a duplicate. */
 
     struct memory_record past; /* of a recent history */
 

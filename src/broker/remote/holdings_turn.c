@@ -145,7 +145,8 @@ static void gather_settled(struct holding *holding, struct claim_request *reques
 {
     request->lowest_settled = NO_POSITION;
     LIST_FOR_EACH (link, &holding->settled)
-        request->lowest_settled = MIN(request->lowest_settled, delivery_of(link)->position & LANE_REST);
+        request->lowest_settled =
+            MIN(request->lowest_settled, delivery_of(link)->position & LANE_REST);
     list_take_all(&holding->committing, &holding->settled);
     holding->settled_count = 0;
 }

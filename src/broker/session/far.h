@@ -100,7 +100,8 @@ struct far_ops {
     void (*publish_numbered)(struct broker_shard *here, struct numbered_publish *publish);
     void (*settle)(struct broker_shard *here, const struct ledger_run *run,
                    enum queue_settle_how how);
-    void (*lend)(struct broker_shard *here, struct consumer_ref consumer, uint32_t places, bool keeps_turn);
+    void (*lend)(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,
+                 bool keeps_turn);
     void (*decline)(struct broker_shard *here, struct consumer_ref consumer);
     void (*recall)(struct broker_shard *here, struct consumer_ref consumer);
     /* Takes the message's reference. */

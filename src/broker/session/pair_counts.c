@@ -64,7 +64,8 @@ static void prune(struct pair_counts *counts, const struct node *node)
 /* ---- counting ---- */
 
 /* Two pairs with the same hash of 64 bits would share their counters. */
-static struct pair_count *pair_of(struct pair_counts *counts, const struct session *session, struct pair_key key)
+static struct pair_count *pair_of(struct pair_counts *counts, const struct session *session,
+                                  struct pair_key key)
 {
     uint64_t hash = str_hash(str_of(&key, sizeof key), 0);
     struct pair_count *pair = id_map_find(&counts->all, hash);
@@ -74,12 +75,14 @@ static struct pair_count *pair_of(struct pair_counts *counts, const struct sessi
     if (counts->all.count >= MAX(counts->prune_at, PRUNE_AT_MIN))
         prune(counts, session->broker->node);
     pair = mem_alloc(sizeof *pair);
-    *pair = (struct pair_count){.key = key, .vhost = session->vhost, .pace = pace_from(session->broker->shard->now_ms)};
+    *pair = (struct pair_count){
+        .key = key, .vhost = session->vhost, .pace = pace_from(session->broker->shard->now_ms)};
     id_map_add(&counts->all, hash, pair);
     return pair;
 }
 
-void pair_counts_add(struct session *session, struct pair_key key, enum counter counter, uint64_t count)
+void pair_counts_add(struct session *session, struct pair_key key, enum counter counter,
+                     uint64_t count)
 {
     if (key.exchange != 0 || key.queue != 0)
         pair_of(session->counts.pairs, session, key)->values[counter] += count;
@@ -113,7 +116,8 @@ const struct pair_counts *pair_counts_of(const struct broker_shard *here)
 
 void pair_counts_attach_session(struct session *session)
 {
-    if (session->broker->node->settings.rates_mode == RATES_DETAILED && session->connection && !session->counts.pairs && !session->events->count_batched)
+    if (session->broker->node->settings.rates_mode == RATES_DETAILED && session->connection &&
+        !session->counts.pairs && !session->events->count_batched)
         session->counts.pairs = mem_alloc_zero(sizeof *session->counts.pairs);
 }
 

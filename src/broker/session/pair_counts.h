@@ -37,7 +37,8 @@ struct pair_counts {
 const struct pair_counts *pair_counts_of(const struct broker_shard *here);
 
 /* These two need a session that has a table. The second counts route_cache.published for each queue of the route. */
-COLD void pair_counts_add(struct session *session, struct pair_key key, enum counter counter, uint64_t count);
+COLD void pair_counts_add(struct session *session, struct pair_key key, enum counter counter,
+                          uint64_t count);
 void pair_counts_add_route(struct session *session);
 
 /* Returns the names of all exchanges and queues, as `const struct str *` by incarnation. The caller frees the slots.

@@ -132,7 +132,8 @@ static void lend(struct subscription *subscription)
     subscription->lent += count;
     places->lent += count;
     stop_awaiting(subscription);
-    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count, places->limit > 0);
+    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count,
+                places->limit > 0);
 }
 
 /* The session has a limit. Its queue must learn that also if no place is free to be lent. */
@@ -140,7 +141,8 @@ static void keep_turn(const struct subscription *subscription)
 {
     if (subscription->consumer.generation != 0 && is_remote(subscription) &&
         !subscription->is_cancelling && !(subscription->session->gate & GATE_RELAYING))
-        mail_credit(subscription->session->broker, subscription->queue.shard, subscription->consumer, 0, true);
+        mail_credit(subscription->session->broker, subscription->queue.shard,
+                    subscription->consumer, 0, true);
 }
 
 static void recall(struct subscription *subscription)
@@ -161,7 +163,8 @@ void places_relay(struct subscription *subscription, uint32_t count, bool keeps_
     subscription->lent += count;
     session->places.lent += count;
     stop_awaiting(subscription);
-    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count, keeps_turn);
+    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count,
+                keeps_turn);
 }
 
 /* Without a place there the answer is the same, and must come. */

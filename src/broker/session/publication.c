@@ -364,7 +364,8 @@ bool publication_route_onward(struct broker_shard *here, const struct vhost_view
 
     read_usable_input(publication, &input);
     here->route.copies_behind_memories = 0;
-    route_stop_at_memories(view, exchange, &input, has_itinerary ? CHAIN_IN_ITINERARY : CHAIN_BEHIND_MEMORY, &here->route);
+    route_stop_at_memories(view, exchange, &input,
+                           has_itinerary ? CHAIN_IN_ITINERARY : CHAIN_BEHIND_MEMORY, &here->route);
     is_routed = finish_route(here, view, exchange, &input);
     mem_free((void *)(uintptr_t)input.more_keys);
     return is_routed;

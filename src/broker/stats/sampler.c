@@ -113,10 +113,12 @@ static struct counters *protocol_sum(const struct session *session)
 static void count_for_exchange(struct session *session, enum counter counter, uint64_t count)
 {
     if (UNLIKELY(session->counts.pairs != NULL))
-        pair_counts_add(session, (struct pair_key){.exchange = session->route->incarnation}, counter, count);
+        pair_counts_add(session, (struct pair_key){.exchange = session->route->incarnation},
+                        counter, count);
 }
 
-static void attribute(struct session *session, enum counter counter, uint64_t *sum, uint64_t *attributed, uint64_t now)
+static void attribute(struct session *session, enum counter counter, uint64_t *sum,
+                      uint64_t *attributed, uint64_t now)
 {
     count_for_exchange(session, counter, now - MIN(now, *attributed));
     *sum += now - MIN(now, *attributed);
@@ -148,11 +150,14 @@ static void add_publishes(struct session *session, uint64_t confirmed)
     protocol_sum(session)->values[COUNTER_PUBLISH_OUT] += route->exchange_out;
     route->exchange_in = 0;
     route->exchange_out = 0;
-    attribute(session, COUNTER_CONFIRM, &tally->outcomes.confirmed, &route->attributed.confirmed, confirmed);
+    attribute(session, COUNTER_CONFIRM, &tally->outcomes.confirmed, &route->attributed.confirmed,
+              confirmed);
     if (LIKELY(counts->unrouted == 0))
         return;
-    attribute(session, COUNTER_RETURN_UNROUTABLE, &tally->outcomes.returned, &route->attributed.returned, counts->returned);
-    attribute(session, COUNTER_DROP_UNROUTABLE, &tally->outcomes.dropped, &route->attributed.dropped,
+    attribute(session, COUNTER_RETURN_UNROUTABLE, &tally->outcomes.returned,
+              &route->attributed.returned, counts->returned);
+    attribute(session, COUNTER_DROP_UNROUTABLE, &tally->outcomes.dropped,
+              &route->attributed.dropped,
               counts->unrouted - MIN(counts->unrouted, counts->returned));
 }
 

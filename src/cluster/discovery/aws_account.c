@@ -24,7 +24,8 @@ static const char *variable_or(const char *name, const char *otherwise)
 int aws_read_metadata(struct discovery_call *call, const char *path, const char **out)
 {
     static const struct http_client_settings client = {.total_ms = METADATA_MS};
-    struct str service = str_from_c(variable_or("AWS_EC2_METADATA_SERVICE_ENDPOINT", METADATA_SERVICE));
+    struct str service =
+        str_from_c(variable_or("AWS_EC2_METADATA_SERVICE_ENDPOINT", METADATA_SERVICE));
     const char *headers[] = {"X-aws-ec2-metadata-token-ttl-seconds: 60", NULL};
     struct http_request request = {.method = "PUT", .post = STR(""), .headers = headers};
     struct str text = STR("");
@@ -37,7 +38,8 @@ int aws_read_metadata(struct discovery_call *call, const char *path, const char 
     else
         headers[0] = NULL;
     request = (struct http_request){
-        .url = arena_print(&call->texts, "%.*s/latest/meta-data/%s", STR_ARG(service), path).data, .headers = headers};
+        .url = arena_print(&call->texts, "%.*s/latest/meta-data/%s", STR_ARG(service), path).data,
+        .headers = headers};
     rc = discovery_read(call, &client, &request, &text);
     *out = text.data;
     return rc;
@@ -57,7 +59,9 @@ static int take_role(struct discovery_call *call, struct aws_account *out)
     int rc = aws_read_metadata(call, ROLES, &text);
 
     if (rc == 0)
-        rc = aws_read_metadata(call, arena_print(&call->texts, ROLES "%.*s", (int)strcspn(text, "\n"), text).data, &text);
+        rc = aws_read_metadata(
+            call, arena_print(&call->texts, ROLES "%.*s", (int)strcspn(text, "\n"), text).data,
+            &text);
     if (rc != 0)
         return rc;
     answer = json_loads(text, 0, NULL);
@@ -65,16 +69,20 @@ static int take_role(struct discovery_call *call, struct aws_account *out)
     out->secret = keep_member(call, answer, "SecretAccessKey");
     out->token = keep_member(call, answer, "Token");
     json_decref(answer);
-    return out->key_id && out->secret ? 0 : discovery_fail(call, "the instance's role has no credentials for AWS");
+    return out->key_id && out->secret
+               ? 0
+               : discovery_fail(call, "the instance's role has no credentials for AWS");
 }
 
 /* ---- files ---- */
 
 /* Returns the value of `key` in the section of the profile, or NULL. */
-static const char *find_in_file(struct discovery_call *call, const char *variable, const char *name, const char *key)
+static const char *find_in_file(struct discovery_call *call, const char *variable, const char *name,
+                                const char *key)
 {
     const char *profile = variable_or("AWS_DEFAULT_PROFILE", variable_or("AWS_PROFILE", "default"));
-    const char *usual = arena_print(&call->texts, "%s/.aws/%s", variable_or("HOME", "."), name).data;
+    const char *usual =
+        arena_print(&call->texts, "%s/.aws/%s", variable_or("HOME", "."), name).data;
     struct config_error error;
     bool is_in_profile = false;
     struct str text;
@@ -94,7 +102,8 @@ static const char *find_in_file(struct discovery_call *call, const char *variabl
     return NULL;
 }
 
-static bool take_file(struct discovery_call *call, const char *variable, const char *name, struct aws_account *out)
+static bool take_file(struct discovery_call *call, const char *variable, const char *name,
+                      struct aws_account *out)
 {
     out->key_id = find_in_file(call, variable, name, "aws_access_key_id");
     out->secret = find_in_file(call, variable, name, "aws_secret_access_key");
@@ -122,7 +131,8 @@ int aws_account_find(struct discovery_call *call, struct aws_account *out)
     const struct aws_settings *aws = &call->settings->aws;
     int rc = 0;
 
-    *out = (struct aws_account){.region = aws->region, .key_id = aws->key_id, .secret = aws->secret};
+    *out =
+        (struct aws_account){.region = aws->region, .key_id = aws->key_id, .secret = aws->secret};
     if (!out->region)
         out->region = variable_or("AWS_EC2_REGION", variable_or("AWS_DEFAULT_REGION", NULL));
     if (!out->region)

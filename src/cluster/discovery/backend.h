@@ -28,7 +28,7 @@ extern const struct discovery_backend discovery_classic, discovery_dns, discover
 PRINTF_LIKE(2, 3) int discovery_fail(struct discovery_call *call, const char *format, ...);
 /* Sends a request that must get the status 200. `body` is among the call's texts, also after another status. */
 int discovery_read(struct discovery_call *call, const struct http_client_settings *settings,
-                  const struct http_request *request, struct str *body);
+                   const struct http_request *request, struct str *body);
 /* The same. `answer`, the caller's, is the JSON of the reply, and may be NULL. */
 int discovery_ask(struct discovery_call *call, const struct http_client_settings *settings,
                   const struct http_request *request, json_t **answer);

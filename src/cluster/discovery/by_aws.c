@@ -76,20 +76,24 @@ struct query {
 static struct str with_field(struct query *query, const char *name, struct str value)
 {
     struct arena *texts = &query->call->texts;
-    struct writer w = writer_of(arena_take(texts, percent_encoded_len(value) + 1), percent_encoded_len(value));
+    struct writer w =
+        writer_of(arena_take(texts, percent_encoded_len(value) + 1), percent_encoded_len(value));
 
     percent_encode(&w, value);
     return arena_print(texts, "%s&%s=%.*s", query->form.data, name, STR_ARG(writer_text(&w)));
 }
 
-static void add_filter(struct query *query, struct str name, const char *const *values, uint32_t count)
+static void add_filter(struct query *query, struct str name, const char *const *values,
+                       uint32_t count)
 {
     struct arena *texts = &query->call->texts;
     uint32_t number = ++query->filters;
 
     query->form = with_field(query, arena_print(texts, "Filter.%u.Name", number).data, name);
     for (uint32_t i = 0; i < count; i++)
-        query->form = with_field(query, arena_print(texts, "Filter.%u.Value.%u", number, i + 1).data, str_from_c(values[i]));
+        query->form =
+            with_field(query, arena_print(texts, "Filter.%u.Value.%u", number, i + 1).data,
+                       str_from_c(values[i]));
 }
 
 /* `*out` is the content of the answer's root element. */
@@ -109,8 +113,10 @@ static int ask(struct query *query, const char *service, struct str form, struct
     int rc;
 
     if (!request.url)
-        request.url = arena_print(&call->texts, "https://%s.%s.amazonaws.com%s/", service, account->region,
-                                  str_starts_with(str_from_c(account->region), STR("cn-")) ? ".cn" : "").data;
+        request.url =
+            arena_print(&call->texts, "https://%s.%s.amazonaws.com%s/", service, account->region,
+                        str_starts_with(str_from_c(account->region), STR("cn-")) ? ".cn" : "")
+                .data;
     if (account->token)
         headers[0] = arena_print(&call->texts, "X-Amz-Security-Token: %s", account->token).data;
     client.aws.scope = arena_print(&call->texts, "aws:amz:%s:%s", account->region, service).data;
@@ -118,10 +124,13 @@ static int ask(struct query *query, const char *service, struct str form, struct
     client.aws.secret = account->secret;
     rc = discovery_read(call, &client, &request, &answer);
     *out = content_at(answer, STR("1"));
-    code = content_at(*out, strcmp(service, "ec2") == 0 ? STR("Errors,Error,Code") : STR("Error,Code"));
+    code = content_at(*out,
+                      strcmp(service, "ec2") == 0 ? STR("Errors,Error,Code") : STR("Error,Code"));
     if (code.len > 0)
-        return discovery_fail(call, "%s: AWS refuses the request with %.*s", request.url, STR_ARG(code));
-    return rc == 0 && out->len == 0 ? discovery_fail(call, "%s: the answer is not XML", request.url) : rc;
+        return discovery_fail(call, "%s: AWS refuses the request with %.*s", request.url,
+                              STR_ARG(code));
+    return rc == 0 && out->len == 0 ? discovery_fail(call, "%s: the answer is not XML", request.url)
+                                    : rc;
 }
 
 static int find_own_group(struct query *query, const char **out)
@@ -132,12 +141,17 @@ static int find_own_group(struct query *query, const char **out)
 
     query->form = STR("Action=DescribeAutoScalingInstances&Version=2011-01-01");
     if (rc == 0)
-        rc = ask(query, "autoscaling", with_field(query, "InstanceIds.member.1", str_from_c(instance)), &answer);
+        rc = ask(query, "autoscaling",
+                 with_field(query, "InstanceIds.member.1", str_from_c(instance)), &answer);
     if (rc != 0)
         return rc;
-    answer = content_at(answer, STR("DescribeAutoScalingInstancesResult,AutoScalingInstances,1,AutoScalingGroupName"));
+    answer = content_at(
+        answer,
+        STR("DescribeAutoScalingInstancesResult,AutoScalingInstances,1,AutoScalingGroupName"));
     *out = arena_print(&query->call->texts, "%.*s", STR_ARG(answer)).data;
-    return answer.len > 0 ? 0 : discovery_fail(query->call, "instance %s is in no Auto Scaling group", instance);
+    return answer.len > 0
+               ? 0
+               : discovery_fail(query->call, "instance %s is in no Auto Scaling group", instance);
 }
 
 /* ---- the list ---- */
@@ -155,7 +169,10 @@ static void add_instance(struct discovery_call *call, struct str instance, json_
         if (!is_ip && !has_long_names)
             host = text_cut(&host, '.');
         if (host.len > 0)
-            discovery_add(names, arena_print(&call->texts, "%.*s@%.*s", (int)strcspn(call->own_name, "@"), call->own_name, STR_ARG(host)).data);
+            discovery_add(names,
+                          arena_print(&call->texts, "%.*s@%.*s", (int)strcspn(call->own_name, "@"),
+                                      call->own_name, STR_ARG(host))
+                              .data);
     }
 }
 
@@ -209,7 +226,8 @@ static int list_instances(struct discovery_call *call, json_t *names)
     if (group) /* AWS gives this tag to each instance of a group. */
         add_filter(&query, STR("tag:aws:autoscaling:groupName"), &group, 1);
     for (uint32_t i = 0; i < aws->tag_names.count; i++)
-        add_filter(&query, arena_print(&call->texts, "tag:%s", aws->tag_names.all[i]), &aws->tag_values.all[i], 1);
+        add_filter(&query, arena_print(&call->texts, "tag:%s", aws->tag_names.all[i]),
+                   &aws->tag_values.all[i], 1);
     if (aws->states.count > 0)
         add_filter(&query, STR("instance-state-name"), aws->states.all, aws->states.count);
     else

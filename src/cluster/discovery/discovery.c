@@ -55,7 +55,7 @@ int discovery_fail(struct discovery_call *call, const char *format, ...)
 }
 
 int discovery_read(struct discovery_call *call, const struct http_client_settings *settings,
-                  const struct http_request *request, struct str *body)
+                   const struct http_request *request, struct str *body)
 {
     struct http_reply reply = {.most = ANSWER_MAX};
     struct http_client *client;

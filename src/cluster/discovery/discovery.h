@@ -62,8 +62,9 @@ struct aws_settings {
     bool prefers_imdsv2;
     struct text_list tag_names;
     struct text_list tag_values;
-    struct text_list states;         /* none: running and pending */
-    struct text_list hostname_paths; /* into an instance's description, with commas between the steps */
+    struct text_list states; /* none: running and pending */
+    struct text_list
+        hostname_paths; /* into an instance's description, with commas between the steps */
     struct http_client_settings client;
 };
 

@@ -128,7 +128,7 @@ static bool changes_on_the_way(struct str name)
         STR("x-delay"),          STR("x-received-from"),
         STR("x-shovelled"),      STR("x-shovelled-timestamp"),
         HEADER_ROUTED_BY,        STR("x-acquired-count"),
- HEADER_SENT_TIME,
+        HEADER_SENT_TIME,
     };
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -198,7 +198,8 @@ static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outg
         if (field.tag == 'A' && str_equals(name, STR("x-death"))) {
             amqp10_put_symbol(w, ANNOTATION_DEATHS);
             put_deaths(w, field.bytes, props->hidden);
-        } else if (outgoing->purpose == AMQP10_TO_DELIVER_V1 && field.tag == 'l' && str_equals(name, STR("x-stream-offset"))) {
+        } else if (outgoing->purpose == AMQP10_TO_DELIVER_V1 && field.tag == 'l' &&
+                   str_equals(name, STR("x-stream-offset"))) {
             amqp10_put_symbol(w, name);
             amqp10_put_number(w, AMQP10_ULONG, (uint64_t)field.integer);
         } else {
@@ -252,7 +253,8 @@ static bool is_exact(const struct content_props *props)
     struct str name;
     uint64_t ttl_ms;
 
-    if ((props->flags & CONTENT_HAS_CLUSTER_ID) || props->timestamp > SECONDS_MAX || has_binary_correlation(props))
+    if ((props->flags & CONTENT_HAS_CLUSTER_ID) || props->timestamp > SECONDS_MAX ||
+        has_binary_correlation(props))
         return false;
     if ((props->flags & CONTENT_HAS_DELIVERY_MODE) && props->delivery_mode != CONTENT_TRANSIENT &&
         !content_is_persistent(props))

@@ -109,8 +109,8 @@ static void put_id(struct writer *w, struct str id, enum amqp10_purpose purpose,
 /* A sender to /queue/Q declares Q if it is missing, which is refused for the names of the broker, such as direct reply-to. */
 static bool has_address_v1(struct str queue)
 {
-    return !str_starts_with(queue, STR("amq.")) && !str_starts_with(queue, STR("/")) && str_is_utf8(queue) &&
-           !memchr(queue.data, '%', queue.len);
+    return !str_starts_with(queue, STR("amq.")) && !str_starts_with(queue, STR("/")) &&
+           str_is_utf8(queue) && !memchr(queue.data, '%', queue.len);
 }
 
 static void put_queue_address(struct writer *w, struct str queue, enum amqp10_purpose purpose)
@@ -157,15 +157,16 @@ static void write_properties(struct writer *w, const struct amqp10_outgoing *out
         put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id, purpose, false);
     if (props->flags & CONTENT_HAS_USER_ID)
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
-    if ((purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN || purpose == AMQP10_TO_DELIVER_V1) && exchange.len > 0 &&
-        str_is_utf8(outgoing->draft.routing_key))
+    if ((purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN || purpose == AMQP10_TO_DELIVER_V1) &&
+        exchange.len > 0 && str_is_utf8(outgoing->draft.routing_key))
         amqp10_put_string(at_field(&list, AMQP10_SUBJECT), outgoing->draft.routing_key);
     if (props->flags & CONTENT_HAS_REPLY_TO)
         put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to, purpose);
     else if (facts->has_reply_topic)
         put_reply_topic(&list, exchange, props->headers);
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
-        put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id, purpose, has_binary_correlation(props));
+        put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id, purpose,
+               has_binary_correlation(props));
     else if (facts->correlation_id.len > 0)
         amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), facts->correlation_id);
     if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))

@@ -80,13 +80,18 @@ static void on_timed_out(struct session *session, uint64_t timeout_ms)
                      channel->number, (unsigned long long)timeout_ms);
 }
 
-static void deliver_stamped(struct subscription *subscription, struct message *message, uint64_t tag)
+static void deliver_stamped(struct subscription *subscription, struct message *message,
+                            uint64_t tag)
 {
     interceptors_deliver(subscription, message, tag, amqp_deliver);
 }
 
-#define SESSION_EVENTS(delivery) \
-    { .deliver = (delivery), .confirm = on_confirm, .unroutable = publish_return, .cancelled = on_cancelled, .timed_out = on_timed_out, .overdue = channel_on_overdue, .describe = channel_describe }
+#define SESSION_EVENTS(delivery)                                                                   \
+    {                                                                                              \
+        .deliver = (delivery), .confirm = on_confirm, .unroutable = publish_return,                \
+        .cancelled = on_cancelled, .timed_out = on_timed_out, .overdue = channel_on_overdue,       \
+        .describe = channel_describe                                                               \
+    }
 
 /* There are two tables, so that a delivery needs no test for the interceptor. */
 static const struct session_events *session_events_of(const struct broker_shard *here)

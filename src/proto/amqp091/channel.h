@@ -65,7 +65,6 @@ struct amqp_channel {
 /* Parked bytes above which the connection is not read. */
 #define CHANNEL_PARKED_HIGH (256U * 1024U)
 
-
 /* A frame on a number that has no channel: channel.open, a late one, or an error. */
 void channel_first_frame(struct amqp_conn *conn, const struct amqp_frame *frame);
 /* A whole frame for this channel. */

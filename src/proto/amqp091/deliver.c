@@ -53,7 +53,8 @@ static bool fits_frames(const struct amqp_conn *conn, const struct message *mess
  * written, and unlike a client's, it has the channel 0. */
 static inline bool may_have_mqtt_headers(const struct message *message)
 {
-    return load_u16(message_content(message) + 1) == 0 && mqtt_names_may_be_private(message_properties(message));
+    return load_u16(message_content(message) + 1) == 0 &&
+           mqtt_names_may_be_private(message_properties(message));
 }
 
 /* These must be cut off: the origin of a message of AMQP 1.0, and hidden or private headers. */

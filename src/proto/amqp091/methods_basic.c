@@ -261,8 +261,7 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got_no_ack++;
     else
         session->counts.got++;
-    session_count_by_type(session, get->queue,
-                          get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET, 1);
+    session_count_by_type(session, get->queue, get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET, 1);
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
         holdings_note_get(

@@ -176,8 +176,9 @@ static enum handled consume_with_terms(struct amqp10_link *link, struct str queu
     if (amqp10_is_integer(&timeout) && timeout.integer >= 0)
         table_put_i64(&arguments, STR("x-consumer-timeout"), timeout.integer);
     filter_fini(&link->out.filter);
-    if (!link->out.is_stream || filter_read(&source->at[SOURCE_FILTER], link->conn->settings->permits_undescribed_filters, &link->out.filter,
-                                            &arguments, &progress_of(link)->refusal) == 0) {
+    if (!link->out.is_stream ||
+        filter_read(&source->at[SOURCE_FILTER], link->conn->settings->permits_undescribed_filters,
+                    &link->out.filter, &arguments, &progress_of(link)->refusal) == 0) {
         consume.arguments = writer_text(&arguments);
         start_consumer(link, &consume);
     }

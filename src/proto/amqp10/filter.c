@@ -120,8 +120,8 @@ static struct str copy_known(const struct amqp10_value *set)
     return copy;
 }
 
-int filter_read(const struct amqp10_value *set, bool permits_undescribed, struct filter *out, struct writer *arguments,
-                struct refusal *refusal)
+int filter_read(const struct amqp10_value *set, bool permits_undescribed, struct filter *out,
+                struct writer *arguments, struct refusal *refusal)
 {
     struct amqp10_items items = amqp10_items_of(set);
     struct amqp10_value key;
@@ -136,8 +136,10 @@ int filter_read(const struct amqp10_value *set, bool permits_undescribed, struct
         error = is_seen[kind] ? "it is given twice" : read_one(kind, &value, out, arguments);
         if (!error && !has_few_items(&key, &value))
             error = "it is nested, or has too many values";
-        if (!permits_undescribed && !amqp10_is_described_as(&value, kinds[kind].code, kinds[kind].name))
-            error = "it needs its descriptor, because the deprecated feature amqp_filter_set_bug is forbidden";
+        if (!permits_undescribed &&
+            !amqp10_is_described_as(&value, kinds[kind].code, kinds[kind].name))
+            error = "it needs its descriptor, because the deprecated feature amqp_filter_set_bug "
+                    "is forbidden";
         if (error)
             return refuse(refusal, REFUSAL_SYNTAX_ERROR, "invalid filter %s: %s",
                           kinds[kind].name.data, error);

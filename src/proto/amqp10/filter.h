@@ -16,8 +16,8 @@ struct filter {
 
 /* Read a valid filter set. What the stream does itself is appended to the consumer's `arguments`.
  * Unknown filters are passed over. ERR_REFUSED: a known one is wrong; `out` still needs filter_fini. */
-MUST_CHECK int filter_read(const struct amqp10_value *set, bool permits_undescribed, struct filter *out,
-                           struct writer *arguments, struct refusal *refusal);
+MUST_CHECK int filter_read(const struct amqp10_value *set, bool permits_undescribed,
+                           struct filter *out, struct writer *arguments, struct refusal *refusal);
 bool filter_matches(const struct filter *filter, const struct amqp10_sections *message,
                     uint64_t now_ms);
 void filter_fini(struct filter *filter);

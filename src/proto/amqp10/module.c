@@ -20,7 +20,10 @@ struct amqp10_configuration {
 };
 
 static const struct amqp10_configuration defaults = {
-    .settings = {.sessions_max = 64, .links_max = 256, .permits_address_v1 = true, .permits_undescribed_filters = true},
+    .settings = {.sessions_max = 64,
+                 .links_max = 256,
+                 .permits_address_v1 = true,
+                 .permits_undescribed_filters = true},
     .web = WEB_PORTS_DEFAULT(15678),
 };
 
@@ -37,7 +40,8 @@ static const struct setting_key keys[] = {
     CHOICE("amqp1_0.default_user", settings.default_user, rule_amqp10_user),
     WORKS("deprecated_features.permit.amqp_address_v1", SETTING_BOOL, settings.permits_address_v1,
           0, 0),
-    WORKS("deprecated_features.permit.amqp_filter_set_bug", SETTING_BOOL, settings.permits_undescribed_filters, 0, 0),
+    WORKS("deprecated_features.permit.amqp_filter_set_bug", SETTING_BOOL,
+          settings.permits_undescribed_filters, 0, 0),
     WARNED("amqp1_0.protocol_strict_mode", "the checks of the protocol cannot be changed"),
     WARNED("amqp1_0.convert_*", "headers and application properties are always converted",
            .agrees = "true",

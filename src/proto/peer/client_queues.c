@@ -118,7 +118,8 @@ static void send_places(struct broker_shard *here, struct consumer_ref ref, enum
         link_send_note(&consumer->client->wire, type, &note);
 }
 
-void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places, bool keeps_turn)
+void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,
+              bool keeps_turn)
 {
     send_places(here, consumer, PEER_LEND, (struct peer_note){.how = keeps_turn, .count = places});
 }

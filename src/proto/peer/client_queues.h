@@ -9,7 +9,8 @@ void far_publish(struct broker_shard *here, const struct queue_ref *queue, struc
                  const struct session_ref *session, uint64_t seq);
 void far_publish_numbered(struct broker_shard *here, struct numbered_publish *publish);
 void far_settle(struct broker_shard *here, const struct ledger_run *run, enum queue_settle_how how);
-void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places, bool keeps_turn);
+void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,
+              bool keeps_turn);
 void far_decline(struct broker_shard *here, struct consumer_ref consumer);
 void far_recall(struct broker_shard *here, struct consumer_ref consumer);
 void far_reply(struct broker_shard *here, const struct reply_address *to, struct message *message);

@@ -112,8 +112,9 @@ static void send_question(const struct peer_request *question)
         .id = question->id,
         .kind = (uint8_t)asked->kind,
         .flags = flags_of(asked) | places_flag_of(question) | claim_flags_of(question),
-        .incarnation = asked->kind == FAR_ANNOTATE ? (asked->position & LANE_REST) - question->client->base
-                                                   : asked->queue.incarnation,
+        .incarnation = asked->kind == FAR_ANNOTATE
+                           ? (asked->position & LANE_REST) - question->client->base
+                           : asked->queue.incarnation,
         .consumer = question->consumer.slot,
         .priority = asked->priority,
         .prefetch = asked->prefetch,

@@ -39,7 +39,8 @@ uint32_t server_origin(const struct subscription *subscription, uint32_t *number
 /* ---- what the broker calls for its session ---- */
 
 /* Returns the lane of a delivery in the top byte. The consumer's node orders the dead letters of one nack by it. */
-static uint64_t lane_bits(const struct subscription *subscription, const struct message *message, uint64_t tag)
+static uint64_t lane_bits(const struct subscription *subscription, const struct message *message,
+                          uint64_t tag)
 {
     struct ledger_run delivery;
 

@@ -167,7 +167,8 @@ static void take_aws(struct config_items *items, struct aws_settings *aws)
     aws->states = take_list(items, FORMATION "aws.ec2_instance_states.", VALUES);
     *paths = take_list(items, FORMATION "aws.hostname_path.", VALUES);
     if (paths->count == 0)
-        paths->all[paths->count++] = text_or(items, FORMATION "aws.hostname_path", "privateDnsName");
+        paths->all[paths->count++] =
+            text_or(items, FORMATION "aws.hostname_path", "privateDnsName");
     take_proxy(items, "https", &aws->client);
 }
 
@@ -178,17 +179,18 @@ static void take_backend(const struct config_items *items, struct discovery_sett
     const struct discovery_backend *backend = discovery_backend_find(name);
 
     if (!backend)
-        lines_add(
-            errors,
-            FORMATION
-            "peer_discovery_backend must be classic_config, dns, k8s, etcd, consul or aws, not '%s'",
-            name);
+        lines_add(errors,
+                  FORMATION "peer_discovery_backend must be classic_config, dns, k8s, etcd, consul "
+                            "or aws, not '%s'",
+                  name);
     if (backend == &discovery_dns && !formation->dns_name)
         lines_add(errors, "peer discovery by DNS needs " FORMATION "dns.hostname");
     if (backend == &discovery_etcd && formation->etcd.client.endpoint_count == 0)
         lines_add(errors, "peer discovery by etcd needs " FORMATION "etcd.endpoints.1");
-    if (backend == &discovery_aws && !formation->aws.uses_group && formation->aws.tag_names.count == 0)
-        lines_add(errors, "peer discovery on AWS needs " FORMATION "aws.instance_tags.NAME or .use_autoscaling_group");
+    if (backend == &discovery_aws && !formation->aws.uses_group &&
+        formation->aws.tag_names.count == 0)
+        lines_add(errors, "peer discovery on AWS needs " FORMATION
+                          "aws.instance_tags.NAME or .use_autoscaling_group");
     if (backend != &discovery_classic || formation->nodes.count > 0)
         formation->backend = backend;
 }

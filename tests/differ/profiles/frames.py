@@ -72,7 +72,7 @@ def raw_frames(channel):
         # what cannot be decoded
         codec.frame(METHOD, channel, b"\0\x32\0\x0a\0\0\x05ab"),
         method("queue.declare", queue=b"\xff\xfe"),
-        # An unused flag. TokkiMQ clears the other one (docs/differences.md).
+        # An unused flag. TokkiMQ clears the other one (../differences.md).
         publish + header(0, props=b"\0\x01"),
     ]
 

@@ -12,7 +12,7 @@ LIMITS = [
 
 class Lengths(QueueProfile):
     weights = {**QueueProfile.weights, "select": 3, "recover": 0}  # It mixes consumers.
-    mixes_consumers = False  # RabbitMQ returns consumer by consumer, and keeps the length after each
+    mixes_consumers = False  # RabbitMQ returns consumer by consumer (docs/differences.md).
 
     def setup(self):
         return [Call("queue.declare", queue=f"q{i}~", arguments=self.limits()) for i in range(3)]

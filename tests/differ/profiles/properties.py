@@ -31,7 +31,7 @@ class Properties(Profile):
                 "array": lambda: [self.one_of(VALUES) for _ in range(self.random.randrange(4))],
             }[self.one_of(nested)]()
         if getattr(table.get("x-death"), "tag", "") == "A" or isinstance(table.get("x-death"), list):
-            table["x-death"] = []  # RabbitMQ 3.13 drops the entries that are no deaths.
+            table["x-death"] = []  # RabbitMQ 3.13 drops the entries that are no deaths (../differences.md).
         return table
 
     def value(self, name, kind):

@@ -133,7 +133,8 @@ static void get_exchange(struct request *request)
         request_refuse(request, REQUEST_NOT_FOUND, "There is no such exchange");
         return;
     }
-    if (row_add_routed(request, row, "outgoing", incarnation) && row_add_publishes(request, row, "incoming", &there, 0, incarnation))
+    if (row_add_routed(request, row, "outgoing", incarnation) &&
+        row_add_publishes(request, row, "incoming", &there, 0, incarnation))
         request_answer(request, row);
     else
         json_decref(row);

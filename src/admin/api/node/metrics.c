@@ -10,7 +10,7 @@
 #define PAGE_BYTES 65536U
 #define VHOSTS_MAX 64U
 #define FAMILIES_MAX 64U
-#define PATTERN_BYTES_MAX 1000U
+#define PATTERN_BYTES_MAX 2000U
 
 /* ---- which metrics ---- */
 
@@ -133,13 +133,13 @@ static void write_page(struct metrics_answer *answer)
     answer->page.len = 0;
     answer->sent = 0;
     while (answer->metric < metric_count && page_has_room(&answer->page)) {
- const struct metric metric = metric_at(answer, answer->metric);
+        const struct metric metric = metric_at(answer, answer->metric);
 
         if (!answer->shown[answer->metric] || !write_metric(answer, &metric)) {
             answer->metric++;
             answer->row = 0;
         }
-}
+    }
 }
 
 static size_t read_answer(struct answer_source *source, char *out, size_t max)

@@ -78,7 +78,7 @@ static struct str with_counts(struct writer w, struct str headers, const struct 
 }
 
 static struct str with_failures(struct writer w, struct str hidden, const struct lane *lane,
- uint32_t failures, bool is_visible)
+                                uint32_t failures, bool is_visible)
 {
     const struct queue_host_events *events = lane->host->events;
     const struct str name = STR(AMQP10_FAILURES_HEADER);
@@ -115,7 +115,8 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
         props.headers = with_counts(writer_of(tables, room), props.headers, lane, returns);
         props.flags |= CONTENT_HAS_HEADERS;
     }
-    props.hidden = with_failures(writer_of(tables + room, room), props.hidden, lane, failures, is_visible);
+    props.hidden =
+        with_failures(writer_of(tables + room, room), props.hidden, lane, failures, is_visible);
     if (tells_returns(lane->queue) || props.hidden.len > 0 || had_hidden)
         image_replace_properties(host->shard, &host->descriptors, message, &props,
                                  COUNT_HEADER_BYTES);
@@ -134,7 +135,8 @@ COLD void tell_failures(struct lane *lane, uint64_t position, struct message *me
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)
         return;
-    w = writer_of(mem_alloc(props.hidden.len + COUNT_HEADER_BYTES), props.hidden.len + COUNT_HEADER_BYTES);
+    w = writer_of(mem_alloc(props.hidden.len + COUNT_HEADER_BYTES),
+                  props.hidden.len + COUNT_HEADER_BYTES);
     props.hidden = with_failures(w, props.hidden, lane, failures, false);
     image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
     mem_free(w.start);

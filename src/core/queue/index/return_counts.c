@@ -65,7 +65,8 @@ struct return_counts *return_counts_set(struct return_counts *counts, uint64_t p
         memmove(&counts->chunks[at + 1], &counts->chunks[at],
                 (counts->count - at) * sizeof counts->chunks[0]);
         counts->chunks[at] = (struct returned_chunk){
-            .number = number, .returns = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns)};
+            .number = number,
+            .returns = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns)};
         counts->count++;
     }
     counts->chunks[at].returns[position % ENTRIES_PER_CHUNK] = returns;
@@ -81,7 +82,8 @@ uint32_t return_counts_failures(const struct return_counts *counts, uint64_t pos
     return chunk->failures[position % ENTRIES_PER_CHUNK];
 }
 
-struct return_counts *return_counts_set_failures(struct return_counts *counts, uint64_t position, uint32_t failures)
+struct return_counts *return_counts_set_failures(struct return_counts *counts, uint64_t position,
+                                                 uint32_t failures)
 {
     struct returned_chunk *chunk;
 

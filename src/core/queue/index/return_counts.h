@@ -11,7 +11,8 @@ struct returned_chunk {
     uint64_t number;         /* position / ENTRIES_PER_CHUNK */
     uint32_t *returns;       /* heap: one for each position of the chunk */
     struct str *annotations; /* likewise, or NULL (annotations.h) */
-    uint32_t *failures; /* likewise, or NULL: the failed deliveries of dead messages, which are not stored */
+    uint32_t *
+        failures; /* likewise, or NULL: the failed deliveries of dead messages, which are not stored */
 };
 
 /* Sorted by number. NULL is an empty table. Owner: the entries, or the model of a queue that is recovered. Freed by:
@@ -20,7 +21,7 @@ struct return_counts {
     uint32_t count;
     uint32_t capacity;
     size_t annotated_chunks; /* those with `annotations` */
-    size_t failed_chunks; /* those with `failures` */
+    size_t failed_chunks;    /* those with `failures` */
     size_t annotation_bytes; /* the sum of their lengths */
     struct returned_chunk chunks[];
 };
@@ -43,7 +44,8 @@ struct return_counts *return_counts_set(struct return_counts *counts, uint64_t p
                                         uint32_t returns);
 /* The same two for the failed deliveries of a dead message. */
 uint32_t return_counts_failures(const struct return_counts *counts, uint64_t position);
-struct return_counts *return_counts_set_failures(struct return_counts *counts, uint64_t position, uint32_t failures);
+struct return_counts *return_counts_set_failures(struct return_counts *counts, uint64_t position,
+                                                 uint32_t failures);
 struct str return_counts_annotations(const struct return_counts *counts, uint64_t position);
 /* Keeps a copy. Returns the table, which may have moved. */
 struct return_counts *return_counts_annotate(struct return_counts *counts, uint64_t position,

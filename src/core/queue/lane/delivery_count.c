@@ -102,7 +102,8 @@ void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed)
     if (!letters_tell_failures(lane) || entries_next_live(entries, position) != position)
         return;
     lane->host->store.returns_bytes -= return_counts_bytes(entries->returns);
-    entries->returns = return_counts_set_failures(entries->returns, position, stored_failures(lane, position) + has_failed);
+    entries->returns = return_counts_set_failures(entries->returns, position,
+                                                  stored_failures(lane, position) + has_failed);
     lane->host->store.returns_bytes += return_counts_bytes(entries->returns);
 }
 
@@ -110,7 +111,8 @@ uint32_t lane_failures_of_dead(const struct lane *lane, uint64_t position)
 {
     if (!letters_tell_failures(lane))
         return 0;
-    return MAX(return_counts_failures(lane->entries.returns, position), stored_failures(lane, position));
+    return MAX(return_counts_failures(lane->entries.returns, position),
+               stored_failures(lane, position));
 }
 
 /* ---- which deliveries are counted in advance ---- */

@@ -105,8 +105,9 @@ static bool waits_for_turn(const struct queue *queue, const struct consumer *con
 /* It is not ready. True: it stays among the ready ones, and its session's answer decides. */
 static bool await_place(struct queue *queue, struct consumer *consumer)
 {
-    if ((LIKELY(consumer->priority <= queue->lowest_priority) && !waits_for_turn(queue, consumer)) || !has_room(consumer) ||
-        !may_wait(queue))
+    if ((LIKELY(consumer->priority <= queue->lowest_priority) &&
+         !waits_for_turn(queue, consumer)) ||
+        !has_room(consumer) || !may_wait(queue))
         return false;
     if (!consumer->has_asked) {
         consumer->is_awaited = true;

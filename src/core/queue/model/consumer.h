@@ -70,12 +70,13 @@ struct consumer {
     bool no_ack;
     bool is_exclusive;
     bool is_blocked;
-    bool is_waiting;     /* for its turn to be the active one */
-    bool is_yielding;    /* active, but it gets nothing more: one of a higher priority waits */
-    bool has_timed_out;  /* and has got no new credit since: any other one is active before it */
-    bool has_asked;      /* for a place; not answered yet */
-    bool is_awaited;     /* consumers of a lower priority get nothing until that answer */
-    bool keeps_turn; /* It shares its session's limit, so those of its own priority await it, too. */
+    bool is_waiting;    /* for its turn to be the active one */
+    bool is_yielding;   /* active, but it gets nothing more: one of a higher priority waits */
+    bool has_timed_out; /* and has got no new credit since: any other one is active before it */
+    bool has_asked;     /* for a place; not answered yet */
+    bool is_awaited;    /* consumers of a lower priority get nothing until that answer */
+    bool
+        keeps_turn; /* It shares its session's limit, so those of its own priority await it, too. */
     const uint8_t *gate; /* closed while not 0; the session's, or a constant 0 for remote ones */
     const struct consumer_events *events;
     struct consumer_owner owner;

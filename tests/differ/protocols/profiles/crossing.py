@@ -108,8 +108,9 @@ KNOWN = [
     Known(r"/x-amqp-1.0-[\w-]+: .* \| absent|type: 'binary' \|", "the plugin marks its messages", "3.13"),
     Known(r"amqp10 by .*/timestamp: |/properties/created: ", "the plugin takes seconds for ms", "3.13"),
     Known(r"by stream to (amqp10|stream)/properties/\w*id: ", "an entry's id keeps its type", "3.13"),
+    Known(r"repeated .* to stream/annotations/x-stream-offset: 'ulong", "an old offset is kept as a header", "3.13"),
     Known(r"by stream to amqp10/properties/subject: ", "an entry keeps its own subject", "3.13"),
-    Known(r"(by stream|amqp10 by|stomp by|repeated) .*/reply.to: .*'(/reply-queue/)?/(queue|exchange)", "addresses of version 2 work", "3.13"),
+    Known(r"(by stream|(amqp10|stomp) by) .*/reply.to: .*/(queue|exchange)", "version 2 works, too", "3.13"),
 ]
 
 

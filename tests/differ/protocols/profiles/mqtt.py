@@ -119,8 +119,9 @@ def program(random, level, length):
 class Device(wire.Client):
     """A client that notes the end of its connection instead of raising an error."""
 
-    def __init__(self, port, version):
+    def __init__(self, port, version, listed):
         super().__init__(port, version)
+        self.listed, self.own_port = listed, self.socket.getsockname()[1]
         self.is_closed, self.unacknowledged, self.aliases = False, [], {}
 
     def ask(self, packet, answer):
@@ -132,7 +133,12 @@ class Device(wire.Client):
                 if self.kept[-1].kind == answer:
                     return
         except ConnectionError:
-            self.is_closed = True
+            self.await_end()
+
+    def await_end(self):
+        """RabbitMQ closes the socket before it publishes the will, and before its limits stop counting the client."""
+        self.is_closed = True
+        until(lambda: not any(f":{self.own_port} ->" in row["name"] for row in self.listed()))
 
     def describe(self, packet):
         seen = {name: value for name, value in vars(packet).items() if name != "id"}
@@ -168,6 +174,9 @@ class Player(ObservedPlayer):
         """RabbitMQ's queue type for QoS 0 has no consumer."""
         return not (key.startswith("consumer.") and headers["queue"].endswith("qos0"))
 
+    def connections_of_user(self):
+        return self.api.get(f"/connections/username/{self.user}")
+
     def has_exclusive_queue(self, name):
         return any(f"-{name}qos" in queue and rows[0]["exclusive"] for queue, rows in self.list_queues().items())
 
@@ -179,7 +188,7 @@ class Player(ObservedPlayer):
         self.is_transient[name] = not options.get("session_expiry") if version == 5 else options["clean"]
         if name in self.clients:
             self.clients[f"old {name}"] = self.clients[name]
-        client = self.clients[name] = Device(self.side.ports["MQTT"], version)
+        client = self.clients[name] = Device(self.side.ports["MQTT"], version, self.connections_of_user)
         login = f"{self.vhost}:{self.user}", self.password
         client.ask(client.connect_packet(name, login=login, **options), wire.CONNACK)
 
@@ -193,6 +202,7 @@ class Player(ObservedPlayer):
                 client.socket.shutdown(socket.SHUT_WR)
                 client.file.read()
             client.drop()
+            client.await_end()
 
     def subscribe(self, name, topic_filter, qos, flags, **props):
         if client := self.clients.get(name):

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+# What receivers get at each compatibility level, and a deprecated form of filters.
+import uuid
+
+from amqp10_client import Receiver, name_of, session_at
+from amqp10_codec import Described, Fields, message, symbols
+from configured import Configured
+from harness import connect, eq, main, only
+
+ID = uuid.UUID(int=7)
+OFFSET = "rabbitmq:stream-offset-spec"
+
+
+@only("tokkimq")
+def at_3_13_the_address_of_the_receiver_chooses_the_form():
+    with Configured("tokkimq.compatibility = 3.13") as broker:
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        for prefix, wanted in ("/amq/queue/", (ID.urn, "/queue/a b")), ("/queues/", (ID, "/queues/a%20b")):
+            ch.publish("", queue := name_of(s.queue()), "x", {"message_id": ID.urn, "reply_to": "a b"})
+            got = s.receiver(prefix + queue).get().properties
+            eq((got.id, got.reply_to), wanted)
+        body = message(value="v") + message(footer={"x-f": 1})
+        ch.publish("", name_of(queue := s.queue()), body, {"type": "amqp-1.0"})
+        eq(s.receiver(queue).get().value, "v")
+
+
+@only("tokkimq")
+def at_4_2_a_dead_letter_tells_its_failed_deliveries():
+    with Configured("tokkimq.compatibility = 4.2") as broker:
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        letters = s.receiver(target := s.queue())
+        for strategy in "at-most-once", "at-least-once":
+            rules = {"queue-type": "quorum", "delivery-limit": 2, "overflow": "reject-publish"}
+            rules |= {"dead-letter-exchange": "", "dead-letter-routing-key": name_of(target)}
+            arguments = {f"x-{key}": value for key, value in rules.items()} | {"x-dead-letter-strategy": strategy}
+            link = s.receiver("/queues/" + ch.queue(strategy, exclusive=False, durable=True, arguments=arguments))
+            for outcomes, count in ("rejected", 1), ("modified rejected", 2), ("modified released modified", 2):
+                ch.publish("", strategy, "x")
+                for outcome in outcomes.split():
+                    s.settle(link.get(), outcome, **({"failed": True} if outcome == "modified" else {}))
+                eq(letters.get().header.delivery_count, count, outcomes)
+
+
+@only("tokkimq")
+def filters_without_a_descriptor_can_be_forbidden():
+    with Configured("deprecated_features.permit.amqp_filter_set_bug = false") as broker:
+        s = session_at(broker)
+        s.sender(stream := s.queue("stream")).put(b"x")
+        source = Fields("source", address=stream, filter=symbols({OFFSET: Described(OFFSET, "first")}))
+        eq(s.receiver(None, source=source).get().data, b"x")
+        Receiver(s, None, source=Fields("source", address=stream, filter=symbols({OFFSET: "first"})))
+        s.fails("detach", "invalid-field", "amqp_filter_set_bug")
+
+
+main()

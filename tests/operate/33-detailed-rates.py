@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+# With management.rates_mode = detailed, metrics and the API count each pair of channel, exchange and queue.
+import re
+
+import metrics
+from configured import Configured
+from harness import check, connect, eq, main, until
+from management import Api
+
+CONF = "management.rates_mode = detailed\n"
+
+
+def series(broker, name, page="per-object"):
+    """The values of a metric, each behind the names of its exchange and its queue."""
+    text = metrics.page(f"/metrics/{page}", broker.http_port("metrics"))[1]
+    lines = re.findall(rf"^rabbitmq_{name}_total{{(.*)}} (\d+)$", text, re.M)
+    return sorted((*re.findall(r'\b(?:exchange|queue)="(.*?)"', labels), int(value)) for labels, value in lines)
+
+
+@check
+def pairs_are_counted_and_end_with_their_objects():
+    with Configured(CONF, plugins="[rabbitmq_management,rabbitmq_prometheus].") as broker:
+        api, ch = Api(broker.http_port()), connect(port=broker.port).channel()
+        for queue in "ab":
+            ch.bind(ch.queue(queue, exclusive=False), "amq.fanout")
+        ch.rpc("confirm.select")
+        for _ in range(300):  # Their pairs are pruned.
+            ch.publish("amq.direct", "nowhere")
+            ch.get(passing := ch.queue())
+            ch.rpc("queue.delete", queue=passing)
+        for exchange in "amq.fanout", "", "amq.fanout", "amq.direct":
+            ch.publish(exchange, "a")
+        ch.confirms(304)
+        ch.consume("b")
+        ch.send("basic.ack", delivery_tag=ch.deliveries(2)[0].delivery_tag)
+        ch.get("a")
+        routed = [("", "a", 1), ("amq.fanout", "a", 2), ("amq.fanout", "b", 2)]
+        eq(series(broker, "queue_messages_published"), routed)
+        eq(series(broker, "channel_messages_published")[::2], [("", 1), ("amq.fanout", 2)])
+        eq(series(broker, "channel_messages_acked"), [("a", 0), ("b", 1)])
+        eq(series(broker, "channel_get"), [("a", 1), ("b", 0)])
+        ch.c.end()
+        until(lambda: not series(broker, "channel_get"))
+        eq(series(broker, "queue_exchange_messages_published"), routed)
+        page = "detailed?family=queue_exchange_metrics&queue=b"
+        eq(series(broker, "detailed_queue_exchange_messages_published", page), routed[2:])
+        incoming = api.get("/queues/%2F/a")["incoming"]
+        eq({row["exchange"]["name"]: row["stats"]["publish"] for row in incoming}, {"": 1, "amq.fanout": 2})
+        api.delete("/queues/%2F/a")
+        eq([row["queue"] for row in api.get("/exchanges/%2F/amq.fanout")["outgoing"]], [{"name": "b", "vhost": "/"}])
+        eq(api.get("/overview")["rates_mode"], "detailed")
+
+
+main()
