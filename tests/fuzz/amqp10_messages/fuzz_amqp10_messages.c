@@ -81,7 +81,7 @@ static void apply_filters(const struct amqp10_sections *sections)
     struct filter filter = {0};
     const char *error;
 
-    if (filter_read(&set, &filter, &arguments, &refusal) == 0)
+    if (filter_read(&set, true, &filter, &arguments, &refusal) == 0)
         filter_matches(&filter, sections, 1);
     filter_fini(&filter);
     filter.sql = sql_compile(sections->body, &error);
