@@ -114,10 +114,13 @@ static void a_closed_gate_keeps_messages_in_the_queue(void **state)
     consumer_wake(a.consumer);
     dispatch(&f);
     assert_int_equal(a.count, 3);
-    /* Blocked ones do not stop others. */
+    /* It keeps its turn until its session says that no place is free. Then it does not stop others. */
     a.gate = GATE_SESSION_LIMIT;
     fake_consume(&f, &b, (struct consumer_settings){.no_ack = true});
     publish(&f, 4);
+    dispatch(&f);
+    assert_int_equal(b.count, 0);
+    consumer_decline(a.consumer);
     dispatch(&f);
     assert_int_equal(b.count, 4);
     consumer_cancel(a.consumer);
