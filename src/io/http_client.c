@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "io/http_errors.h"
+#include "io/http_signed.h"
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
@@ -19,6 +20,7 @@
 #define LIBRARY "libcurl.so.4"
 #define IDLE_MAX 16U
 #define REDIRECTS_MAX 5U
+#define STALL_BYTES_PER_S 100L
 
 struct curl_functions {
     __typeof__(curl_global_init) *global_init;
@@ -28,6 +30,7 @@ struct curl_functions {
     __typeof__(curl_easy_getinfo) *get;
     __typeof__(curl_easy_strerror) *why;
     __typeof__(curl_easy_cleanup) *cleanup;
+    __typeof__(curl_easy_header) *header;
 };
 
 struct http_client {
@@ -51,7 +54,7 @@ static int load(struct curl_functions *curl, char *error)
         {"curl_global_init", &curl->global_init}, {"curl_easy_init", &curl->init},
         {"curl_easy_setopt", &curl->set},         {"curl_easy_perform", &curl->perform},
         {"curl_easy_getinfo", &curl->get},        {"curl_easy_strerror", &curl->why},
-        {"curl_easy_cleanup", &curl->cleanup},
+        {"curl_easy_cleanup", &curl->cleanup},    {"curl_easy_header", &curl->header},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
@@ -275,17 +278,38 @@ static struct curl_slist *list_headers(const char *const *lines)
 }
 
 /* A libcurl without these signatures would send the secret as a password. */
-static void sign_for_aws(const struct http_client *client, CURL *handle)
+static void sign_for_aws(const struct curl_functions *curl, CURL *handle, const char *scope,
+                         const char *key_id, const char *secret)
 {
-    if (client->curl.set(handle, CURLOPT_AWS_SIGV4, client->settings.aws.scope) != CURLE_OK)
+    if (curl->set(handle, CURLOPT_AWS_SIGV4, scope) != CURLE_OK)
         return;
-    client->curl.set(handle, CURLOPT_USERNAME, client->settings.aws.key_id);
-    client->curl.set(handle, CURLOPT_PASSWORD, client->settings.aws.secret);
+    curl->set(handle, CURLOPT_USERNAME, key_id);
+    curl->set(handle, CURLOPT_PASSWORD, secret);
 }
 
-/* If the answer is a redirect, `*location` gets its absolute URL, for str_free. */
+static void set_signing(const struct curl_functions *curl, CURL *handle,
+                        const struct http_signed *signing)
+{
+    sign_for_aws(curl, handle, signing->scope, signing->key_id, signing->secret);
+    curl->set(handle, CURLOPT_LOW_SPEED_LIMIT, STALL_BYTES_PER_S);
+    curl->set(handle, CURLOPT_LOW_SPEED_TIME, (long)signing->stall_s);
+    /* libcurl may hash the body of the handle's last request, even for a GET. */
+    curl->set(handle, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)0);
+    curl->set(handle, CURLOPT_POSTFIELDS, "");
+}
+
+static void copy_header(const struct curl_functions *curl, CURL *handle, const char *name,
+                        char *out, size_t capacity)
+{
+    struct curl_header *header;
+    bool is_there = curl->header(handle, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
+
+    snprintf(out, capacity, "%s", is_there ? header->value : "");
+}
+
+/* `signing` may be NULL. If the answer is a redirect, `*location` gets its absolute URL, for str_free. */
 static int send_once(struct http_client *client, const struct http_request *request,
-                     struct http_reply *reply, struct str *location)
+                     struct http_signed *signing, struct http_reply *reply, struct str *location)
 {
     const struct curl_functions *curl = &client->curl;
     struct exchange exchange = {client, request, reply, ""};
@@ -297,10 +321,13 @@ static int send_once(struct http_client *client, const struct http_request *requ
     if (handle) {
         struct curl_slist *headers = list_headers(request->headers);
         const char *url = NULL;
+        if (signing)
+            set_signing(curl, handle, signing);
         describe(handle, &exchange);
         curl->set(handle, CURLOPT_HTTPHEADER, headers);
         if (client->settings.aws.scope)
-            sign_for_aws(client, handle);
+            sign_for_aws(curl, handle, client->settings.aws.scope, client->settings.aws.key_id,
+                         client->settings.aws.secret);
         code = curl->perform(handle);
         mem_free(headers);
         curl->get(handle, CURLINFO_REDIRECT_URL, &url);
@@ -308,6 +335,10 @@ static int send_once(struct http_client *client, const struct http_request *requ
             *location = str_dup(str_from_c(url));
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
         curl->get(handle, CURLINFO_OS_ERRNO, &os_error);
+        if (signing) {
+            copy_header(curl, handle, "ETag", signing->etag, sizeof signing->etag);
+            copy_header(curl, handle, "Date", signing->date, sizeof signing->date);
+        }
         give_handle(client, handle);
     }
     if (code == CURLE_OK)
@@ -316,6 +347,16 @@ static int send_once(struct http_client *client, const struct http_request *requ
     why = exchange.tls_error[0] ? exchange.tls_error : http_error_text(code, os_error);
     snprintf(reply->error, sizeof reply->error, "%.250s", why ? why : curl->why(code));
     return ERR_REFUSED;
+}
+
+int http_client_send_signed(struct http_client *client, const struct http_request *request,
+                            struct http_signed *signing, struct http_reply *reply)
+{
+    struct str location = {0};
+    int rc = send_once(client, request, signing, reply, &location);
+
+    str_free(location);
+    return rc;
 }
 
 /* ---- redirects ----
@@ -347,7 +388,7 @@ int http_client_send(struct http_client *client, const struct http_request *requ
     struct http_request step = *request;
     struct str followed = {0}; /* holds step.url after a redirect */
     struct str location = {0};
-    int rc = send_once(client, &step, reply, &location);
+    int rc = send_once(client, &step, NULL, reply, &location);
 
     for (unsigned count = 1; location.data && settings->redirects != REDIRECTS_NONE; count++) {
         const char *why = check_redirect(settings->redirects, step.url, location.data, count);
@@ -368,7 +409,7 @@ int http_client_send(struct http_client *client, const struct http_request *requ
             step.post = (struct str){0};
         http_reply_fini(reply);
         reply->len = 0;
-        rc = send_once(client, &step, reply, &location);
+        rc = send_once(client, &step, NULL, reply, &location);
     }
     str_free(followed);
     str_free(location);
