@@ -3,6 +3,7 @@
 #include "core/record.h"
 
 #include "base/err.h"
+#include "core/record_copy.h"
 #include "storage/format/format.h"
 
 #define BODY_FLAGS (MESSAGE_ONE_FRAME | MESSAGE_CHAINED)
@@ -99,6 +100,17 @@ bool record_body_is_whole(const struct record_body *body)
 {
     size_t size = RECORD_BODY_FIXED + 8 * (size_t)body->chunk_count + body->image_len;
     return checksum(body->start, size, BODY_CRC_AT) == body->crc;
+}
+
+void record_body_copy(uint8_t *to, const struct record_body *body, const uint64_t *chunk_ids)
+{
+    size_t size = RECORD_BODY_FIXED + 8 * (size_t)body->chunk_count + body->image_len;
+
+    memcpy(to, body->start, size);
+    for (size_t i = 0; i < body->chunk_count; i++)
+        store_u64(to + RECORD_BODY_FIXED + 8 * i, chunk_ids[i]);
+    if (body->chunk_count > 0)
+        store_u32(to + BODY_CRC_AT, checksum(to, size, BODY_CRC_AT));
 }
 
 int record_body_compare(const uint8_t *body, uint32_t size, uint32_t *difference)

@@ -65,12 +65,12 @@ static struct writer begin_record(struct log_gather *gather, enum record_kind ki
     return writer_of(log_gather_record(gather, (uint8_t)kind, record_versions[kind], bytes), bytes);
 }
 
-static void write_stamp(struct log_gather *gather, const struct lane *lane, uint32_t reason,
+static void write_stamp(struct log_gather *gather, uint64_t incarnation, uint32_t reason,
                         const struct stamp *stamp)
 {
     uint8_t *at = begin_record(gather, RECORD_PAST_STATE, RECORD_PAST_STATE_BYTES).start;
 
-    store_u64(at, lane->incarnation);
+    store_u64(at, incarnation);
     store_u64(at + 8, stamp->number);
     store_u64(at + 16, stamp->bits.word[0]);
     store_u64(at + 24, stamp->bits.word[1]);
@@ -87,18 +87,34 @@ void past_write_states(struct log_gather *gather, const struct lane *lane, uint6
         const struct ring *stamps = &lane->past->of[reason].stamps;
         for (uint32_t i = stamps_find(stamps, from / ENTRIES_PER_CHUNK);
              i < stamps->count && stamp_at(stamps, i)->number < end; i++) {
-            write_stamp(gather, lane, reason, stamp_at(stamps, i));
+            write_stamp(gather, lane->incarnation, reason, stamp_at(stamps, i));
         }
     }
+}
+
+static void write_remains(struct log_gather *gather, uint64_t incarnation, uint32_t deleted_s,
+                          struct str description)
+{
+    struct writer w =
+        begin_record(gather, RECORD_REMAINS, RECORD_REMAINS_FIXED + (uint32_t)description.len);
+
+    writer_u64(&w, incarnation & LANE_REST);
+    writer_u32(&w, deleted_s);
+    writer_str(&w, description);
 }
 
 void past_write_remains(struct log_gather *gather, const struct queue *queue)
 {
     const struct remains *remains = remains_of(queue);
-    struct writer w = begin_record(gather, RECORD_REMAINS,
-                                   RECORD_REMAINS_FIXED + (uint32_t)remains->description.len);
 
-    writer_u64(&w, queue->ref.incarnation & LANE_REST);
-    writer_u32(&w, remains->deleted_s);
-    writer_str(&w, remains->description);
+    write_remains(gather, queue->ref.incarnation, remains->deleted_s, remains->description);
+}
+
+void past_write_model(struct log_gather *gather, const struct recovered_queue *model)
+{
+    for (uint32_t reason = 0; reason < PAST_REASONS; reason++)
+        for (uint32_t i = 0; i < model->stamps[reason].count; i++)
+            write_stamp(gather, model->incarnation, reason, stamp_at(&model->stamps[reason], i));
+    if (model->deleted_s != 0)
+        write_remains(gather, model->incarnation, model->deleted_s, model->description);
 }

@@ -26,5 +26,7 @@ void past_restore(struct lane *lane, const struct recovered_queue *model);
 void past_write_states(struct log_gather *gather, const struct lane *lane, uint64_t from,
                        uint64_t next);
 void past_write_remains(struct log_gather *gather, const struct queue *queue);
+/* Writes both for a replayed lane. */
+void past_write_model(struct log_gather *gather, const struct recovered_queue *model);
 
 #endif

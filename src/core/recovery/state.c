@@ -82,24 +82,43 @@ static void choose(const struct lane *lane, uint64_t from, uint64_t max_items,
     part->next = p;
 }
 
-static struct writer begin_state(struct log_gather *gather, const struct lane *lane,
-                                 const struct state_part *part)
+/* The fields at the beginning of a QUEUE_STATE. */
+struct state_head {
+    uint64_t incarnation;
+    uint64_t sequence;
+    uint64_t tail; /* 0 in all records of a lane but the last */
+    uint64_t delivered;
+    uint64_t epoch;
+    uint32_t entries;
+    uint32_t pages;
+};
+
+static struct writer put_head(struct log_gather *gather, struct state_head head)
 {
     uint32_t bytes =
-        RECORD_STATE_FIXED + part->entries * RECORD_STATE_ENTRY + part->pages * RECORD_STATE_PAGE;
+        RECORD_STATE_FIXED + head.entries * RECORD_STATE_ENTRY + head.pages * RECORD_STATE_PAGE;
     struct writer w = writer_of(
         log_gather_record(gather, RECORD_QUEUE_STATE, record_versions[RECORD_QUEUE_STATE], bytes),
         bytes);
+
+    writer_u64(&w, head.incarnation);
+    writer_u64(&w, head.sequence);
+    writer_u64(&w, head.tail);
+    writer_u64(&w, head.delivered);
+    writer_u64(&w, head.epoch);
+    writer_u32(&w, head.entries);
+    writer_u32(&w, head.pages);
+    return w;
+}
+
+static struct writer begin_state(struct log_gather *gather, const struct lane *lane,
+                                 const struct state_part *part)
+{
     bool is_last = part->next == lane->entries.tail;
 
-    writer_u64(&w, lane->incarnation);
-    writer_u64(&w, lane->sequence);
-    writer_u64(&w, is_last ? lane->entries.tail : 0);
-    writer_u64(&w, lane->marked);
-    writer_u64(&w, lane->epoch);
-    writer_u32(&w, part->entries);
-    writer_u32(&w, part->pages);
-    return w;
+    return put_head(gather, (struct state_head){lane->incarnation, lane->sequence,
+                                                is_last ? lane->entries.tail : 0, lane->marked,
+                                                lane->epoch, part->entries, part->pages});
 }
 
 /* Delivered and not settled: whoever gets it after a restart gets it again. */
@@ -138,36 +157,47 @@ static uint64_t earliest_stored_date(const struct stage *stage, const struct ent
     return lag_ms > 0 ? (uint64_t)MAX((int64_t)date_ms - lag_ms, 1) : date_ms;
 }
 
+/* `page` is as a start is to find it, with its time by the wall clock. */
+static void put_page(struct log_gather *gather, uint64_t first, const struct entry_page *page,
+                     struct writer *w)
+{
+    uint64_t messages = bits_count(&page->live);
+
+    writer_u64(w, first);
+    writer_u64(w, page->id);
+    writer_u64(w, page->live.word[0]);
+    writer_u64(w, page->live.word[1]);
+    writer_u64(w, page->redelivered.word[0]);
+    writer_u64(w, page->redelivered.word[1]);
+    writer_u64(w, page->body_bytes);
+    writer_u64(w, page->expires_ms);
+    writer_u64(w, page->kept_in.first);
+    writer_u64(w, page->kept_in.last);
+    log_gather_read(gather, record_id_part(page->id));
+    if (messages > 0)
+        log_gather_live(gather, page->kept_in.first, page->kept_in.last);
+    log_gather_weight(gather, messages,
+                      record_page_size(ENTRIES_PER_CHUNK) + page->body_bytes +
+                          messages * BODY_OVERHEAD);
+}
+
 static void write_page(struct log_gather *gather, const struct stage *stage,
                        const struct lane *lane, uint64_t first, struct writer *w)
 {
     const struct entry_page *page = entries_page(&lane->entries, first);
     struct entry_bits held = lane_held_in(lane, first / ENTRIES_PER_CHUNK);
     struct entry_bits given = bits_without(&page->unacked, &held);
-    struct entry_bits redelivered = bits_or(&page->redelivered, &given);
-    struct entry_bits kept = bits_and(&page->live, &page->kept);
+    struct entry_page stored = *page;
 
-    writer_u64(w, first);
-    writer_u64(w, page->id);
-    writer_u64(w, kept.word[0]);
-    writer_u64(w, kept.word[1]);
-    writer_u64(w, redelivered.word[0]);
-    writer_u64(w, redelivered.word[1]);
-    writer_u64(w, page->body_bytes * bits_count(&kept) / bits_count(&page->live));
-    writer_u64(w, earliest_stored_date(stage, page));
-    writer_u64(w, page->kept_in.first);
-    writer_u64(w, page->kept_in.last);
-    log_gather_read(gather, record_id_part(page->id));
-    if (bits_count(&kept) > 0)
-        log_gather_live(gather, page->kept_in.first, page->kept_in.last);
-    log_gather_weight(gather, bits_count(&kept),
-                      record_page_size(ENTRIES_PER_CHUNK) +
-                          page->body_bytes * bits_count(&kept) / bits_count(&page->live) +
-                          (uint64_t)bits_count(&kept) * BODY_OVERHEAD);
+    stored.live = bits_and(&page->live, &page->kept);
+    stored.redelivered = bits_or(&page->redelivered, &given);
+    stored.body_bytes = page->body_bytes * bits_count(&stored.live) / bits_count(&page->live);
+    stored.expires_ms = earliest_stored_date(stage, page);
+    put_page(gather, first, &stored, w);
 }
 
 /* Returns the number of records. */
-static uint64_t write_annotations(struct log_gather *gather, const struct lane *lane,
+static uint64_t write_annotations(struct log_gather *gather, uint64_t incarnation,
                                   const struct returned_chunk *chunk)
 {
     uint64_t written = 0;
@@ -180,7 +210,7 @@ static uint64_t write_annotations(struct log_gather *gather, const struct lane *
         w = writer_of(log_gather_record(gather, RECORD_ANNOTATIONS,
                                         record_versions[RECORD_ANNOTATIONS], bytes),
                       bytes);
-        writer_u64(&w, lane->incarnation);
+        writer_u64(&w, incarnation);
         writer_u64(&w, chunk->number * ENTRIES_PER_CHUNK + i);
         writer_str(&w, chunk->annotations[i]);
         written++;
@@ -188,7 +218,7 @@ static uint64_t write_annotations(struct log_gather *gather, const struct lane *
     return written;
 }
 
-static void write_counts(struct log_gather *gather, const struct lane *lane, uint64_t first,
+static void write_counts(struct log_gather *gather, uint64_t incarnation, uint64_t first,
                          const uint32_t counts[ENTRIES_PER_CHUNK])
 {
     uint32_t bytes = 16 + ENTRIES_PER_CHUNK * sizeof(uint32_t);
@@ -196,7 +226,7 @@ static void write_counts(struct log_gather *gather, const struct lane *lane, uin
         log_gather_record(gather, RECORD_RETURN_STATE, record_versions[RECORD_RETURN_STATE], bytes),
         bytes);
 
-    writer_u64(&w, lane->incarnation);
+    writer_u64(&w, incarnation);
     writer_u64(&w, first);
     for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
         writer_u32(&w, counts[i]);
@@ -216,7 +246,7 @@ static uint64_t write_deliveries(struct log_gather *gather, const struct lane *l
         uint64_t first = p - p % ENTRIES_PER_CHUNK;
         if (!lane_counts_to_store(lane, first, counts))
             continue;
-        write_counts(gather, lane, first, counts);
+        write_counts(gather, lane->incarnation, first, counts);
         written++;
     }
     return written;
@@ -232,8 +262,8 @@ static uint64_t write_returns(struct log_gather *gather, const struct lane *lane
 
     for (const struct returned_chunk *chunk = return_counts_next(counts, from / ENTRIES_PER_CHUNK);
          chunk && chunk->number < end; chunk = return_counts_next(counts, chunk->number + 1)) {
-        write_counts(gather, lane, chunk->number * ENTRIES_PER_CHUNK, chunk->returns);
-        written += 1 + write_annotations(gather, lane, chunk);
+        write_counts(gather, lane->incarnation, chunk->number * ENTRIES_PER_CHUNK, chunk->returns);
+        written += 1 + write_annotations(gather, lane->incarnation, chunk);
     }
     return written;
 }
@@ -293,12 +323,17 @@ static uint32_t width_of(uint64_t number)
     return number == 0 ? 0 : (uint32_t)(71 - __builtin_clzll(number)) / 8;
 }
 
-static void write_chunk_holds(struct log_gather *gather, const struct stage *stage,
-                              const struct lane *lane, const struct holds *holds)
+/* What a HOLD_STATE says. */
+struct chunk_holds {
+    uint64_t first;
+    struct entry_bits held;
+    struct entry_bits delivered;
+    uint64_t until[ENTRIES_PER_CHUNK]; /* one for each bit of `held`, by the clock of the stage */
+};
+
+static void put_holds(struct log_gather *gather, const struct stage *stage, uint64_t incarnation,
+                      const struct chunk_holds *holds)
 {
-    uint64_t first = holds->number * ENTRIES_PER_CHUNK;
-    struct entry_bits delivered = redelivered_in(lane, first);
-    uint64_t until[ENTRIES_PER_CHUNK];
     uint32_t count = bits_count(&holds->held);
     uint64_t earliest = UINT64_MAX;
     uint64_t latest = 0;
@@ -307,28 +342,40 @@ static void write_chunk_holds(struct log_gather *gather, const struct stage *sta
     struct writer w;
 
     for (uint32_t i = 0; i < count; i++) {
-        until[i] = held_time_ms(holds->until[i]);
-        earliest = MIN(earliest, until[i]);
-        latest = MAX(latest, until[i]);
+        earliest = MIN(earliest, holds->until[i]);
+        latest = MAX(latest, holds->until[i]);
     }
     width = width_of(latest - earliest);
     bytes = RECORD_HOLDS_FIXED + count * width;
     w = writer_of(
         log_gather_record(gather, RECORD_HOLD_STATE, record_versions[RECORD_HOLD_STATE], bytes),
         bytes);
-    writer_u64(&w, lane->incarnation);
-    writer_u64(&w, first);
+    writer_u64(&w, incarnation);
+    writer_u64(&w, holds->first);
     writer_u64(&w, holds->held.word[0]);
     writer_u64(&w, holds->held.word[1]);
-    writer_u64(&w, delivered.word[0]);
-    writer_u64(&w, delivered.word[1]);
+    writer_u64(&w, holds->delivered.word[0]);
+    writer_u64(&w, holds->delivered.word[1]);
     writer_u64(&w, stage_wall_ms(stage, earliest));
     writer_u32(&w, width);
     writer_u32(&w, 0);
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t byte = width; byte > 0; byte--)
-            writer_u8(&w, (uint8_t)((until[i] - earliest) >> (8 * (byte - 1))));
+            writer_u8(&w, (uint8_t)((holds->until[i] - earliest) >> (8 * (byte - 1))));
     BUG_ON(w.failed || w.pos != w.end, "state of holds of %zu bytes", writer_len(&w));
+}
+
+static void write_chunk_holds(struct log_gather *gather, const struct stage *stage,
+                              const struct lane *lane, const struct holds *holds)
+{
+    uint64_t first = holds->number * ENTRIES_PER_CHUNK;
+    struct chunk_holds stored = {
+        .first = first, .held = holds->held, .delivered = redelivered_in(lane, first)};
+    uint32_t count = bits_count(&holds->held);
+
+    for (uint32_t i = 0; i < count; i++)
+        stored.until[i] = held_time_ms(holds->until[i]);
+    put_holds(gather, stage, lane->incarnation, &stored);
 }
 
 /* Until when messages are held in chunks of [from, part->next). Returns the number of records. */
@@ -382,20 +429,28 @@ static void write_receipts(struct log_gather *gather, const struct lane *lane)
     }
 }
 
+static struct writer begin_page_heads(struct log_gather *gather, uint64_t incarnation,
+                                      uint32_t pages)
+{
+    uint32_t bytes = 12 + pages * 4;
+    struct writer w = writer_of(
+        log_gather_record(gather, RECORD_PAGE_HEADS, record_versions[RECORD_PAGE_HEADS], bytes),
+        bytes);
+
+    writer_u64(&w, incarnation);
+    writer_u32(&w, pages);
+    return w;
+}
+
 /* Only a limit of bytes needs these, so other queues do not raise the format of the directory. */
 static void write_page_heads(struct log_gather *gather, const struct lane *lane,
                              const struct state_part *part)
 {
-    uint32_t bytes = 12 + part->pages * 4;
     struct writer w;
 
     if (!lane->entries.gauge || part->pages == 0)
         return;
-    w = writer_of(
-        log_gather_record(gather, RECORD_PAGE_HEADS, record_versions[RECORD_PAGE_HEADS], bytes),
-        bytes);
-    writer_u64(&w, lane->incarnation);
-    writer_u32(&w, part->pages);
+    w = begin_page_heads(gather, lane->incarnation, part->pages);
     for (uint32_t i = 0; i < part->pages; i++) {
         const struct entry_page *page = entries_page(&lane->entries, part->page_at[i]);
         struct entry_bits kept = bits_and(&page->live, &page->kept);
@@ -479,6 +534,70 @@ bool state_write_queues(struct log_gather *gather, const struct queue_host *host
         walk->slot += walk->incarnation == 0;
     }
     return true;
+}
+
+/* ---- models ---- */
+
+static void write_model_pages(struct log_gather *gather, const struct recovered_queue *model)
+{
+    size_t done = 0;
+
+    do {
+        uint32_t count = (uint32_t)MIN(model->page_count - done, (size_t)PAGES_PER_RECORD);
+        struct writer w = put_head(
+            gather, (struct state_head){.incarnation = model->incarnation,
+                                        .sequence = model->sequence,
+                                        .tail = done + count == model->page_count ? model->tail : 0,
+                                        .pages = count});
+
+        for (size_t i = done; i < done + count; i++)
+            put_page(gather, model->pages[i].first, &model->pages[i].page, &w);
+        w = begin_page_heads(gather, model->incarnation, count);
+        for (size_t i = done; i < done + count; i++)
+            writer_u32(&w, model->pages[i].page.head_bytes);
+        done += count;
+    } while (done < model->page_count);
+}
+
+/* The order of holds matters, so a record takes only neighbours with rising positions. */
+static void write_model_holds(struct log_gather *gather, const struct recovered_queue *model)
+{
+    const struct stage wall_clock = {0};
+
+    for (size_t i = 0; i < model->hold_count;) {
+        uint64_t next = model->holds[i].position;
+        struct chunk_holds holds = {.first = next - next % ENTRIES_PER_CHUNK};
+
+        for (; i < model->hold_count && model->holds[i].position >= next &&
+               model->holds[i].position < chunk_end(holds.first);
+             i++) {
+            const struct recovered_hold *hold = &model->holds[i];
+
+            holds.until[bits_count(&holds.held)] = hold->until_ms;
+            bits_set(&holds.held, (uint32_t)(hold->position - holds.first));
+            if (hold->was_delivered)
+                bits_set(&holds.delivered, (uint32_t)(hold->position - holds.first));
+            next = hold->position + 1;
+        }
+        put_holds(gather, &wall_clock, model->incarnation, &holds);
+    }
+}
+
+void state_write_paged_model(struct log_gather *gather, const struct recovered_queue *model)
+{
+    const struct entry_bits none = {0};
+
+    write_model_pages(gather, model);
+    past_write_model(gather, model);
+    for (const struct returned_chunk *chunk = return_counts_next(model->returns, 0); chunk;
+         chunk = return_counts_next(model->returns, chunk->number + 1)) {
+        write_counts(gather, model->incarnation, chunk->number * ENTRIES_PER_CHUNK, chunk->returns);
+        (void)write_annotations(gather, model->incarnation, chunk);
+    }
+    for (const struct keyed_chunk *chunk = message_keys_next(model->keys, 0); chunk;
+         chunk = message_keys_next(model->keys, chunk->number + 1))
+        state_write_keys(gather, model->incarnation, chunk, &none);
+    write_model_holds(gather, model);
 }
 
 /* ---- the catalog ---- */

@@ -13,6 +13,12 @@
 bool state_write_queues(struct log_gather *gather, const struct queue_host *host,
                         struct queue_walk *walk, uint32_t slots, uint64_t max_items);
 
+struct recovered_queue;
+
+/* Writes a replayed lane as one that was never replicated. Of its messages only those in pages count. A standby's checkpoints
+ * are written so, and lose whatever a model has and this function leaves out. */
+void state_write_paged_model(struct log_gather *gather, const struct recovered_queue *model);
+
 /* All that is durable in the working view. `captured`: log_next_id of the stream that gets the catalog's
  * records. Thread: the catalog's writer. */
 void state_write_catalog(struct log_gather *gather, const struct catalog *catalog,

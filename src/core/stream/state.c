@@ -52,14 +52,13 @@ static void put_fresh_chunks(struct state_writer *to)
     }
 }
 
-static void put_stream(struct state_writer *to, const struct stream_queue *stream)
+static void put_stream(struct state_writer *to, const struct tape *tape, uint64_t copy_id)
 {
-    const struct tape *tape = to->tape = &stream->tape;
-
+    to->tape = tape;
     put(to, (struct tape_change){.kind = CHANGE_RESET,
                                  .numbers = {tape->first_number, tape_start(tape)}});
-    if (stream->queue.copy_id != 0)
-        put(to, (struct tape_change){.kind = CHANGE_NAMED, .numbers = {stream->queue.copy_id}});
+    if (copy_id != 0)
+        put(to, (struct tape_change){.kind = CHANGE_NAMED, .numbers = {copy_id}});
     for (uint32_t i = 0; i < tape->segments.count; i++)
         put(to, tape_segment_change(tape_segment(tape, i)));
     for (uint32_t i = 0; i < tape->terms.count; i++) {
@@ -86,10 +85,17 @@ bool streams_write_state(struct log_gather *gather, const struct queue_host *hos
         const struct queue *queue = queue_table_get(host->table, *slot);
         const struct stream_queue *stream = queue ? stream_of(queue) : NULL;
         if (stream && stream->tape.sequence > 0)
-            put_stream(&to, stream);
+            put_stream(&to, &stream->tape, stream->queue.copy_id);
     }
     gather->is_vital = false;
     return *slot >= slots;
+}
+
+void streams_write_tape(struct log_gather *gather, const struct tape *tape)
+{
+    gather->is_vital = true;
+    put_stream(&(struct state_writer){.gather = gather}, tape, 0);
+    gather->is_vital = false;
 }
 
 int streams_mark_state(struct log_marker *marker, struct str payload)

@@ -8,6 +8,8 @@
 /* Write the streams in the slots [*slot, slots), until there are about `max_items` records. True: all are written. */
 bool streams_write_state(struct log_gather *gather, const struct queue_host *host, uint32_t *slot,
                          uint32_t slots, uint64_t max_items);
+/* Writes a tape that belongs to no queue, as a stream that is not replicated. */
+void streams_write_tape(struct log_gather *gather, const struct tape *tape);
 /* The log_mark_fn of RECORD_STREAM_STATE. */
 int streams_mark_state(struct log_marker *marker, struct str payload);
 

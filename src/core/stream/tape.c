@@ -100,20 +100,36 @@ uint64_t tape_stage(struct tape *tape, struct tape_change change)
     return id;
 }
 
-static void stage_pieces(struct tape *tape, const struct fresh_chunk *chunk)
+static void stage_pieces(struct tape *tape, const struct fresh_chunk *chunk, uint64_t position)
 {
-    struct tape_change piece = {.kind = CHANGE_PIECE,
-                                .numbers = {tape->end.position, chunk->bytes}};
+    struct tape_change piece = {.kind = CHANGE_PIECE, .numbers = {position, chunk->bytes}};
     uint32_t most = log_record_max(tape->stage->stream->log) - tape_change_size(&piece);
 
     for (uint32_t at = 0; at < chunk->bytes; at += most) {
-        struct tape_record record = {.position = tape->end.position,
-                                     .bytes = MIN(most, chunk->bytes - at)};
+        struct tape_record record = {.position = position, .bytes = MIN(most, chunk->bytes - at)};
         piece.numbers[2] = at;
         piece.bytes = str_of(chunk->data + at, record.bytes);
         record.id = tape_stage(tape, piece);
         *RING_PUSH(&tape->records, struct tape_record) = record;
     }
+}
+
+void tape_restage(struct tape *tape, struct stage *stage)
+{
+    tape->stage = stage;
+    tape->records.count = 0;
+    for (uint32_t i = 0; i < tape->fresh.count; i++) {
+        struct fresh_chunk *chunk = tape_fresh(tape, i);
+        uint64_t position = chunk->end.position - chunk->bytes;
+
+        if (chunk_header_read(chunk->data).type == CHUNK_LOST)
+            *RING_PUSH(&tape->records, struct tape_record) =
+                (struct tape_record){0, position, chunk->bytes};
+        else
+            stage_pieces(tape, chunk, position);
+        chunk->is_renumbered = false;
+    }
+    tape->stage = NULL;
 }
 
 struct tape_change tape_segment_change(const struct tape_segment *segment)
@@ -158,7 +174,7 @@ void tape_append(struct tape *tape, struct fresh_chunk *chunk)
     struct chunk_header header = chunk_header_read(chunk->data);
 
     if (tape->stage)
-        stage_pieces(tape, chunk);
+        stage_pieces(tape, chunk, tape->end.position);
     if (header.type != CHUNK_LOST)
         note_term(tape, header.term);
     move_end_behind(tape, chunk, &header);

@@ -156,6 +156,8 @@ bool tape_renumber_last(struct tape *tape, uint64_t offset);
 
 /* Stage a record, unless this is a replay. Returns its id. */
 uint64_t tape_stage(struct tape *tape, struct tape_change change);
+/* Writes the fresh chunks of a replayed tape to another log, to which the tape refers from then on. */
+void tape_restage(struct tape *tape, struct stage *stage);
 struct tape_change tape_segment_change(const struct tape_segment *segment);
 struct tape_segment tape_segment_of(const struct tape_change *change);
 

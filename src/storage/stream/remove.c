@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/stream/archive_internal.h"
+#include "storage/stream/sweep.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -106,10 +107,9 @@ static int put_aside(struct disk *disk, const char *name)
     return disk_rename(disk, name, aside);
 }
 
-void archive_sweep(struct archive *archive, struct archive_range *kept, size_t count,
-                   bool puts_aside)
+void archive_sweep_disk(struct disk *disk, struct archive_range *kept, size_t count,
+                        bool puts_aside)
 {
-    struct disk *disk = archive->settings.disk;
     struct sweep sweep = {.kept = kept, .count = count};
     char name[DISK_NAME_MAX];
 
@@ -121,4 +121,10 @@ void archive_sweep(struct archive *archive, struct archive_range *kept, size_t c
         complain(name, puts_aside ? put_aside(disk, name) : disk_unlink(disk, name));
     }
     mem_free(sweep.strays.items);
+}
+
+void archive_sweep(struct archive *archive, struct archive_range *kept, size_t count,
+                   bool puts_aside)
+{
+    archive_sweep_disk(archive->settings.disk, kept, count, puts_aside);
 }
