@@ -17,6 +17,7 @@ ORDERS = {
     "broker": "policy state session commit events metadata limits remote stats exchange ops control node",
     "proto/mqtt": "codec store conn",
     "links": "client endpoint run",
+    "backup": "objects repository standby",
     "admin": "json request http totals views definitions findings metrics jobs api server",
     "admin/api": "access messaging node",
     "server": "settings config node cluster process",

@@ -190,7 +190,7 @@ static bool is_held(const struct backup *backup, uint64_t incarnation)
 }
 
 /* The other parts know only the names of these queues. */
-static void name_lacking_queues(struct backup *backup)
+void backup_name_lacking_queues(struct backup *backup)
 {
     const char *key;
     json_t *title;
@@ -231,7 +231,7 @@ int backup_open(const char *path, bool takes_rest, struct backup *out,
         rc = choose(out, path, failure);
     if (takes_rest && out->is_of_cluster && damage_is_error(rc) && choose_rest(out)) {
         lines_add(&out->lacks, "%s", failure->text);
-        name_lacking_queues(out);
+        backup_name_lacking_queues(out);
         rc = 0;
     }
     if (rc != 0)
@@ -278,7 +278,10 @@ int backup_contents(const struct backup_part *part, struct contents **out,
     int rc = contents_open(view_new(part->directory->disk, DISK_READ_ONLY, part->manifest), out,
                            failure);
 
-    return rc == 0 ? 0 : backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+    if (rc != 0)
+        return backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+    (*out)->must_stop = part->directory->is_unreachable;
+    return 0;
 }
 
 /* ---- damaged parts ---- */
@@ -332,6 +335,7 @@ int backup_examine(const struct backup_part *part, struct examined_part *out,
                           &out->contents, failure);
     if (rc != 0)
         return backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+    out->contents->must_stop = part->directory->is_unreachable;
     out->contents->lacks_records |= ends_early(part->manifest, out->contents->log);
     if (out->contents->lacks_records)
         compare_lengths(part->manifest, out);

@@ -28,6 +28,8 @@ struct backup {
 MUST_CHECK int backup_open(const char *path, bool takes_rest, struct backup *out,
                            struct backup_failure *failure);
 void backup_close(struct backup *backup);
+/* Adds the queues that none of its parts holds to `lacks`. */
+void backup_name_lacking_queues(struct backup *backup);
 
 /* Does this part have the queue's messages? Of all parts at most one says so. */
 bool backup_holds(const struct backup *backup, const struct backup_part *part,

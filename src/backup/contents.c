@@ -103,12 +103,15 @@ static int compare_queues(const void *left, const void *right)
 static int replay_tape(struct contents *contents, struct stored_queue *queue,
                        struct log_error *error)
 {
-    queue->tape = mem_alloc(sizeof *queue->tape);
+    struct replayed_tape replayed = {mem_alloc(sizeof *queue->tape), queue->vhost, queue->name, 0,
+                                     NULL};
+    int rc;
+
+    queue->tape = replayed.tape;
     tape_init(queue->tape, queue->incarnation, NULL, &contents->totals);
-    return stream_replay_tape(
-        contents->recovery.streams,
-        &(struct replayed_tape){queue->tape, queue->vhost, queue->name, 0, NULL}, contents->log,
-        error);
+    rc = stream_replay_tape(contents->recovery.streams, &replayed, contents->log, error);
+    queue->copy_id = replayed.copy_id;
+    return rc;
 }
 
 static int find_queues(struct contents *contents, struct log_error *error)

@@ -20,6 +20,7 @@ struct stored_queue {
     enum queue_type type;
     bool auto_delete;
     struct tape *tape; /* of a stream; else NULL */
+    uint64_t copy_id;  /* of a stream that is replicated */
     uint64_t
         backed_up; /* in a damaged backup: the messages that its manifest promises; 0: unknown */
 };

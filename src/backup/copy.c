@@ -187,6 +187,24 @@ int copy_more(struct copier *copier, const struct copy_end *from, const struct c
     return rc;
 }
 
+int copy_to_memory(struct copier *copier, const struct copy_end *from, struct backup_range *range,
+                   uint8_t *data, struct backup_failure *failure)
+{
+    struct backup_range done = {.offset = range->offset, .crc = RANGE_CRC_SEED};
+    int rc = 0;
+
+    while (done.bytes < range->bytes && rc == 0) {
+        struct step step = {0};
+
+        rc = read_step(copier, from, copier->buffers[0], &done, range->bytes - done.bytes, &step,
+                       failure);
+        if (step.data)
+            memcpy(data + (step.offset - range->offset), step.data, step.bytes);
+    }
+    range->crc = done.crc;
+    return rc;
+}
+
 int copy_checked(struct copier *copier, const struct copy_end *from, const struct copy_end *to,
                  const struct backup_ranges *ranges, struct backup_failure *failure)
 {
@@ -194,7 +212,7 @@ int copy_checked(struct copier *copier, const struct copy_end *from, const struc
 
     for (size_t i = 0; i < ranges->count && rc == 0; i++) {
         const struct backup_range *wanted = &ranges->all[i];
-        struct backup_range found = {wanted->offset, 0, RANGE_CRC_SEED};
+        struct backup_range found = {.offset = wanted->offset, .crc = RANGE_CRC_SEED};
 
         rc = copy_more(copier, from, to, &found, wanted->bytes, failure);
         if (rc == 0 && found.crc != wanted->crc)

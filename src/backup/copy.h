@@ -57,7 +57,12 @@ MUST_CHECK int copy_more(struct copier *copier, const struct copy_end *from,
                          const struct copy_end *to, struct backup_range *range, uint64_t bytes,
                          struct backup_failure *failure);
 
-/* The same for all ranges of a piece. ERR_CORRUPT also: one has not its checksum. */
+/* Reads `range` into `data`, and sets its checksum. The errors are the same. */
+MUST_CHECK int copy_to_memory(struct copier *copier, const struct copy_end *from,
+                              struct backup_range *range, uint8_t *data,
+                              struct backup_failure *failure);
+
+/* Like copy_more, for all ranges of a piece. ERR_CORRUPT also: one has not its checksum. */
 MUST_CHECK int copy_checked(struct copier *copier, const struct copy_end *from,
                             const struct copy_end *to, const struct backup_ranges *ranges,
                             struct backup_failure *failure);

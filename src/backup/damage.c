@@ -25,7 +25,7 @@ static int survey_range(struct copier *copier, const struct copy_end *from,
                         const struct backup_piece *piece, const struct backup_range *range,
                         struct backup_damage *damage, struct backup_failure *failure)
 {
-    struct backup_range found = {range->offset, 0, RANGE_CRC_SEED};
+    struct backup_range found = {.offset = range->offset, .crc = RANGE_CRC_SEED};
     int rc = copy_more(copier, from, NULL, &found, range->bytes, failure);
     uint64_t bit;
 

@@ -81,8 +81,13 @@ static int mark(int directory, const char *marker)
     return fsync(directory) == 0 ? 0 : -errno;
 }
 
-static int refuse_content(const char *path, struct backup_failure *failure)
+static int refuse_content(const char *path, const char *marker, struct backup_failure *failure)
 {
+    if (strcmp(marker, REPOSITORY_MARKER) == 0 && directory_has_backup(path))
+        return backup_fail(
+            failure, ERR_NOT_EMPTY,
+            "'%s' holds a plain backup; encrypted and scheduled backups need another directory",
+            path);
     if (directory_has(path, NODE_MARKER))
         return backup_fail(failure, ERR_NOT_EMPTY,
                            "'%s' holds the backup of one node; name another directory", path);
@@ -99,7 +104,7 @@ static int claim_open(const char *path, int fd, const char *marker, struct backu
     int rc = fstat(fd, &status) == 0 ? directory_check_empty(path) : -errno;
 
     if (rc == ERR_NOT_EMPTY && !directory_has(path, marker))
-        return refuse_content(path, failure);
+        return refuse_content(path, marker, failure);
     if (rc == 0 || rc == ERR_NOT_EMPTY) {
         if (status.st_uid != geteuid())
             return backup_fail(failure, ERR_REFUSED,
@@ -211,6 +216,7 @@ bool directory_has_backup(const char *path)
     struct search search = {path, false};
 
     return directory_has(path, NODE_MARKER) || directory_has(path, CLUSTER_MARKER) ||
+           directory_has(path, REPOSITORY_MARKER) ||
            (directory_each(path, look_for_backup, &search) == 0 && search.is_found);
 }
 

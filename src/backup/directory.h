@@ -9,6 +9,8 @@
 #define NODE_MARKER "tokkimq.backup"
 /* The same in a cluster's backup, which has a directory for each node. */
 #define CLUSTER_MARKER "tokkimq.cluster-backup"
+/* The same in a repository. */
+#define REPOSITORY_MARKER "tokkimq.repository"
 
 /* Owner: who opened it. Thread: one. Freed by: directory_close. */
 struct backup_directory {
@@ -20,6 +22,8 @@ struct backup_directory {
     uint64_t last_generation;     /* of all, also of those that cannot be read */
     int damage_rc;                /* of one that cannot be read; or 0 ... */
     struct backup_failure damage; /* ... and why */
+    /* A part in a repository has this flag, which is set when its store fails. */
+    const _Atomic bool *is_unreachable;
 };
 
 bool directory_has(const char *path, const char *name);

@@ -120,8 +120,11 @@ static json_t *describe_piece(const struct backup_piece *piece)
 
     for (size_t i = 0; i < piece->ranges.count; i++) {
         const struct backup_range *range = &piece->ranges.all[i];
-        json_array_append_new(ranges, json_pack("[I, I, I]", (json_int_t)range->offset,
-                                                (json_int_t)range->bytes, (json_int_t)range->crc));
+        json_array_append_new(ranges,
+                              json_pack(range->object.tag != 0 ? "[I, I, I, I, I]" : "[I, I, I]",
+                                        (json_int_t)range->offset, (json_int_t)range->bytes,
+                                        (json_int_t)range->crc, (json_int_t)range->object.backup,
+                                        (json_int_t)range->object.tag));
     }
     return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:o}", "name", piece->name, "file",
                      piece->file, "head", piece->is_head, "size", (json_int_t)piece->size,
@@ -175,16 +178,22 @@ bool manifest_knows_name(const char *name)
 static bool read_ranges(json_t *ranges, struct backup_piece *piece)
 {
     for (size_t i = 0; i < json_array_size(ranges); i++) {
+        json_t *range = json_array_get(ranges, i);
+        json_int_t backup = 0;
+        json_int_t tag = 0;
         json_int_t offset;
         json_int_t bytes;
         json_int_t crc;
 
-        if (json_unpack(json_array_get(ranges, i), "[I, I, I!]", &offset, &bytes, &crc) != 0 ||
+        if (json_unpack(range, json_array_size(range) > 3 ? "[I, I, I, I, I!]" : "[I, I, I!]",
+                        &offset, &bytes, &crc, &backup, &tag) != 0 ||
             offset < (json_int_t)ranges_end(&piece->ranges) || bytes <= 0 ||
             bytes > (json_int_t)piece->size - offset || crc < 0 || crc > UINT32_MAX)
             return false;
-        ranges_push(&piece->ranges,
-                    (struct backup_range){(uint64_t)offset, (uint64_t)bytes, (uint32_t)crc});
+        ranges_push(&piece->ranges, (struct backup_range){(uint64_t)offset,
+                                                          (uint64_t)bytes,
+                                                          (uint32_t)crc,
+                                                          {(uint64_t)backup, (uint64_t)tag}});
     }
     return piece->ranges.count > 0;
 }

@@ -15,10 +15,17 @@
 
 #define RANGE_CRC_SEED UINT32_MAX
 
+/* Names an object of a repository. */
+struct object_id {
+    uint64_t backup; /* the number of the backup that has written it */
+    uint64_t tag;    /* random */
+};
+
 struct backup_range {
     uint64_t offset;
     uint64_t bytes;
     uint32_t crc;
+    struct object_id object; /* In a repository this object has the bytes; elsewhere it is all 0. */
 };
 
 /* Sorted by offset, and none overlaps another, unless a function says otherwise. Freed by: mem_free of `all`. */
@@ -47,6 +54,7 @@ struct manifest {
      *     node directory run     texts: the node's name, its data directory's id, and which start of it
      *     time_ms                when the state was pinned
      *     lengths                queues with messages: by incarnation, what people call them and how many they have
+     *     lineage                in a repository: a text that stays the same while each log continues the one before
      * and in the part of a cluster's backup:
      *     set nodes              a text that all parts have, and the names of their nodes
      *     left_out               queues that another node leads: by incarnation, what people call them

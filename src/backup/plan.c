@@ -60,7 +60,8 @@ void ranges_subtract(const struct backup_ranges *wanted, const struct backup_ran
                 next++;
             to = next < held->count ? MIN(end, held->all[next].offset) : end;
             if (from < to)
-                ranges_push(out, (struct backup_range){from, to - from, RANGE_CRC_SEED});
+                ranges_push(out, (struct backup_range){
+                                     .offset = from, .bytes = to - from, .crc = RANGE_CRC_SEED});
             from = to < end ? range_end(&held->all[next]) : end;
         }
     }
@@ -120,7 +121,8 @@ static void note_extent(void *context, const struct log_extent *extent)
 
     BUG_ON(!piece, "%s was replayed and is not pinned", extent->name);
     ranges_push(&piece->ranges,
-                (struct backup_range){from, (extent->bytes > 0 ? to : piece->size) - from, 0});
+                (struct backup_range){.offset = from,
+                                      .bytes = (extent->bytes > 0 ? to : piece->size) - from});
 }
 
 static void plan_log(const struct manifest *pinned, struct contents *contents,
@@ -156,12 +158,12 @@ static void plan_stream_file(const struct archive_file *file, struct manifest *p
 
     archive_file_name(file, name);
     piece = manifest_add(plan, name, size);
-    ranges_push(&piece->ranges,
-                (struct backup_range){file->head_bytes, size - file->head_bytes, 0});
+    ranges_push(&piece->ranges, (struct backup_range){.offset = file->head_bytes,
+                                                      .bytes = size - file->head_bytes});
     piece = manifest_add(plan, name, size);
     piece->is_head = true;
     piece->version = size;
-    ranges_push(&piece->ranges, (struct backup_range){0, file->head_bytes, 0});
+    ranges_push(&piece->ranges, (struct backup_range){.bytes = file->head_bytes});
 }
 
 static void plan_stream(const struct tape *tape, struct manifest *plan)

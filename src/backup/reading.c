@@ -11,6 +11,13 @@
 
 #define CHUNK_READ_BYTES (1024U * 1024U)
 
+static int check_stop(const struct contents *contents, struct backup_failure *failure)
+{
+    return contents->must_stop && *contents->must_stop
+               ? backup_fail(failure, ERR_STOPPED, "it was interrupted")
+               : 0;
+}
+
 /* `failure` has the damage. */
 static int skip_or_fail(struct contents *contents)
 {
@@ -23,6 +30,9 @@ static int complain(struct contents *contents, uint64_t id, const char *what,
 {
     struct log_error error = {0};
 
+    /* What an unreachable store has not delivered is not damaged. */
+    if (check_stop(contents, failure) != 0)
+        return ERR_STOPPED;
     log_locate(contents->log, id, &error);
     if (error.file[0] == '\0')
         (void)backup_fail(failure, ERR_CORRUPT, "%s is missing", what);
@@ -30,13 +40,6 @@ static int complain(struct contents *contents, uint64_t id, const char *what,
         (void)backup_fail(failure, ERR_CORRUPT, "%s is damaged (file %s, offset %llu)", what,
                           error.file, (unsigned long long)error.offset);
     return skip_or_fail(contents);
-}
-
-static int check_stop(const struct contents *contents, struct backup_failure *failure)
-{
-    return contents->must_stop && *contents->must_stop
-               ? backup_fail(failure, ERR_STOPPED, "it was interrupted")
-               : 0;
 }
 
 /* ---- entries ---- */

@@ -6,6 +6,7 @@
  * working directory meanwhile, and is never looked up by its name again. */
 #include "backup/restore.h"
 
+#include "backup/owner.h"
 #include "backup/plan.h"
 #include "backup/view.h"
 #include "base/err.h"
@@ -168,6 +169,11 @@ static void renew(void *context, const struct catalog_command *command)
         (void)stage_catalog(&renewal->stage, command);
 }
 
+static bool is_of_cluster(const struct restoring *restoring)
+{
+    return manifest_text(restoring->part->manifest, "set")[0] != '\0';
+}
+
 static void stage_renewal(const struct restoring *restoring, const struct recovery *recovery,
                           struct log *log)
 {
@@ -177,14 +183,18 @@ static void stage_renewal(const struct restoring *restoring, const struct recove
         .last_incarnation =
             MAX(recovery->last_incarnation, catalog_last_incarnation(recovery->catalog)),
     };
+    const struct catalog_command removal = owner_removal();
 
-    catalog_emit(recovery->catalog, renew, &renewal);
+    if (owner_is_in(recovery->catalog))
+        (void)stage_catalog(&renewal.stage, &removal);
+    if (is_of_cluster(restoring))
+        catalog_emit(recovery->catalog, renew, &renewal);
     log_submit(renewal.stage.stream);
 }
 
-static bool is_of_cluster(const struct restoring *restoring)
+static bool needs_renewal(const struct restoring *restoring, const struct contents *contents)
 {
-    return manifest_text(restoring->part->manifest, "set")[0] != '\0';
+    return is_of_cluster(restoring) || owner_is_in(contents->recovery.catalog);
 }
 
 /* After damage, a start of the log writes the format file anew, and puts the checkpoint's copy in its place.
@@ -213,7 +223,7 @@ static int start_log_once(struct restoring *restoring, const struct contents *co
         rc = log_replay(log, NULL, NULL, &error);
     if (rc == 0)
         rc = log_start(log, &error);
-    if (rc == 0 && is_of_cluster(restoring)) {
+    if (rc == 0 && needs_renewal(restoring, contents)) {
         stage_renewal(restoring, &contents->recovery, log);
         rc = log_step(log);
     }
@@ -294,7 +304,7 @@ static int fill(struct restoring *restoring, const struct contents *contents, bo
     if (rc != 0)
         return complain(restoring, rc);
     rc = copy_pieces(restoring, contents, work);
-    if (rc == 0 && (mends || is_of_cluster(restoring)))
+    if (rc == 0 && (mends || needs_renewal(restoring, contents)))
         rc = start_log_once(restoring, contents, work);
     else
         disk_free(work);

@@ -4,6 +4,7 @@
 #define TOKKI_BACKUP_TAKE_H
 
 #include "backup/copy.h"
+#include "backup/settings.h"
 #include "broker/state/node.h"
 
 /* How the nodes of a cluster come to pin one state (README.md, invariant 12). A result other than 0 ends the backup. */
@@ -18,13 +19,15 @@ struct backup_meeting {
 
 /* All is borrowed. */
 struct backup_order {
-    const char *path;      /* absolute */
+    const char *path;      /* absolute, or s3://... */
     const char *node_name; /* of this node */
     const char *data_dir;
     uint64_t rate;   /* bytes in a second; 0: no limit */
     bool verifies;   /* it reads all files that it keeps of the last backup, not only some */
     const char *set; /* NULL: the backup of this node alone. Else of a cluster ... */
     json_t *nodes;   /* ... and the names of the nodes that take part */
+    const struct backup_settings *settings;
+    uint64_t number; /* of the backup in its repository; 0: `path` is a plain directory */
     const struct backup_meeting *meeting; /* NULL: it pins as soon as it can */
     /* Exports the definitions of the pinned state. The result is the caller's. */
     json_t *(*describe)(const struct node *node, const struct catalog *catalog);

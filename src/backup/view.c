@@ -2,6 +2,7 @@
 /* What no range has reads as zeros, so nothing that a manifest does not vouch for is ever seen. */
 #include "backup/view.h"
 
+#include "backup/plan.h"
 #include "base/mem.h"
 
 #include <errno.h>
@@ -9,6 +10,7 @@
 struct view {
     struct disk disk;
     struct disk *below;
+    struct disk *streams;
     unsigned flags;
     const struct manifest *manifest;
     const struct backup_damage *damage; /* or NULL */
@@ -55,8 +57,8 @@ static int view_open(struct disk *disk, const char *name, unsigned flags, struct
 
         own->sources[i].piece = piece;
         if (piece)
-            rc = disk_open(view->below, piece->file, view->flags & (flags | DISK_READ_ONLY),
-                           &own->sources[i].file);
+            rc = disk_open(piece_is_of_stream(piece) ? view->streams : view->below, piece->file,
+                           view->flags & (flags | DISK_READ_ONLY), &own->sources[i].file);
         if (view->damage && damage_is_error(rc)) {
             own->sources[i].file = NULL;
             rc = 0;
@@ -219,8 +221,13 @@ struct disk *view_new(struct disk *below, unsigned flags, const struct manifest 
 {
     struct view *view = mem_alloc(sizeof *view);
 
-    *view = (struct view){{.ops = &view_ops}, below, flags, manifest, NULL, NULL};
+    *view = (struct view){{.ops = &view_ops}, below, below, flags, manifest, NULL, NULL};
     return &view->disk;
+}
+
+void view_set_stream_disk(struct disk *view, struct disk *disk)
+{
+    CONTAINER_OF(view, struct view, disk)->streams = disk;
 }
 
 void view_limit_rate(struct disk *view, struct copier *copier)

@@ -16,6 +16,8 @@ MUST_CHECK struct disk *view_new(struct disk *below, unsigned flags,
 struct disk *view_new_of_damaged(struct disk *below, const struct manifest *manifest,
                                  const struct backup_damage *damage);
 
+/* The pieces of streams lie on `disk`, which is borrowed, and not with the others. */
+void view_set_stream_disk(struct disk *view, struct disk *disk);
 /* From now on the view reads at the rate of `copier`, which it borrows. One thread at a time may use the two. */
 void view_limit_rate(struct disk *view, struct copier *copier);
 

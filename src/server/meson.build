@@ -54,6 +54,7 @@ server_sources += files(
   'node/rabbitmq_data.c',
   'node/reset_guard.c',
   'node/served_node.c',
+  'node/standby_start.c',
   'node/store.c',
   'node/stream_directory.c',
   'process/detach.c',

@@ -40,6 +40,7 @@
     X(vhost_contents_routes) \
     X(definitions_routes) \
     X(backup_routes) \
+    X(standby_routes) \
     X(shovel_and_federation_routes) \
     X(policy_routes) \
     X(policy_preview_routes) \

@@ -139,6 +139,21 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues have too few replicas",
         .detail = "Replicas in sync: {synchronised_replicas} of {replicas}.",
         .advice = "Redundancy is reduced until replicas are added."},
+    [FINDING_BACKUP_REFUSED] = {
+        .kind = "backup", .cause = "refused", .object = ABOUT_CLUSTER, .is_critical = true,
+        .end_s = 5, .is_seen_by_all = true,
+        .title = "The place for backups belongs to another cluster",
+        .title_of_many = "The place for backups belongs to another cluster",
+        .detail = "Last error: {error}",
+        .advice = "If a standby was promoted, keep clients away from here. Otherwise name another place."},
+    [FINDING_BACKUP_OVERDUE] = {
+        .kind = "backup", .cause = "overdue", .object = ABOUT_CLUSTER,
+        .end_s = 5, .is_seen_by_all = true,
+        .figures = {"seconds"},
+        .title = "No backup for {seconds}",
+        .title_of_many = "No backup for {seconds}",
+        .detail = "Last error: {error}",
+        .advice = "Check the store, and that every queue has a leader."},
     [FINDING_MEMORY_FORECAST] = {
         .kind = "alarm_forecast", .cause = "memory", .object = ABOUT_NODE,
         .begin_s = 75, .end_s = 30,

@@ -4,6 +4,7 @@
 
 #include "admin/findings/announcer.h"
 #include "admin/findings/symptoms.h"
+#include "admin/request/first_node.h"
 #include "admin/request/missing_nodes.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -105,25 +106,10 @@ json_t *findings_of_cluster(const struct request *request, const struct row_choi
     return rows;
 }
 
-static bool is_first_running(const struct node *node)
-{
-    struct peer_facts facts;
-    struct reclaim_pin pin;
-    struct hamt_iter iter;
-    bool is_first = true;
-
-    reclaim_pin(node->reclaim, &pin);
-    peers_iter_init(&iter, node);
-    while (is_first && peer_next(&iter, &facts))
-        is_first = facts.home >= node->home || !peer_is_heard(node, facts.home);
-    reclaim_unpin(node->reclaim, &pin);
-    return is_first;
-}
-
 void findings_count(const struct request *request, uint64_t counts[FINDING_TYPES])
 {
     struct findings *findings = request->findings;
-    bool is_first = is_first_running(request->node);
+    bool is_first = node_is_first_running(request->node);
 
     memset(counts, 0, FINDING_TYPES * sizeof *counts);
     pthread_mutex_lock(&findings->mutex);

@@ -4,6 +4,8 @@
 
 #include "admin/http/open_ports.h"
 #include "admin/views/copies.h"
+#include "backup/repository/status.h"
+#include "backup/settings.h"
 #include "base/mem.h"
 #include "broker/limits/entry.h"
 #include "broker/limits/share.h"
@@ -22,6 +24,8 @@
 #define ALARM_SOON_S 7200
 #define CERTIFICATE_SOON_S (30LL * 86400)
 #define CERTIFICATES_KEPT_MS 30000U
+/* A backup is overdue after two intervals and so much more. */
+#define BACKUP_GRACE_S 10U
 #define NO_VHOST str_of(NULL, 0)
 
 /* ---- alarms ---- */
@@ -245,6 +249,28 @@ static void add_links(struct node *node, struct listing *symptoms, enum bridge_g
     str_free(array);
 }
 
+/* ---- backups ---- */
+
+/* Under a pin. */
+static void add_backups(const struct request *request, struct listing *symptoms)
+{
+    const struct backup_facts facts = backup_status_get(request->program->backup_status);
+    uint64_t age_s = backup_age_s(&facts);
+    struct symptom *symptom;
+
+    if (facts.role != BACKUP_ROLE_SCHEDULED ||
+        (!facts.is_refused &&
+         age_s <= 2ULL * request->program->backup->interval_s + BACKUP_GRACE_S))
+        return;
+    symptom =
+        symptom_add(symptoms, facts.is_refused ? FINDING_BACKUP_REFUSED : FINDING_BACKUP_OVERDUE,
+                    NO_VHOST, node_cluster_name(request->node));
+    symptom->figures[0] = (double)age_s;
+    symptom->note =
+        listing_keep(symptoms, facts.error.text[0] != '\0' ? str_from_c(facts.error.text)
+                                                           : STR("none on this node"));
+}
+
 void symptoms_add_of_node(struct request *request, struct symptom_memory *memory,
                           struct listing *symptoms)
 {
@@ -255,6 +281,7 @@ void symptoms_add_of_node(struct request *request, struct symptom_memory *memory
     reclaim_pin(node->reclaim, &pin);
     all_run = add_nodes(node, symptoms);
     add_vhosts(node, symptoms);
+    add_backups(request, symptoms);
     reclaim_unpin(node->reclaim, &pin);
     add_replicas(request, memory, all_run, symptoms);
     add_alarms(node, symptoms);

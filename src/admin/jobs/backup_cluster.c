@@ -81,7 +81,7 @@ json_t *backup_cluster_id(const struct node *node)
 }
 
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
-                             struct backup_failure *failure)
+                             bool is_for_repository, struct backup_failure *failure)
 {
     json_t *answers = program->send_on(program->program, NULL, "GET", BACKUP_PART_PATH, NULL);
     json_t *nodes = json_pack("[o]", json_of_text(program->node_name));
@@ -91,15 +91,22 @@ json_t *backup_cluster_nodes(const struct program_access *program, const struct 
         const json_t *answer = json_array_get(answers, i);
         const json_t *body = json_object_get(answer, "body");
         json_t *name = json_object_get(body, "node");
+        bool is_member = json_is_string(name) && json_equal(id, json_object_get(body, "cluster"));
 
-        if (json_is_string(name) && json_equal(id, json_object_get(body, "cluster")))
+        if (is_member)
             json_array_append(nodes, name);
-        if (json_count(answer, "status") != 404)
+        if (is_member && is_for_repository && !json_object_get(body, "has_repositories"))
+            (void)backup_fail(
+                failure, 0,
+                "node %s runs a version without S3, encrypted and scheduled backups; upgrade it",
+                json_string_value(name));
+        else if (json_count(answer, "status") != 404)
             continue;
-        (void)backup_fail(
-            failure, 0,
-            "a node of the cluster runs a version without backups; upgrade it, or back "
-            "up single nodes with --local");
+        else
+            (void)backup_fail(
+                failure, 0,
+                "a node of the cluster runs a version without backups; upgrade it, or back "
+                "up single nodes with --local");
         json_decref(nodes);
         nodes = NULL;
     }
@@ -275,7 +282,7 @@ static int take_own_part(struct coordinator *self, struct node *node)
     int rc;
 
     order.meeting = &meeting;
-    rc = backup_take(node, &order, self->progress, &claims, self->failure);
+    rc = backup_write_part(node, &order, self->progress, &claims, self->failure);
     if (rc == 0)
         json_array_append_new(self->claims, claims);
     else if (!self->has_other_failed)
@@ -346,21 +353,21 @@ static int try_once(struct coordinator *self, struct node *node)
     const struct backup_order *order = self->order;
     int rc;
 
-    self->request =
-        json_pack("{s:o, s:s, s:s, s:I, s:O, s:b, s:b}", "cluster", backup_cluster_id(node), "id",
-                  order->set, "path", order->path, "rate", (json_int_t)order->rate, "nodes",
-                  order->nodes, "waits", true, "verify", order->verifies);
+    self->request = json_pack("{s:o, s:s, s:s, s:I, s:O, s:b, s:b, s:I}", "cluster",
+                              backup_cluster_id(node), "id", order->set, "path", order->path,
+                              "rate", (json_int_t)order->rate, "nodes", order->nodes, "waits", true,
+                              "verify", order->verifies, "number", (json_int_t)order->number);
     self->started = 1;
     self->waiting = json_array();
-    self->claims = json_array();
+    json_array_clear(self->claims);
     json_array_clear(self->older);
     rc = take_parts(self, node);
     if (rc != 0)
         stop_others(self);
-    settle(self, rc == 0);
+    if (order->number == 0) /* In a repository, the commit is the second phase. */
+        settle(self, rc == 0);
     json_decref(self->request);
     json_decref(self->waiting);
-    json_decref(self->claims);
     if (self->was_too_slow)
         return ERR_AGAIN;
     return rc == ERR_AGAIN ? ERR_REFUSED : rc;
@@ -369,7 +376,7 @@ static int try_once(struct coordinator *self, struct node *node)
 /* Each try has an id of its own, so that a part which an earlier one has left behind completes no later one. */
 int backup_cluster_take(const struct program_access *program, struct node *node,
                         const struct backup_order *order, struct backup_progress *progress,
-                        json_t *older, struct backup_failure *failure)
+                        json_t *older, json_t *claims, struct backup_failure *failure)
 {
     struct backup_order of_try = *order;
     char id[ID_MAX];
@@ -383,6 +390,7 @@ int backup_cluster_take(const struct program_access *program, struct node *node,
             .progress = progress,
             .pin_patience_ms = i < TRIES ? PIN_PATIENCE_MS : LAST_PATIENCE_MS,
             .older = older,
+            .claims = claims,
             .failure = failure,
         };
 

@@ -3,8 +3,12 @@
 #include "admin/jobs/backups.h"
 
 #include "admin/definitions/definitions.h"
+#include "admin/jobs/backup_repository.h"
+#include "admin/jobs/backup_schedule.h"
 #include "admin/jobs/backup_watch.h"
 #include "admin/json/json.h"
+#include "backup/repository/repository.h"
+#include "backup/repository/upload.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -27,6 +31,7 @@ struct backups {
 
     /* Under the mutex. */
     enum part_step step;
+    struct backup_schedule *schedule; /* or NULL */
 
     /* Under the mutex. While a backup runs, only its thread changes them. */
     bool is_closed;
@@ -65,7 +70,11 @@ void backups_free(struct backups *backups)
 
 void backups_close(struct backups *backups)
 {
+    struct backup_schedule *schedule;
+
     pthread_mutex_lock(&backups->mutex);
+    schedule = backups->schedule;
+    backups->schedule = NULL;
     backups->is_closed = true;
     backups->progress.must_stop = true;
     pthread_cond_broadcast(&backups->changed);
@@ -75,12 +84,14 @@ void backups_close(struct backups *backups)
     while (backups->is_running)
         pthread_cond_wait(&backups->changed, &backups->mutex);
     pthread_mutex_unlock(&backups->mutex);
+    backup_schedule_stop(schedule);
 }
 
-void backups_open(struct backups *backups)
+void backups_open(struct backups *backups, struct node *node)
 {
     pthread_mutex_lock(&backups->mutex);
     backups->is_closed = false;
+    backups->schedule = backup_schedule_start(backups->program, backups, node);
     pthread_mutex_unlock(&backups->mutex);
 }
 
@@ -174,13 +185,27 @@ bool backups_resume(struct backups *backups, struct node *node, const char *id)
 
 /* ---- the thread ---- */
 
-static int take_of_cluster(struct backups *backups, struct backup_order *order,
+int backup_write_part(struct node *node, const struct backup_order *order,
+                      struct backup_progress *progress, json_t **claims,
+                      struct backup_failure *failure)
+{
+    if (order->number != 0)
+        return backup_upload(node, order, progress, claims, failure);
+    if (order->settings->key_file)
+        return backup_fail(
+            failure, ERR_REFUSED,
+            "it has tokkimq.backup.key_file, and the node that began the backup has not");
+    return backup_take(node, order, progress, claims, failure);
+}
+
+static int take_of_cluster(struct backups *backups, struct backup_order *order, json_t *parts,
                            struct backup_failure *failure)
 {
     json_t *older;
     int rc;
 
-    order->nodes = backup_cluster_nodes(backups->program, backups->node, failure);
+    order->nodes =
+        backup_cluster_nodes(backups->program, backups->node, order->number != 0, failure);
     if (!order->nodes)
         return ERR_REFUSED;
     pthread_mutex_lock(&backups->mutex);
@@ -188,7 +213,7 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
     pthread_mutex_unlock(&backups->mutex);
     older = json_array();
     rc = backup_cluster_take(backups->program, backups->node, order, &backups->progress, older,
-                             failure);
+                             parts, failure);
     pthread_mutex_lock(&backups->mutex);
     json_object_set_new(backups->order, "older_nodes", older);
     pthread_mutex_unlock(&backups->mutex);
@@ -200,9 +225,40 @@ static int take_part(struct backups *backups, const struct backup_order *order, 
                      struct backup_failure *failure)
 {
     struct backup_watch *watch = backup_watch_begin(backups->program, backups, order);
-    int rc = backup_take(backups->node, order, &backups->progress, claims, failure);
+    int rc = backup_write_part(backups->node, order, &backups->progress, claims, failure);
 
     return backup_watch_end(watch) && rc == ERR_STOPPED ? fail_as_abandoned(failure) : rc;
+}
+
+/* A backup_parts_fn. */
+static int write_all_parts(void *context, struct backup_order *order, json_t *parts,
+                           struct backup_failure *failure)
+{
+    struct backups *backups = context;
+    json_t *claims = NULL;
+    int rc;
+
+    if (backups->scope == BACKUP_OF_CLUSTER)
+        return take_of_cluster(backups, order, parts, failure);
+    rc = backup_write_part(backups->node, order, &backups->progress, &claims, failure);
+    if (claims)
+        json_array_append_new(parts, claims);
+    return rc;
+}
+
+static int take_whole(struct backups *backups, struct backup_order *order,
+                      struct backup_failure *failure)
+{
+    json_t *parts;
+    int rc;
+
+    if (repository_is_meant(order->path, order->settings))
+        return backup_into_repository(backups->node, order, &backups->progress, write_all_parts,
+                                      backups, failure);
+    parts = json_array();
+    rc = write_all_parts(backups, order, parts, failure);
+    json_decref(parts);
+    return rc;
 }
 
 /* `asked` is the thread's own copy of the order. */
@@ -217,6 +273,8 @@ static int take(struct backups *backups, const json_t *asked, json_t **claims,
         .data_dir = backups->data_dir.data,
         .rate = json_count(asked, "rate"),
         .verifies = json_is_true(json_object_get(asked, "verify")),
+        .settings = backups->program->backup,
+        .number = json_count(asked, "number"),
         .describe = definitions_describe_catalog,
         .set = backups->scope == BACKUP_OF_NODE ? NULL : json_string_in(asked, "id"),
         .nodes = json_object_get(asked, "nodes"),
@@ -225,12 +283,10 @@ static int take(struct backups *backups, const json_t *asked, json_t **claims,
     int rc;
 
     log_info("backup started", "path='%s' rate=%llu", order.path, (unsigned long long)order.rate);
-    if (backups->scope == BACKUP_OF_CLUSTER)
-        rc = take_of_cluster(backups, &order, failure);
-    else if (backups->scope == BACKUP_OF_PART)
+    if (backups->scope == BACKUP_OF_PART)
         rc = take_part(backups, &order, claims, failure);
     else
-        rc = backup_take(backups->node, &order, &backups->progress, claims, failure);
+        rc = take_whole(backups, &order, failure);
     if (rc == 0)
         log_info("backup finished", "path='%s' bytes=%llu copied_bytes=%llu", order.path,
                  (unsigned long long)backups->progress.total_bytes,
@@ -351,6 +407,8 @@ json_t *backups_describe(struct backups *backups)
 
     pthread_mutex_lock(&backups->mutex);
     description = describe(backups);
+    if (backups->schedule)
+        json_object_set_new(description, "schedule", backup_schedule_describe(backups->schedule));
     has_asked = backups->scope == BACKUP_OF_CLUSTER;
     pthread_mutex_unlock(&backups->mutex);
     if (has_asked)

@@ -16,9 +16,9 @@ struct backups;
 /* Both arguments are borrowed. */
 MUST_CHECK struct backups *backups_new(const struct program_access *program, const char *data_dir);
 void backups_free(struct backups *backups);
-/* Interrupts the backup and waits for its end. None begins until backups_open. */
+/* Interrupts the backup and waits for its end. None begins until backups_open, which also starts the schedule. */
 void backups_close(struct backups *backups);
-void backups_open(struct backups *backups);
+void backups_open(struct backups *backups, struct node *node);
 
 enum backup_scope {
     BACKUP_OF_NODE,
@@ -31,7 +31,7 @@ enum backup_scope {
  * Returns what backups_describe would, the caller's; NULL: one runs already, or the node stops. */
 json_t *backups_start(struct backups *backups, struct node *node, enum backup_scope scope,
                       const json_t *order);
-/* The running or last backup, with the figures of all nodes that it has asked; the caller's. */
+/* The running or last backup, with the figures of all nodes that it has asked, and the `schedule`; the caller's. */
 json_t *backups_describe(struct backups *backups);
 /* The same for another node: with only this node's figures, and with `is_ready` while a part waits for backups_pin.
  * `with_claims`: and with the members of leaders_claims, if it is a finished part. */
@@ -43,6 +43,11 @@ MUST_CHECK bool backups_resume(struct backups *backups, struct node *node, const
 /* It ends soon. `id` NULL: whichever runs. */
 void backups_stop(struct backups *backups, const char *id);
 
+/* Writes this node's part into the plain directory or the repository that the order names. See backup_take. */
+MUST_CHECK int backup_write_part(struct node *node, const struct backup_order *order,
+                                 struct backup_progress *progress, json_t **claims,
+                                 struct backup_failure *failure);
+
 /* ---- backup_cluster.c ---- */
 
 /* A text that only the members of this cluster have, and not a node that was restored or reset under the name of one. The
@@ -50,12 +55,13 @@ void backups_stop(struct backups *backups, const char *id);
 json_t *backup_cluster_id(const struct node *node);
 /* Returns the names of the members that run, this one first; the caller's. NULL: `failure` says why not. */
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
-                             struct backup_failure *failure);
+                             bool is_for_repository, struct backup_failure *failure);
 /* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. The array
- * `older` gets the names of the nodes that cannot pause, and so have pinned at another moment. */
+ * `older` gets the names of the nodes that cannot pause, and so have pinned at another moment. The array `claims` gets those of
+ * each part. */
 MUST_CHECK int backup_cluster_take(const struct program_access *program, struct node *node,
                                    const struct backup_order *order,
-                                   struct backup_progress *progress, json_t *older,
+                                   struct backup_progress *progress, json_t *older, json_t *claims,
                                    struct backup_failure *failure);
 /* Whether the part `id` belongs to any try of the backup that its coordinator describes. */
 bool backup_cluster_is_try_of(const char *id, const json_t *description);

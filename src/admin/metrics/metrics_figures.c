@@ -2,6 +2,7 @@
 /* One listing finds all. Names are filtered and escaped behind it, where no client waits. */
 #include "admin/metrics/metrics_figures.h"
 
+#include "admin/metrics/metrics_backups.h"
 #include "admin/metrics/metrics_gathering.h"
 #include "admin/metrics/metrics_page.h"
 #include "admin/totals/etcd_voters.h"
@@ -422,6 +423,7 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
         gathering_add_shares(request->node, listing);
     if (wish->subjects & SUBJECT_BIT(OF_FINDINGS))
         gathering_add_findings(request, listing);
+    gathering_add_backups(request, listing);
     *out = (struct figures){.listing = listing, .rows = listing->rows};
     put_in_order(wish, out);
     for (size_t i = 0; i < out->first[METRIC_SUBJECTS]; i++)

@@ -38,6 +38,7 @@ enum metric_subject {
     OF_SHARE,      /* a vhost with max-bytes */
     OF_SHARE_KIND, /* the bytes of one kind in such a vhost */
     OF_FINDINGS,   /* a count for each kind and severity */
+    OF_BACKUPS,    /* the age of the last one, if they are scheduled */
     /* These four have the values of a struct pair_count. */
     OF_CHANNEL_EXCHANGE,
     OF_CHANNEL_QUEUE,

@@ -11,12 +11,23 @@
 #include <jansson.h>
 
 struct arena;
+struct backup_settings;
+struct backup_status;
 struct node;
 struct protocol_module;
 
 enum node_state { NODE_STARTS, NODE_RUNS, NODE_IS_STOPPED };
 
-enum node_wish { WISH_NONE, WISH_STOP, WISH_START, WISH_RESET, WISH_RELOAD };
+enum node_wish {
+    WISH_NONE,
+    WISH_STOP,
+    WISH_START,
+    WISH_RESET,
+    WISH_RELOAD,
+    WISH_PROMOTION,
+    WISH_FORCE_PROMOTION,
+    WISH_DRILL
+};
 
 /* What the program does about its cluster (server/cluster/cluster_tasks.c); `order` is the body of a request. */
 enum cluster_task {
@@ -55,6 +66,8 @@ struct program_access {
     const char *rabbitmq_data;      /* The start has found a RabbitMQ node's data here; or NULL. */
     enum compatibility_level level; /* as it was configured when the program started */
     const struct protocol_module *const *protocols; /* NULL follows the last */
+    const struct backup_settings *backup;           /* They may be read only while a node runs. */
+    struct backup_status *backup_status;
     /* An object: its version, process, files, and what is special about it. The caller's. */
     json_t *(*describe)(void *program);
     /* An array of all settings in effect, each with name, value and source. `limits`: the node's; NULL when none runs.

@@ -141,6 +141,7 @@ static const struct audit_action actions[] = {
     {"POST", "/api/cluster/checkpoint", .name = "cluster.checkpoint"},
     {"PUT", "/api/cluster-name", .name = "cluster.rename", .members = "name"},
     {"PUT", "/api/feature-flags/{object}/enable", .name = "feature-flag.enable"},
+    {"POST", "/api/node/promote", .name = "node.promote"},
     {"POST", "/api/node/start", .name = "node.start"},
     {"POST", "/api/node/stop", .name = "node.stop"},
     {"POST", "/api/node/reset", .name = "node.reset"},

@@ -10,6 +10,7 @@
 #include "admin/jobs/sponsor.h"
 #include "admin/jobs/traces.h"
 #include "admin/json/json_meter.h"
+#include "admin/metrics/metrics_backups.h"
 #include "admin/request/missing_nodes.h"
 #include "admin/request/node_gate.h"
 #include "admin/request/page.h"
@@ -20,6 +21,7 @@
 #include "admin/server/request_audit.h"
 #include "admin/server/routes.h"
 #include "admin/server/shared_answers.h"
+#include "backup/repository/status.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/state/peers.h"
@@ -88,6 +90,16 @@ static void make_answer(void *context, struct request *request)
         page_finish(request);
 }
 
+static void answer_as_standby(const struct admin_operation *operation, struct request *request)
+{
+    if (operation->access == FOR_SCRAPERS)
+        metrics_answer_of_standby(request);
+    else
+        request_refuse(request, REQUEST_STOPPED,
+                       "this node is a standby, and serves nobody until 'rabbitmqctl promote' "
+                       "makes it a broker.");
+}
+
 /* While it runs, the node stays. */
 static void run(struct admin_server *server, const struct admin_operation *operation,
                 struct request *request)
@@ -108,6 +120,8 @@ static void run(struct admin_server *server, const struct admin_operation *opera
                                  (void *)(uintptr_t)operation);
         else
             make_answer((void *)(uintptr_t)operation, request);
+    } else if (backup_status_role(server->program.backup_status) == BACKUP_ROLE_STANDBY) {
+        answer_as_standby(operation, request);
     } else if (request->state == NODE_IS_STOPPED) {
         request_refuse(request, REQUEST_STOPPED,
                        "this command requires the 'rabbit' app to be running on the target node. "
@@ -360,7 +374,7 @@ void admin_server_set_node(struct admin_server *server, struct node *node, enum 
     node_gate_set(&server->gate, node, state);
     if (node) {
         jobs_open(&server->jobs);
-        backups_open(server->backups);
+        backups_open(server->backups, node);
         traces_open(&server->traces);
     }
 }

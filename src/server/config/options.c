@@ -42,6 +42,7 @@ static const struct {
     {"log-level", "tokkimq.log_level", required_argument},
     {"node-name", "tokkimq.node_name", required_argument},
     {"recover", "tokkimq.recover", no_argument},
+    {"standby", "tokkimq.standby", required_argument},
     {"witness", "tokkimq.witness", no_argument},
 };
 
@@ -91,6 +92,8 @@ static const char usage[] =
     "  --log-level LEVEL     debug, info, warning, error ... (default: info)\n"
     "  --node-name NAME      name of the node (default: rabbit@HOST, or $RABBITMQ_NODENAME)\n"
     "  --witness             only vote in the cluster: no queues, no listeners for clients\n"
+    "  --standby PLACE       follow the backups in s3://BUCKET/PREFIX or a directory, and serve\n"
+    "                        no clients until 'rabbitmqctl promote'\n"
     "  --version             print the version and exit\n"
     "  --help                print this help and exit\n";
 

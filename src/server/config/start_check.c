@@ -2,6 +2,7 @@
 /* Each check does what the start does, as far as that leaves no trace. */
 #include "server/config/start_check.h"
 
+#include "backup/repository/repository.h"
 #include "base/err.h"
 #include "base/text.h"
 #include "cluster/discovery/backend.h"
@@ -78,6 +79,39 @@ static void check_backend(const struct auth_settings *settings, const char *name
         check_client("auth_ldap.ssl_options", &ldap->tls, errors);
 }
 
+/* The place itself is not asked, because a store that is down must not keep the node from starting. */
+static void check_place(const char *key, const char *place, const struct backup_settings *backup,
+                        struct lines *errors)
+{
+    struct repository repository = {.place = place, .settings = backup};
+    struct backup_failure failure;
+
+    if (place && !place_is_valid(str_from_c(place)))
+        lines_add(errors, "%s must be s3://BUCKET/PREFIX or the absolute path of a directory", key);
+    else if (place && repository_open(&repository, &failure) != 0)
+        lines_add(errors, "%s: %s", key, failure.text);
+    repository_close(&repository);
+}
+
+static void check_backups(const struct settings *settings, struct lines *errors)
+{
+    const struct backup_settings *backup = &settings->backup;
+    struct backup_failure failure;
+    struct backup_key key;
+
+    if (backup_key_read(backup->key_file, &key, &failure) == 0) {
+        check_place("tokkimq.backup.place", backup->place, backup, errors);
+        check_place("tokkimq.standby", settings->standby_place, backup, errors);
+    } else {
+        lines_add(errors, "tokkimq.backup.key_file: %s", failure.text);
+    }
+    explicit_bzero(&key, sizeof key);
+    if (backup->s3.tls.ca_file || backup->s3.tls.cert_file)
+        check_client("tokkimq.backup.s3.ssl_options", &backup->s3.tls, errors);
+    if (settings->standby_place && settings->node.is_witness)
+        lines_add(errors, "%s", "a witness has no queues, so it cannot be a standby");
+}
+
 int start_check_backends(const struct settings *settings, struct lines *errors)
 {
     const struct discovery_settings *formation = &settings->formation;
@@ -104,6 +138,7 @@ int start_check_backends(const struct settings *settings, struct lines *errors)
     else if (settings->alert_webhook_url &&
              !str_starts_with(str_from_c(settings->alert_webhook_url), STR("http://")))
         lines_add(errors, "%s", "tokkimq.alert_webhook_url must begin with http:// or https://");
+    check_backups(settings, errors);
     if (has_https_endpoint(&formation->etcd.client))
         check_client("cluster_formation.etcd.ssl_options", &formation->etcd.client.tls, errors);
     if (formation->backend == &discovery_consul && strcmp(formation->consul.scheme, "https") == 0)

@@ -333,7 +333,8 @@ int served_node_start(const struct settings *settings, struct str name,
     definitions_file_fini(&definitions);
     if (rc == 0) {
         out->node = node;
-        bridges_start(node);
+        if (preparation->runs_links)
+            bridges_start(node);
         return 0;
     }
     agreed_close(seat->agreed);

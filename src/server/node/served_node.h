@@ -37,6 +37,7 @@ struct node_preparation {
     void (*run)(void *context, struct node *node);
     void *context;
     const char *plugins_file; /* says which protocols it speaks */
+    bool runs_links;          /* shovels and federation */
 };
 
 /* Load what the logs hold, listen, start all threads. Takes the logs and the seat. What is wrong is in `errors`, and nothing is left.

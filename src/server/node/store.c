@@ -281,6 +281,19 @@ int store_open(const struct settings *settings, uint16_t streams, struct log **o
     return rc;
 }
 
+int store_prepare(const struct settings *settings, uint64_t *segment_size, struct lines *errors)
+{
+    struct disk *disk = NULL;
+    int rc = check_is_no_backup(settings, errors);
+
+    if (rc == 0)
+        rc = open_disk(settings, &disk, errors);
+    if (rc == 0)
+        disk_free(disk);
+    *segment_size = segment_bytes(settings);
+    return rc;
+}
+
 int store_hold(const struct settings *settings, struct disk **out)
 {
     int rc = disk_open_directory(settings->data_dir, out);

@@ -18,4 +18,8 @@ MUST_CHECK int store_hold(const struct settings *settings, struct disk **out);
 void store_complain(const struct settings *settings, const struct log_error *error, int code,
                     struct lines *errors);
 
+/* Makes the data directory without opening a log there, and finds the size of its segments. */
+MUST_CHECK int store_prepare(const struct settings *settings, uint64_t *segment_size,
+                             struct lines *errors);
+
 #endif

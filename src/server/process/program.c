@@ -26,6 +26,7 @@
 #include "server/node/rabbitmq_data.h"
 #include "server/node/reset_guard.h"
 #include "server/node/served_node.h"
+#include "server/node/standby_start.h"
 #include "server/node/store.h"
 #include "server/node/stream_directory.h"
 #include "server/process/detach.h"
@@ -47,7 +48,9 @@ struct program {
     struct configuration *configuration;
     struct signals signals;
     struct served_node served;
-    struct disk *held; /* locks the data directory while no node does */
+    struct disk *held;       /* locks the data directory while no node does */
+    struct standby *standby; /* It has the data directory until its promotion; or NULL. */
+    struct backup_status backup_status;
     struct admin_server *admin;
     struct door *door;          /* for other machines; NULL: closed */
     struct port_mapper *mapper; /* NULL: none */
@@ -104,7 +107,9 @@ static int start_node(struct program *program, struct log *log, struct log *spil
                       struct lines *reasons)
 {
     const struct settings *settings = &program->configuration->settings;
-    const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data};
+    bool is_drill = backup_status_role(&program->backup_status) == BACKUP_ROLE_DRILL;
+    const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data,
+                                                 !is_drill};
     const struct node *node;
     struct cluster_seat seat = {0};
     int rc = reset_guard_check(settings, log_is_new(log), reasons);
@@ -130,7 +135,8 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     node = program->served.node;
     program->configuration->node = program->served.node;
     admin_server_set_node(program->admin, program->served.node, NODE_RUNS);
-    admin_server_start_findings(program->admin, program->served.node, settings->alert_webhook_url,
+    admin_server_start_findings(program->admin, program->served.node,
+                                is_drill ? NULL : settings->alert_webhook_url,
                                 &settings->alert_tls);
     cluster_life_started(&program->cluster, program->served.node);
     banner_log_tls_listeners(node);
@@ -262,9 +268,53 @@ static int reset(struct program *program)
     return rc == 0 ? cluster_life_set_roll(&program->cluster, &(struct roll){0}) : rc;
 }
 
+static int start_promoted(struct program *program, struct lines *reasons)
+{
+    int rc;
+
+    standby_free(program->standby);
+    program->standby = NULL;
+    rc = start(program, reasons);
+    if (rc != 0)
+        lines_add(
+            reasons, "%s",
+            "the node is no standby any more; remove the cause, and run 'rabbitmqctl start_app'");
+    return rc;
+}
+
+static int promote(struct program *program, enum promotion kind, struct lines *reasons)
+{
+    struct backup_failure failure;
+    struct lines warnings = {0};
+    int rc;
+
+    if (!program->standby)
+        return ERR_REFUSED;
+    rc = standby_promote(program->standby, kind, (struct patience){goes_on, NULL}, &warnings,
+                         &failure);
+    if (rc == 0)
+        rc = start_promoted(program, reasons);
+    else
+        lines_add(reasons, "the standby was not promoted: %s", failure.text);
+    /* They come last, because a start takes any line in `reasons` for an error. */
+    lines_append(reasons, &warnings);
+    lines_fini(&warnings);
+    return rc;
+}
+
 static int fulfil(struct program *program, enum node_wish wish, struct lines *reasons)
 {
+    if (program->standby && (wish == WISH_START || wish == WISH_RESET)) {
+        lines_add(reasons, "%s", "this node is a standby; 'rabbitmqctl promote' makes it a broker");
+        return ERR_IN_USE;
+    }
     switch (wish) {
+    case WISH_PROMOTION:
+        return promote(program, PROMOTION_USUAL, reasons);
+    case WISH_FORCE_PROMOTION:
+        return promote(program, PROMOTION_FORCED, reasons);
+    case WISH_DRILL:
+        return promote(program, PROMOTION_DRILL, reasons);
     case WISH_STOP:
         return stop(program);
     case WISH_START:
@@ -342,8 +392,18 @@ static int erase(void *context)
 static int run_cluster_task(void *context, enum cluster_task task, struct node *node,
                             const json_t *order, struct cluster_answer *answer)
 {
-    return cluster_task_run(&((struct program *)context)->cluster, task, node, order, erase,
-                            answer);
+    struct program *program = context;
+    enum backup_role role = backup_status_role(&program->backup_status);
+
+    /* A node that joined a drill would run the shovels. */
+    if ((role == BACKUP_ROLE_STANDBY || role == BACKUP_ROLE_DRILL) &&
+        (task == CLUSTER_JOIN || task == CLUSTER_SEED || task == CLUSTER_ADMIT)) {
+        (void)snprintf(answer->reason, sizeof answer->reason,
+                       "%s is a standby, and can be in a cluster only after a real promotion",
+                       program->name);
+        return ERR_REFUSED;
+    }
+    return cluster_task_run(&program->cluster, task, node, order, erase, answer);
 }
 
 static json_t *send_on(void *context, const char *node, const char *method, const char *path,
@@ -502,6 +562,8 @@ static int open_admin(struct program *program, struct lines *complaints)
         .traces_dir = program->configuration->settings.traces_dir,
         .level = program->configuration->settings.node.level,
         .protocols = protocol_modules,
+        .backup = &program->configuration->settings.backup,
+        .backup_status = &program->backup_status,
         .describe = describe_program,
         .settings = list_settings,
         .get_term = get_term,
@@ -554,13 +616,17 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     const struct settings *settings = &configuration->settings;
     struct program program = {.configuration = configuration,
                               .name = configuration->node_name,
-                              .started_ms = clock_mono_ms()};
-    struct log *log;
-    struct log *spill;
+                              .started_ms = clock_mono_ms(),
+                              .backup_status.mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct log *log = NULL;
+    struct log *spill = NULL;
     int rc;
 
     signals_block(&program.signals);
-    rc = store_open(settings, log_streams_of(settings), &log, &spill, complaints);
+    rc =
+        standby_start(settings, program.name, &program.backup_status, &program.standby, complaints);
+    if (rc == 0 && !program.standby)
+        rc = store_open(settings, log_streams_of(settings), &log, &spill, complaints);
     if (rc != 0)
         return rc;
     pthread_mutex_init(&program.mutex, NULL);
@@ -582,20 +648,26 @@ int program_run(struct configuration *configuration, int detached, struct lines 
         rc = open_admin(&program, complaints);
     pthread_mutex_unlock(&program.http_mutex);
     node_note_write(program.name, settings->data_dir);
-    if (rc == 0) {
+    if (rc == 0 && program.standby) {
+        admin_server_set_node(program.admin, NULL, NODE_IS_STOPPED);
+        log_info("standby started", "name=%s place='%s'", program.name, settings->standby_place);
+        standby_follow(program.standby);
+    } else if (rc == 0) {
         rc = start_node(&program, log, spill, complaints);
     } else {
         log_free(log);
         log_free(spill);
     }
     if (rc == 0) {
-        banner_print(configuration, program.served.node, program.admin);
+        if (!program.standby)
+            banner_print(configuration, program.served.node, program.admin);
         detach_end(detached);
         supervisor_tell("READY=1");
         rc = serve(&program);
     }
     node_note_remove(program.name, settings->data_dir);
     close_admin(&program);
+    standby_free(program.standby);
     port_mapper_stop(program.mapper);
     door_close(program.door);
     cluster_life_fini(&program.cluster);

@@ -6,6 +6,7 @@
 #include "admin/http/http_policy.h"
 #include "admin/http/keep_alive.h"
 #include "admin/http/metrics_rules.h"
+#include "backup/settings.h"
 #include "base/config/config_items.h"
 #include "base/log.h"
 #include "auth/login/chain.h"
@@ -47,6 +48,9 @@ struct settings {
     bool guards_against_reset; /* node/reset_guard.h */
     const char *stream_dir;    /* NULL: streams are in the data directory */
     const char *pid_file;      /* NULL: none */
+
+    struct backup_settings backup;
+    const char *standby_place; /* NULL: the program is no standby. */
 
     /* Its cluster. */
     struct discovery_settings formation;

@@ -289,6 +289,7 @@ static int take_clients(struct settings *settings, struct lines *errors)
         {STR("trust_store.ssl_options"), &settings->trust_provider.tls},
         {STR("tokkimq.otlp_ssl_options"), &settings->otlp_tls},
         {STR("tokkimq.alert_ssl_options"), &settings->alert_tls},
+        {STR("tokkimq.backup.s3.ssl_options"), &settings->backup.s3.tls},
         {STR("log.syslog.ssl_options"), &settings->syslog_tls},
         {STR("amqp_client.ssl_options"), &settings->links.amqp091_tls},
         {STR("amqp10_client.ssl_options"), &settings->links.amqp10_tls},

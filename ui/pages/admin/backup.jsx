@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A backup with messages: the broker writes it to its own machine, and this view shows how far it has come.
+// A backup with messages: the broker writes it to its own machine or to S3, and this view shows how far it has come.
 import { h } from "preact";
 import { post, remove } from "../../lib/api.js";
-import { bytes, time } from "../../lib/format.js";
+import { bytes, duration, time } from "../../lib/format.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { Section } from "../../parts/basics.jsx";
@@ -16,10 +16,10 @@ const checkRate = ({ rate }) => (Number(rate) >= 0 && Number.isFinite(Number(rat
 const Start = ({ backup, refresh }) => (
   <Section title={t("New backup")}>
     <p class="quiet lead">{t("Backs up definitions and persistent messages while clients keep running. A second backup to the same directory copies only what is new.")}</p>
-    <RequestForm start={{ path: backup.path || "", rate: backup.rate ? String(backup.rate / MB) : "" }} needs={{ path: t("Enter a directory") }}
+    <RequestForm start={{ path: backup.path || backup.schedule?.place || "", rate: backup.rate ? String(backup.rate / MB) : "" }} needs={{ path: t("Enter a directory") }}
       check={checkRate} blamed="path" button={t("Back up now")} onDone={refresh}
       send={({ path, rate }) => post("backup", { path: path.trim(), rate: Math.ceil(Number(rate) * MB) })}>
-      <Entry name="path" title={t("Directory")} hint={t("A path on the broker's machine. In a cluster, each node writes its part to its own disk.")} />
+      <Entry name="path" title={t("Directory")} hint={t("A path on each node's machine, or s3://BUCKET/PREFIX.")} />
       <Entry name="rate" title={t("Rate limit in MB/s")} inputmode="decimal" />
     </RequestForm>
   </Section>
@@ -50,9 +50,21 @@ const Last = ({ backup, refresh }) => (
   </Section>
 );
 
+const Schedule = ({ place, interval, error, backups }) => (
+  <Section title={t("Scheduled backups")}>
+    <p class="quiet lead">{t("To {place}, every {interval}.", { place, interval: duration(interval) })}</p>
+    {error && <p class="why need">{t("Last error: {error}", { error })}</p>}
+    <table>
+      <thead><tr><th>{t("Time")}</th><th>{t("Size")}</th></tr></thead>
+      <tbody>{backups.map((kept) => <tr><td>{time(kept.time * 1000)}</td><td>{bytes(kept.bytes)}</td></tr>)}</tbody>
+    </table>
+  </Section>
+);
+
 export const Backup = live(() => ({ backup: "backup" }), (props) => (
   <div>
     <h1 class="sr">{t("Backup")}</h1>
     <div class="two"><Start {...props} />{props.backup.state !== "none" && <Last {...props} />}</div>
+    {props.backup.schedule && <Schedule {...props.backup.schedule} />}
   </div>
 ), { period: 1000 });

@@ -3,10 +3,11 @@
 #include "admin/api/routes.h"
 #include "admin/jobs/backups.h"
 #include "admin/request/message_json.h"
+#include "backup/objects/object_store.h"
 #include "backup/reading.h"
+#include "backup/repository/status.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "base/escape.h"
 #include "base/mem.h"
 #include "broker/control/messages.h"
 #include "broker/limits/alarm.h"
@@ -16,8 +17,6 @@
 #include "core/stream/restores.h"
 
 #include <stdio.h>
-
-#define PATH_BYTES_MAX 1000U
 
 /* ---- backups ---- */
 
@@ -29,9 +28,10 @@ static json_t *read_order(struct request *request)
     const json_t *verify = json_object_get(request->body, "verify");
     struct str text = json_text(path);
 
-    if (!str_starts_with(text, STR("/")) || text.len > PATH_BYTES_MAX || escape_is_needed(text)) {
+    if (!place_is_valid(text)) {
         request_refuse(request, REQUEST_BAD,
-                       "'path' must be the absolute path of a directory on the broker's machine");
+                       "'path' must be the absolute path of a directory on the broker's machine, "
+                       "or s3://BUCKET/PREFIX");
         return NULL;
     }
     if (rate && (!json_is_integer(rate) || json_integer_value(rate) < 0)) {
@@ -64,6 +64,10 @@ static void start_backup(struct request *request)
     const json_t *local = json_object_get(request->body, "local");
     json_t *order;
 
+    if (backup_status_role(request->program->backup_status) == BACKUP_ROLE_DRILL) {
+        request_refuse(request, REQUEST_NOT_ALLOWED, "A standby makes no backups during a drill");
+        return;
+    }
     if (local && !json_is_boolean(local)) {
         request_refuse(request, REQUEST_BAD, "'local' must be true or false");
         return;
@@ -111,6 +115,8 @@ static void start_part(struct request *request)
         return;
     json_object_set_new(order, "id", json_of_text(id));
     json_object_set(order, "nodes", nodes);
+    json_object_set_new(order, "number",
+                        json_integer((json_int_t)json_count(request->body, "number")));
     json_object_set_new(order, "waits",
                         json_boolean(json_is_true(json_object_get(request->body, "waits"))));
     start(request, BACKUP_OF_PART, order);
@@ -122,6 +128,7 @@ static void get_part(struct request *request)
         backups_describe_part(request->backups, request_has_flag(request, "left-out"));
 
     json_object_set_new(description, "cluster", backup_cluster_id(request->node));
+    json_object_set_new(description, "has_repositories", json_true());
     request_answer(request, description);
 }
 
@@ -298,7 +305,7 @@ static void restore_delayed(struct request *request)
 
 static const struct admin_operation backup_operations[] = {
     ROUTE("POST", "/api/backup", start_backup, FOR_ADMINISTRATORS,
-          .help = "start a backup with messages, into a directory of the broker's machine: "
+          .help = "start a backup with messages, into S3 or a directory of the broker's machine: "
                   "{\"path\": \"/var/backups/tokkimq\", \"rate\": 50000000, \"local\": false}",
           .is_parallel = true),
     ROUTE("GET", "/api/backup", get_backup, FOR_ADMINISTRATORS,

@@ -9,12 +9,15 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/escape.h"
+#include "base/file_replace.h"
+#include "base/mem.h"
 #include "base/size.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
 #include "tools/ctl/format/rows.h"
 #include "tools/ctl/queues/backup_findings.h"
+#include "tools/ctl/queues/backup_source.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -27,10 +30,13 @@
 #define LOOK_NS 100000000
 #define PROGRESS_MS 2000U
 #define MB 1e6
+#define DEFINITIONS_BYTES_MAX (1U << 30)
 
 int backup_complain(int rc, const struct backup_failure *failure)
 {
     print_error(failure->text);
+    if (rc == ERR_USAGE || rc == -EKEYREJECTED)
+        return EXIT_USAGE;
     return rc == ERR_CORRUPT || rc == ERR_REFUSED || rc == ERR_NOT_FOUND ? EXIT_DATA
                                                                          : EXIT_UNAVAILABLE;
 }
@@ -73,7 +79,8 @@ static json_t *backup_order(const struct invocation *invocation, bool is_here)
         print_error("--rate must be a number of bytes per second, such as 50MB");
         return NULL;
     }
-    if (given[0] != '/' && (given[0] == '\0' || !is_here || !getcwd(here, sizeof here))) {
+    if (given[0] != '/' && !place_is_s3(given) &&
+        (given[0] == '\0' || !is_here || !getcwd(here, sizeof here))) {
         print_error("the directory must be an absolute path on the node's machine");
         return NULL;
     }
@@ -173,7 +180,7 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
         printf("Backup complete: %.1f MB, of which %.1f MB were copied now.\n",
                (double)json_count(backup, "bytes") / MB,
                (double)json_count(backup, "bytes_copied") / MB);
-    if (shows_remarks(invocation) && nodes > 1)
+    if (shows_remarks(invocation) && nodes > 1 && !place_is_s3(json_string_in(backup, "path")))
         printf(
             "Each of the %zu nodes has written its part into that directory on its own machine.\n",
             nodes);
@@ -197,7 +204,7 @@ int run_backup(struct invocation *invocation, const struct command *command)
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGTERM);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
-    if (code == EXIT_SUCCESS && is_here)
+    if (code == EXIT_SUCCESS && is_here && !place_is_s3(json_string_in(order, "path")))
         make_directory_for_broker(invocation, json_string_in(order, "path"));
     if (code == EXIT_SUCCESS)
         code = ask_path(invocation, command, command->method, command->path, order, &backup);
@@ -233,16 +240,12 @@ static void print_part(const struct backup_part *part)
 {
     const struct manifest *manifest = part->manifest;
     const struct backup_piece *definitions = manifest_find(manifest, BACKUP_DEFINITIONS, false);
-    time_t second = (time_t)(json_count(manifest->about, "time_ms") / 1000);
-    char when[40] = "";
-    struct tm tm;
+    char when[BACKUP_TIME_MAX];
 
-    if (gmtime_r(&second, &tm))
-        (void)strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S UTC", &tm);
     escape_print_line(stdout, "Node %s at %s, TokkiMQ %s, %.1f MB", manifest_text(manifest, "node"),
-                      when, manifest_text(manifest, "program"),
-                      (double)manifest_bytes(manifest) / MB);
-    if (definitions)
+                      backup_time_text(json_count(manifest->about, "time_ms"), when),
+                      manifest_text(manifest, "program"), (double)manifest_bytes(manifest) / MB);
+    if (definitions && definitions->ranges.all[0].object.tag == 0)
         escape_print_line(stdout, "Definitions: %s/%s", part->directory->path, definitions->file);
 }
 
@@ -276,39 +279,82 @@ static int judge(const struct findings *findings, struct backup_failure *failure
                        "the damaged files anew");
 }
 
+/* Every part has all definitions. */
+static int save_definitions(const struct backup_part *part, const char *path,
+                            struct backup_failure *failure)
+{
+    const struct backup_piece *piece = manifest_find(part->manifest, BACKUP_DEFINITIONS, false);
+    struct copy_end from = {NULL, part->directory->path, piece ? piece->file : NULL};
+    size_t got = 0;
+    char *text;
+    int rc;
+
+    if (!piece || piece->size > DEFINITIONS_BYTES_MAX)
+        return backup_fail(failure, ERR_CORRUPT, "the backup has no definitions");
+    rc = copy_open(&from, part->directory->disk, DISK_READ_ONLY | DISK_PRIVATE, failure);
+    if (rc != 0)
+        return rc;
+    text = mem_alloc((size_t)piece->size);
+    rc = disk_read(from.file, text, (size_t)piece->size, 0, &got);
+    if (rc == 0)
+        rc = file_replace(path, str_of(text, got), 0600);
+    disk_close(from.file);
+    mem_free(text);
+    return rc == 0 ? 0
+                   : backup_fail(failure, rc, "cannot save the definitions as '%s': %s", path,
+                                 err_text(rc));
+}
+
+static void print_kept(const struct backup_index *index)
+{
+    char oldest[BACKUP_TIME_MAX];
+    char newest[BACKUP_TIME_MAX];
+
+    if (index->count > 1)
+        printf("The place keeps %zu backups, from %s to %s; --at chooses one.\n", index->count,
+               backup_time_text(index->kept[0].time_ms, oldest),
+               backup_time_text(index_newest(index)->time_ms, newest));
+}
+
 int verify_backup(struct invocation *invocation, const struct command *command)
 {
     struct backup_failure failure;
     struct columns columns = {0};
     struct findings findings;
-    struct backup backup;
+    const char *definitions = invocation_option(invocation, "definitions");
+    struct backup_source source;
+    struct backup *backup;
     json_t *rows = json_array();
     int rc;
 
     print_remark(invocation, command->banner);
-    rc = backup_open(invocation->arguments[0], true, &backup, &failure);
-    findings_begin(&findings, &backup);
-    for (size_t i = 0; i < backup.count && rc == 0; i++) {
+    rc = backup_source_open(&source, invocation, true, true, &failure);
+    backup = source.backup;
+    if (rc == 0 && shows_remarks(invocation))
+        print_kept(&source.index);
+    if (rc == 0 && definitions)
+        rc = save_definitions(&backup->parts[0], definitions, &failure);
+    findings_begin(&findings, backup);
+    for (size_t i = 0; i < backup->count && rc == 0; i++) {
         struct examined_part examined;
 
         if (shows_remarks(invocation))
-            print_part(&backup.parts[i]);
-        rc = read_part(&backup, &backup.parts[i], &examined, &findings, rows, &failure);
+            print_part(&backup->parts[i]);
+        rc = read_part(backup, &backup->parts[i], &examined, &findings, rows, &failure);
         examined_fini(&examined);
     }
     if (rc == 0)
         rc = judge(&findings, &failure);
     findings_print(&findings);
     if (rc == 0) {
-        columns_read(backup.is_of_cluster ? "vhost name type messages node"
-                                          : "vhost name type messages",
+        columns_read(backup->is_of_cluster ? "vhost name type messages node"
+                                           : "vhost name type messages",
                      &columns);
         rows_print(rows, &columns, invocation, !invocation->is_silent);
         print_remark(invocation, "The backup is intact.");
     }
     json_decref(rows);
-    backup_close(&backup);
-    return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &failure);
+    return backup_source_close(&source, rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &failure));
 }
 
 /* ---- restore ---- */
@@ -429,8 +475,8 @@ int restore_backup(struct invocation *invocation, const struct command *command)
 {
     bool is_online = invocation_option(invocation, "queue") != NULL;
     struct backup_failure failure;
-    struct backup backup;
-    int code;
+    bool recovers = invocation_option(invocation, "recover") != NULL;
+    struct backup_source source;
     int rc;
 
     if (rescue_file_is_at(invocation->arguments[0]))
@@ -441,11 +487,7 @@ int restore_backup(struct invocation *invocation, const struct command *command)
         return refuse_usage(invocation, command, "a virtual host can be chosen only with --queue.");
     if (!is_online && far_node_refuses(invocation))
         return EXIT_UNAVAILABLE;
-    rc = backup_open(invocation->arguments[0], invocation_option(invocation, "recover") != NULL,
-                     &backup, &failure);
-    if (rc != 0)
-        return backup_complain(rc, &failure);
-    code = restore_open(invocation, command, &backup);
-    backup_close(&backup);
-    return code;
+    rc = backup_source_open(&source, invocation, recovers, is_online || recovers, &failure);
+    return backup_source_close(&source, rc == 0 ? restore_open(invocation, command, source.backup)
+                                                : backup_complain(rc, &failure));
 }

@@ -5,7 +5,7 @@
 
 static const struct command commands[] = {
     {.name = "backup",
-     .usage = "<directory> [--rate <bytes per second>] [--local] [--verify]",
+     .usage = "<directory | s3://bucket/prefix> [--rate <bytes per second>] [--local] [--verify]",
      .options = "rate= verify",
      .least = 1,
      .most = 1,
@@ -17,16 +17,20 @@ static const struct command commands[] = {
              "cluster every queue from its leader, or with --local what this node has; --verify "
              "reads all older files of the backup, not only some, and copies damaged ones anew"},
     {.name = "verify-backup",
-     .usage = "<directory>",
+     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--definitions "
+              "<file>]",
+     .options = "at= key-file= definitions=",
      .least = 1,
      .most = 1,
      .banner = "Verifying the backup in \"$1\" ...",
      .run = verify_backup,
      .has_csv = true,
-     .help = "check every checksum of a backup and list its queues; it needs no broker"},
+     .help = "check every checksum of a backup and list its queues; it needs no broker; "
+             "--definitions also saves the definitions"},
     {.name = "restore",
-     .usage = "<directory> [--from-node <node>] [--queue <pattern> [-p <vhost>]] [--recover]",
-     .options = "queue= from-node= recover",
+     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--from-node "
+              "<node>] [--queue <pattern> [-p <vhost>]] [--recover]",
+     .options = "at= key-file= queue= from-node= recover",
      .least = 1,
      .most = 1,
      .banner = "Restoring the backup in \"$1\" ...",
@@ -38,6 +42,16 @@ static const struct command commands[] = {
          "file "
          "rescued-messages-*; --recover takes "
          "what is whole of a damaged backup, and lists what is not"},
+    {.name = "promote",
+     .usage = "[--drill] [--force]",
+     .options = "drill force",
+     .banner = "Promoting the standby $N ...",
+     .method = "POST",
+     .path = "/api/node/promote",
+     .run = promote_standby,
+     .help = "make a standby a broker, and take the place of its backups from the old site; "
+             "--force goes on if the place cannot be reached; --drill leaves the place alone, and "
+             "runs no links, webhooks or backups"},
 };
 
 const struct command_table backup_commands = {"Backups", commands, ARRAY_LEN(commands)};

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each change is one conditional write of the index, so two sites or two nodes never both succeed. */
+#include "backup/repository/ownership.h"
+
+#include "backup/directory.h"
+#include "backup/owner.h"
+#include "base/err.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+struct change {
+    const struct claim *claim;
+    const struct kept_backup *backup;
+    bool is_forced;
+};
+
+/* A place without a backup has nothing to protect. */
+int ownership_check(const struct backup_index *index, uint64_t owner, const char *place,
+                    struct backup_failure *failure)
+{
+    if (index->owner == owner || index->count == 0)
+        return 0;
+    if (index->promoted_number != 0)
+        return backup_fail(failure, ERR_REFUSED,
+                           "a standby was promoted, and '%s' now belongs to its site (node %s). If "
+                           "this is the old site, keep clients away from it",
+                           place, index->owner_node);
+    return backup_fail(
+        failure, ERR_REFUSED,
+        "'%s' holds the backups of another cluster (node %s), or of this one before it was reset "
+        "or restored. Name another place, or promote a standby of this one",
+        place, index->owner_node);
+}
+
+static void sign(struct backup_index *index, const struct claim *claim)
+{
+    index->owner = claim->owner;
+    (void)snprintf(index->owner_node, sizeof index->owner_node, "%s", claim->node_name);
+}
+
+static int apply(struct claim *claim, index_change_fn *function, struct change change,
+                 struct backup_failure *failure)
+{
+    struct backup_index written = {0};
+    int rc = index_update(claim->repository, function, &change, &written, failure);
+
+    index_fini(rc == 0 ? &claim->index : &written);
+    if (rc == 0)
+        claim->index = written;
+    return rc;
+}
+
+/* ---- a backup begins ---- */
+
+/* Some stores ignore conditions. The marker is empty, so writing it does no harm there. */
+static int check_conditional_writes(const struct repository *repository,
+                                    struct backup_failure *failure)
+{
+    static const struct object_version missing = {""};
+    static const struct object_version wrong = {"\"00000000000000000000000000000000\""};
+    struct object_store *store = repository->store;
+    int rc = store->put(store, REPOSITORY_MARKER, STR(""), &missing, failure);
+
+    if (rc == 0)
+        rc = store->put(store, REPOSITORY_MARKER, STR(""), &missing, failure);
+    if (rc == ERR_EXISTS)
+        rc = store->put(store, REPOSITORY_MARKER, STR(""), &wrong, failure);
+    if (rc == 0 || rc == -ENOTSUP)
+        return backup_fail(failure, -ENOTSUP,
+                           "the store of '%s' does not support conditional writes (If-None-Match "
+                           "and If-Match), so two writers could destroy its backups",
+                           repository->place);
+    return rc == ERR_EXISTS ? 0 : rc;
+}
+
+static int check_is_empty(const struct repository *repository, struct backup_failure *failure)
+{
+    struct inventory inventory;
+    int rc = repository_list(repository, &inventory, failure);
+
+    if (rc == 0 && inventory.count + inventory.foreign > 0)
+        rc = backup_fail(failure, ERR_NOT_EMPTY,
+                         "'%s' is not empty, and has no index of backups; name another place",
+                         repository->place);
+    mem_free(inventory.all);
+    return rc;
+}
+
+static int begin(void *context, struct backup_index *index, struct backup_failure *failure)
+{
+    const struct claim *claim = ((const struct change *)context)->claim;
+    const struct repository *repository = claim->repository;
+    int rc = index->id == 0 ? check_is_empty(repository, failure)
+                            : ownership_check(index, claim->owner, repository->place, failure);
+
+    if (rc != 0)
+        return rc;
+    if (index->id == 0)
+        index->id = backup_random_id();
+    index->number++;
+    sign(index, claim);
+    return check_conditional_writes(repository, failure);
+}
+
+int claim_begin_backup(struct claim *claim, struct backup_failure *failure)
+{
+    const char *place = claim->repository->place;
+    int rc = place_is_s3(place) ? 0 : directory_claim(place, REPOSITORY_MARKER, failure);
+
+    return rc == 0 ? apply(claim, begin, (struct change){.claim = claim}, failure) : rc;
+}
+
+/* ---- a backup is committed ---- */
+
+/* The newest backup is never too old, since ages count from it. */
+static bool keeps_oldest(const struct backup_index *index, const struct backup_settings *settings)
+{
+    return index->count <= settings->keep &&
+           (settings->max_age_s == 0 ||
+            index->kept[0].time_ms + settings->max_age_s * 1000ULL >= index_newest(index)->time_ms);
+}
+
+static int commit(void *context, struct backup_index *index, struct backup_failure *failure)
+{
+    const struct change *change = context;
+    const struct repository *repository = change->claim->repository;
+    int rc = ownership_check(index, change->claim->owner, repository->place, failure);
+
+    if (rc != 0)
+        return rc;
+    if (index->id != change->claim->index.id || index->number != change->backup->number)
+        return backup_fail(failure, ERR_IN_USE,
+                           "another backup to '%s' has begun meanwhile, or the place was emptied",
+                           repository->place);
+    if (!index_find(index, change->backup->number))
+        index_add(index, change->backup);
+    while (index->count > 1 && !keeps_oldest(index, repository->settings))
+        index_drop_oldest(index);
+    return 0;
+}
+
+int claim_commit_backup(struct claim *claim, const struct kept_backup *backup,
+                        struct backup_failure *failure)
+{
+    int rc = apply(claim, commit, (struct change){.claim = claim, .backup = backup}, failure);
+
+    if (rc == 0)
+        index_write_copy(claim->repository, &claim->index);
+    return rc;
+}
+
+/* ---- a standby takes over ---- */
+
+static int take_over(void *context, struct backup_index *index, struct backup_failure *failure)
+{
+    const struct change *change = context;
+    const struct repository *repository = change->claim->repository;
+    const struct kept_backup *newest = index_newest(index);
+
+    if (!newest)
+        return backup_fail(failure, ERR_NOT_FOUND, "'%s' holds no backup", repository->place);
+    if (index->promoted_number >= newest->number && index->owner != change->claim->owner &&
+        !change->is_forced)
+        return backup_fail(failure, ERR_IN_USE,
+                           "another standby, %s, has been promoted since the last backup",
+                           index->owner_node);
+    index->promoted_number = index->number;
+    sign(index, change->claim);
+    return check_conditional_writes(repository, failure);
+}
+
+int claim_take_over(struct claim *claim, bool is_forced, struct backup_failure *failure)
+{
+    return apply(claim, take_over, (struct change){.claim = claim, .is_forced = is_forced},
+                 failure);
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The three changes of a repository's index: a backup begins, a backup is committed, and a standby takes over. */
+#ifndef TOKKI_BACKUP_REPOSITORY_OWNERSHIP_H
+#define TOKKI_BACKUP_REPOSITORY_OWNERSHIP_H
+
+#include "backup/repository/index.h"
+
+/* The caller fills the first three members. Freed by: index_fini of `index`. */
+struct claim {
+    const struct repository *repository;
+    uint64_t owner; /* owner.h */
+    const char *node_name;
+    struct backup_index index; /* as this claim has last written it */
+};
+
+/* ERR_REFUSED: the repository belongs to somebody else, and `failure` says why. */
+MUST_CHECK int ownership_check(const struct backup_index *index, uint64_t owner, const char *place,
+                               struct backup_failure *failure);
+
+/* Gives the next backup its number, claim->index.number. A backup that began earlier can no longer be committed. An empty place
+ * becomes a repository. */
+MUST_CHECK int claim_begin_backup(struct claim *claim, struct backup_failure *failure);
+/* Adds the backup, all of whose objects are written, and drops those that the settings do not keep. */
+MUST_CHECK int claim_commit_backup(struct claim *claim, const struct kept_backup *backup,
+                                   struct backup_failure *failure);
+
+/* Makes claim->owner the owner. Unless `is_forced`, that is refused while another promoted standby has made no backup yet. */
+MUST_CHECK int claim_take_over(struct claim *claim, bool is_forced, struct backup_failure *failure);
+
+#endif
