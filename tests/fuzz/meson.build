@@ -21,6 +21,7 @@ fuzzers += {
   'properties': files('properties/fuzz_properties.c'),
   'proxy': files('proxy/fuzz_proxy.c'),
   'records': files('records/fuzz_records.c'),
+  'repositories': files('repositories/fuzz_repositories.c'),
   'requests': files('requests/fuzz_requests.c'),
   'selectors': files('selectors/fuzz_selectors.c'),
   'stomp': files('stomp/fuzz_stomp.c'),
