@@ -134,6 +134,8 @@ void stream_reader_begin(struct consumer *consumer, struct str arguments,
         stream_group_join(reader, group, table_number(arguments, STR(STREAM_PARTITION)));
     else
         go_to(reader, find_start(arguments));
+    if (reader->group || reader->wants_chunks)
+        consumer_ignore_max_prefetch(consumer);
 }
 
 uint64_t stream_reader_available(const struct consumer *consumer)

@@ -366,6 +366,36 @@ void consumer_time_out(struct consumer *consumer)
         consumers_choose_active(consumer->queue);
 }
 
+/* ---- max-prefetch ---- */
+
+static void set_prefetch(struct consumer *consumer)
+{
+    uint32_t most = (uint32_t)consumer->queue->settings.effective.max_prefetch;
+    uint32_t own = consumer->own_prefetch;
+    bool is_capped = most > 0 && (own == 0 || own > most) && !consumer->no_ack &&
+                     !consumer->ignores_max_prefetch;
+
+    consumer->prefetch = is_capped ? most : own;
+}
+
+void consumers_follow_max_prefetch(struct queue *queue)
+{
+    LIST_FOR_EACH (link, &queue->consumers)
+        set_prefetch(CONTAINER_OF(link, struct consumer, link));
+    LIST_FOR_EACH (link, &queue->waiting)
+        set_prefetch(CONTAINER_OF(link, struct consumer, link));
+    LIST_FOR_EACH_SAFE (link, &queue->blocked) {
+        set_prefetch(CONTAINER_OF(link, struct consumer, link));
+        consumer_wake(CONTAINER_OF(link, struct consumer, link));
+    }
+}
+
+void consumer_ignore_max_prefetch(struct consumer *consumer)
+{
+    consumer->ignores_max_prefetch = true;
+    set_prefetch(consumer);
+}
+
 /* ---- coming and going ---- */
 
 static void change_count(struct queue *queue, int change)
@@ -390,7 +420,8 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     consumer->no_ack = settings->no_ack;
     consumer->is_exclusive = settings->exclusive;
     consumer->priority = settings->priority;
-    consumer->prefetch = settings->prefetch;
+    consumer->own_prefetch = settings->prefetch;
+    set_prefetch(consumer);
     consumer->window = settings->window;
     consumer->gate = settings->gate;
     consumer->events = settings->events;

@@ -63,12 +63,14 @@ struct consumer {
     struct queue *queue; /* NULL once cancelled */
     struct consumer_ref ref;
     int32_t priority;  /* x-priority */
-    uint32_t prefetch; /* 0 = unlimited */
+    uint32_t prefetch; /* the lower of `own_prefetch` and the queue's max-prefetch; 0 = unlimited */
+    uint32_t own_prefetch;
     uint32_t unacked;
     uint32_t window;    /* deliveries that may be on their way to another shard */
     uint32_t seniority; /* claim.h */
     bool no_ack;
     bool is_exclusive;
+    bool ignores_max_prefetch;
     bool is_blocked;
     bool is_waiting;    /* for its turn to be the active one */
     bool is_yielding;   /* active, but it gets nothing more: one of a higher priority waits */
@@ -156,6 +158,10 @@ void consumer_evict(struct consumer *consumer);
 void consumers_choose_active(struct queue *queue);
 /* Switches x-single-active-consumer on or off. All consumers keep what they hold. */
 void consumers_set_single_active(struct queue *queue, bool is_single);
+/* Applies a new max-prefetch to all consumers. One that holds more keeps it, and gets nothing until it is below the limit. */
+void consumers_follow_max_prefetch(struct queue *queue);
+/* Exempts a new consumer whose prefetch does not count messages. */
+void consumer_ignore_max_prefetch(struct consumer *consumer);
 /* Cancel all consumers of a queue that goes away. */
 void consumer_cancel_all(struct queue *queue);
 

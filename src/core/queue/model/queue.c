@@ -78,6 +78,8 @@ void queue_set_effective(struct queue *queue, const struct queue_effective *effe
     copy_effective(queue, effective);
     if (queue->type_ops->configure)
         queue->type_ops->configure(queue, &old);
+    if (old.max_prefetch != effective->max_prefetch)
+        consumers_follow_max_prefetch(queue);
     free_effective(&old);
     queue_tell_configured(queue);
     queue_mark_dirty(queue); /* it may be too long now */

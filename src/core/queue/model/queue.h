@@ -79,6 +79,7 @@ struct queue_effective {
 
     uint64_t max_delayed_bytes; /* of messages with a delivery time; QUEUE_NO_LIMIT: any */
     uint64_t undo_window_ms;    /* at most; QUEUE_NO_LIMIT: that of the node */
+    uint64_t max_prefetch;      /* of each consumer; 0: any */
 
     /* Thresholds of findings; 0: there is none. */
     uint64_t alert_length;
