@@ -23,6 +23,7 @@ sources += files(
   'api/messaging/channels.c',
   'api/messaging/connections.c',
   'api/messaging/consumers.c',
+  'api/messaging/dead_letter_reasons.c',
   'api/messaging/degraded_queues.c',
   'api/messaging/exchanges.c',
   'api/messaging/jobs.c',

@@ -91,6 +91,7 @@ sources += files(
   'node/turn.c',
   'node/volumes.c',
   'ops/congestion.c',
+  'ops/delivery_headers.c',
   'ops/divided_all.c',
   'ops/divided_follow.c',
   'ops/internal_queues.c',

@@ -68,6 +68,7 @@
     X(queue_change_routes) \
     X(get_message_routes) \
     X(browse_routes) \
+    X(dead_letter_reason_routes) \
     X(job_start_routes) \
     X(pause_routes) \
     X(undo_routes) \

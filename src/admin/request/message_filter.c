@@ -18,6 +18,7 @@ struct message_filter message_filter_read(struct str text)
     static const struct str key = {"routing_key=", 12};
     static const struct str header = {"header.", 7};
     static const struct str body = {"body=", 5};
+    static const struct str reason = {"death_reason=", 13};
     struct message_filter filter = {.kind = FILTER_ANYWHERE, .text = text};
     const char *equals;
 
@@ -27,6 +28,8 @@ struct message_filter message_filter_read(struct str text)
         filter = (struct message_filter){.kind = FILTER_KEY, .text = rest_of(text, key)};
     } else if (str_starts_with(text, body)) {
         filter = (struct message_filter){.kind = FILTER_BODY, .text = rest_of(text, body)};
+    } else if (str_starts_with(text, reason)) {
+        filter = (struct message_filter){.kind = FILTER_REASON, .text = rest_of(text, reason)};
     } else if (str_starts_with(text, header) && (equals = memchr(text.data, '=', text.len))) {
         size_t len = (size_t)(equals - text.data);
         filter.kind = FILTER_HEADER;
@@ -63,9 +66,28 @@ static bool has_header(const struct message_copy *copy, struct str name, struct 
     return len < sizeof text && str_equals(str_of(text, len), wanted);
 }
 
+/* A long reason is cut, so that it fits into the address of a request as a filter. */
+bool dead_letter_reason(const struct message_copy *copy, struct str *reason)
+{
+    struct content_props props;
+    struct str attached;
+
+    if (content_props_parse(copy->properties, &props) != 0 ||
+        !table_find_longstr(props.headers, STR("x-last-death-reason"), reason))
+        return false;
+    if (table_find_longstr(props.headers, STR("x-reason"), &attached) && attached.len > 0)
+        *reason = attached;
+    *reason = str_cut_utf8(*reason, UINT8_MAX);
+    return true;
+}
+
 bool message_filter_takes(const struct message_filter *filter, const struct message_copy *copy)
 {
+    struct str reason;
+
     switch (filter->kind) {
+    case FILTER_REASON:
+        return dead_letter_reason(copy, &reason) && str_equals(reason, filter->text);
     case FILTER_KEY:
         return str_equals(copy->routing_key, filter->text);
     case FILTER_HEADER:

@@ -75,6 +75,7 @@ static const struct audit_action actions[] = {
     /* Messages. */
     {"POST", "/api/queues/{vhost}/{object}/get", .name = "queue.get", .members = "ackmode count"},
     {"GET", "/api/queues/{vhost}/{object}/browse", .name = "queue.browse"},
+    {"GET", "/api/queues/{vhost}/{object}/dead-letter-reasons", .name = "queue.browse"},
     {"POST", "/api/queues/{vhost}/{object}/jobs", .name = "job.start",
      .members = "action destination"},
     {"DELETE", "/api/jobs/{object}", .name = "job.stop"},

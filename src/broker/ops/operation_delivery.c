@@ -6,6 +6,7 @@
 #include "broker/session/far.h"
 #include "broker/state/peers.h"
 #include "core/queue/classic/annotations.h"
+#include "core/queue/lane/delivery_count.h"
 
 static void probed_far(struct operation *operation, struct broker_shard *here,
                        const struct far_answer *answer)
@@ -53,6 +54,7 @@ struct annotate {
     struct operation operation;
     struct ledger_run delivery;
     struct str annotations;
+    bool is_for_any_queue;
 };
 
 static void annotated_far(struct operation *operation, struct broker_shard *here,
@@ -73,19 +75,21 @@ static void annotate_in_queue(struct operation *operation, struct broker_shard *
                                               .queue = delivery->queue,
                                               .consumer = delivery->consumer,
                                               .position = delivery->position,
+                                              .is_for_any_queue = annotate->is_for_any_queue,
                                               .arguments = annotate->annotations};
         far_ask(operation, here, &question, annotated_far);
         return;
     }
-    if (queue)
+    if (queue && (annotate->is_for_any_queue || tells_returns(queue)))
         queue_annotate(queue, delivery->position, annotate->annotations,
                        peer_has_disk_alarm(here->node, here->node->home));
     operation_return(operation, here);
 }
 
-void session_annotate(struct session *session, uint64_t tag, struct str annotations)
+void session_annotate(struct session *session, uint64_t tag, struct str annotations,
+                      bool is_for_any_queue)
 {
-    struct annotate request = {.annotations = annotations};
+    struct annotate request = {.annotations = annotations, .is_for_any_queue = is_for_any_queue};
     struct annotate *annotate;
 
     if (!ledger_find(&session->ledger, tag, &request.delivery) ||

@@ -19,7 +19,9 @@ struct probe {
 
 void probe_start(struct broker_shard *here, const struct probe *request);
 
-/* queue_annotate for the unacknowledged delivery `tag`, wherever its queue is. It arrives before a later settle. */
-void session_annotate(struct session *session, uint64_t tag, struct str annotations);
+/* queue_annotate for the unacknowledged delivery `tag`, wherever its queue is. It arrives before a later settle.
+ * Without `is_for_any_queue`, a queue that does not count returns ignores them, as RabbitMQ's classic queues do. */
+void session_annotate(struct session *session, uint64_t tag, struct str annotations,
+                      bool is_for_any_queue);
 
 #endif

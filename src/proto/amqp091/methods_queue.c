@@ -8,6 +8,7 @@
 #include "broker/ops/operation_queue.h"
 #include "proto/amqp091/channel.h"
 #include "broker/limits/lease.h"
+#include "broker/ops/delivery_headers.h"
 #include "broker/metadata/slots.h"
 
 static void remember_queue(struct amqp_channel *channel, struct str name)
@@ -77,14 +78,23 @@ static bool declare_reply_to(struct amqp_channel *channel, const struct amqp_que
 }
 
 /* Every client library can declare a queue passively, and none repeats that when it recovers a connection. */
-static bool declare_lease(struct amqp_channel *channel, const struct amqp_queue_declare *declare)
+static bool declare_for_delivery(struct amqp_channel *channel,
+                                 const struct amqp_queue_declare *declare)
 {
     struct amqp_queue_declare_ok ok = {declare->queue, 0, 0};
     struct refusal refusal;
+    int rc;
 
-    if (!declare->passive || !str_starts_with(declare->queue, STR(LEASE_PREFIX)))
+    if (declare->passive && str_starts_with(declare->queue, STR(LEASE_PREFIX))) {
+        rc = lease_by_name(&channel->session, declare->queue, &refusal);
+    } else if (declare->passive && str_starts_with(declare->queue, STR(DELIVERY_HEADER_PREFIX))) {
+        rc = delivery_attach_by_name(&channel->session, declare->queue, declare->arguments,
+                                     &refusal);
+        channel->conn->flow.may_be_congested = true; /* The headers are written to the log. */
+    } else {
         return false;
-    if (lease_by_name(&channel->session, declare->queue, &refusal) != 0)
+    }
+    if (rc != 0)
         channel_fail(channel, REFUSAL_PRECONDITION_FAILED, AMQP_QUEUE_DECLARE, "%s", refusal.text);
     else if (!declare->nowait)
         channel_send(channel, AMQP_QUEUE_DECLARE_OK, &ok);
@@ -146,7 +156,7 @@ void channel_queue_declare(struct amqp_channel *channel, union amqp_args *args, 
     bool is_server_named = name.len == 0 && !declare->passive;
     uint16_t home;
 
-    if (declare_reply_to(channel, declare) || declare_lease(channel, declare))
+    if (declare_reply_to(channel, declare) || declare_for_delivery(channel, declare))
         return;
     if (is_server_named) {
         name = name_for_client(channel, generated);

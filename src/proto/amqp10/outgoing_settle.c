@@ -36,7 +36,7 @@ static void add(void *context, uint64_t tag)
     struct settlement *run = context;
 
     if (run->annotations.len > 0) {
-        session_annotate(run->core, tag, run->annotations);
+        session_annotate(run->core, tag, run->annotations, false);
         SESSION_OF(run->core, core)->annotated++;
     }
     if (tag != run->first + run->count) {

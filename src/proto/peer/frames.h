@@ -150,8 +150,9 @@ enum peer_question_flag {
     PEER_IF_EMPTY = 1 << 3,
     PEER_IS_LEAVING = 1 << 4,
     /* Since version 9. */
-    PEER_HAS_STANDING = 1 << 5, /* `standing` follows the arguments */
-    PEER_HAS_CONSUMER = 1 << 6, /* FAR_CLAIM: `consumer` is to hold the deliveries */
+    PEER_FOR_ANY_QUEUE = 1 << 0, /* FAR_ANNOTATE, which has no use for PEER_NO_ACK */
+    PEER_HAS_STANDING = 1 << 5,  /* `standing` follows the arguments */
+    PEER_HAS_CONSUMER = 1 << 6,  /* FAR_CLAIM: `consumer` is to hold the deliveries */
     PEER_LENDS_PLACES =
         1 << 7, /* FAR_CONSUME: the answer's `first` says how many the consumer has taken */
 };

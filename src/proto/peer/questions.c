@@ -69,6 +69,7 @@ static uint8_t flags_of(const struct far_question *asked)
     return (uint8_t)((asked->no_ack ? PEER_NO_ACK : 0) | (asked->exclusive ? PEER_EXCLUSIVE : 0) |
                      (asked->if_unused ? PEER_IF_UNUSED : 0) |
                      (asked->if_empty ? PEER_IF_EMPTY : 0) |
+                     (asked->is_for_any_queue ? PEER_FOR_ANY_QUEUE : 0) |
                      (asked->is_leaving ? PEER_IS_LEAVING : 0));
 }
 
@@ -200,6 +201,8 @@ static bool can_answer(const struct peer_client *client, const struct far_questi
         return client->version >= PEER_VERSION_0_12 &&
                (asked->consumer.generation == 0 ||
                 far_consumer_find(client->links, asked->consumer));
+    if (asked->kind == FAR_ANNOTATE) /* A delivery of an earlier link has gone back to its queue. */
+        return asked->position > client->base;
     return !(is_of_amqp10 || asked->kind == FAR_CANCEL) ||
            far_consumer_find(client->links, asked->consumer);
 }

@@ -319,7 +319,8 @@ static void annotate(struct peer_server *server, const struct peer_question *que
 {
     struct peer_answer out = answer_of(server, question->id);
 
-    session_annotate(&server->session, question->incarnation, question->arguments);
+    session_annotate(&server->session, question->incarnation, question->arguments,
+                     (question->flags & PEER_FOR_ANY_QUEUE) != 0);
     send_answer(server, &out);
 }
 

@@ -4,7 +4,10 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/ops/delivery_headers.h"
 #include "broker/session/client_ack.h"
+#include "core/table.h"
+#include "proto/stomp/mapping.h"
 
 /* An ACK that names another subscription leaves its tag here, so the ledger decides which tags stay. */
 static struct stomp_consumer *make_room(struct stomp_consumer *consumer,
@@ -101,6 +104,30 @@ static enum stomp_result read_delivery_id(struct stomp_conn *conn, const struct 
     return FRAME_DONE;
 }
 
+/* The header set-NAME of a NACK attaches NAME. The prefix is needed, because some clients repeat a message's headers there. */
+static enum stomp_result attach_headers(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                        uint64_t tag)
+{
+    uint8_t bytes[STOMP_TABLE_MAX];
+    struct writer headers = writer_of(bytes, sizeof bytes);
+    struct refusal refusal;
+
+    for (uint32_t i = 0; i < frame->header_count; i++) {
+        struct str name = frame->headers[i].name;
+
+        if (text_skip(&name, STR("set-")))
+            table_put_longstr(&headers, name, frame->headers[i].value);
+        if (headers.failed)
+            return stomp_reject_header(conn, frame->headers[i].name);
+    }
+    if (writer_len(&headers) == 0)
+        return FRAME_DONE;
+    conn->client.flow.may_be_congested = true; /* The headers are written to the log. */
+    if (delivery_attach_headers(&conn->session, tag, writer_text(&headers), &refusal) != 0)
+        return stomp_refuse(conn, &refusal);
+    return FRAME_DONE;
+}
+
 static enum stomp_result settle_frame(struct stomp_conn *conn, const struct stomp_frame *frame,
                                       enum queue_settle_how how)
 {
@@ -116,6 +143,8 @@ static enum stomp_result settle_frame(struct stomp_conn *conn, const struct stom
                (unsigned long long)settlement.tag);
         return stomp_refuse(conn, &refusal);
     }
+    if (how != QUEUE_SETTLE_ACK && attach_headers(conn, frame, settlement.tag) != FRAME_DONE)
+        return FRAME_ANSWERED;
     if (transaction)
         return stomp_defer_settlement(conn, transaction, &settlement);
     stomp_settle(conn, &settlement);

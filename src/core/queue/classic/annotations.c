@@ -47,16 +47,18 @@ void queue_annotate(struct queue *queue, uint64_t position, struct str annotatio
     struct writer w = writer_of(merged, sizeof merged);
     struct str old;
 
-    if (!lane || !tells_returns(queue) || queue->state != QUEUE_LIVE)
+    if (!lane || queue->state != QUEUE_LIVE)
         return;
+    lane_write_deferred(lane, (position & LANE_REST) + 1);
     old = return_counts_annotations(lane->entries.returns, position & LANE_REST);
     amqp10_merge_annotations(&w, annotations, old);
     if (w.failed ||
         annotation_bytes(queue) - old.len + writer_len(&w) > QUEUE_ANNOTATIONS_MAX_BYTES)
-        log_warn_rarely("annotations of a modified outcome exceed a limit; the message keeps its "
-                        "old ones; have the client send smaller ones",
-                        "queue='%.*s' vhost='%.*s' limit_of=%s", STR_ARG(queue->name),
-                        STR_ARG(queue->vhost), w.failed ? "message" : "queue");
+        log_warn_rarely(
+            "headers or annotations of a consumer exceed a limit; the message keeps its "
+            "old ones; have the client send smaller ones",
+            "queue='%.*s' vhost='%.*s' limit_of=%s", STR_ARG(queue->name), STR_ARG(queue->vhost),
+            w.failed ? "message" : "queue");
     else
         lane_set_annotations(lane, position & LANE_REST, writer_text(&w), has_disk_alarm);
 }

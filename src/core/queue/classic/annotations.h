@@ -17,7 +17,7 @@
  * `has_disk_alarm` the functions below write nothing to the log, and only the next checkpoint has the change. */
 
 /* Merge these into the annotations of the unacknowledged message at `position`. Beyond a limit it keeps the old ones, and a
- * warning is logged. Queues that do not count returns ignore this. */
+ * warning is logged. */
 void queue_annotate(struct queue *queue, uint64_t position, struct str annotations,
                     bool has_disk_alarm);
 

@@ -27,12 +27,17 @@ void tell_failures(struct lane *lane, uint64_t position, struct message *message
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
                       struct message *message);
 
-/* It may have come back before. A classic queue does not tell what it counts only for the delay of its retries. */
+/* A classic queue does not tell what it counts only for the delay of its retries. */
+static inline bool hides_returns(const struct queue *queue)
+{
+    return !tells_returns(queue) && queue->settings.effective.retry_type != RETRY_AT_ONCE;
+}
+
+/* The message may have come back before, and have a count or annotations. */
 static inline bool has_returns(const struct lane *lane, const struct message *message)
 {
     return UNLIKELY(message->flags & MESSAGE_REDELIVERED) && lane->entries.returns &&
-           (tells_returns(lane->queue) ||
-            lane->queue->settings.effective.retry_type == RETRY_AT_ONCE);
+           (!hides_returns(lane->queue) || lane->entries.returns->annotation_bytes > 0);
 }
 
 /* classic.c, for a dispatch policy: deliver a message that is not counted as ready any more. */

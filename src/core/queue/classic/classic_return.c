@@ -103,7 +103,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     size_t room;
 
     lane_apply_annotations(lane, position, message);
-    if (returns.all == 0 || returns.all > RETURNS_MAX)
+    if (returns.all == 0 || returns.all > RETURNS_MAX || hides_returns(lane->queue))
         return;
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)

@@ -199,5 +199,6 @@ void remove_what_rabbitmq_lacks(struct move *move)
     objects_filter(move_defined(move, "parameters"), keeps_parameter, move);
     objects_filter(move->survey.links, keeps_link, move);
     report_note(&move->report, PART_UNSEEN, NULL,
-                "Leases and delays of single messages show in no listing. RabbitMQ lacks them");
+                "Leases and delays of single messages show in no listing, nor do headers that "
+                "consumers attach. RabbitMQ lacks them");
 }

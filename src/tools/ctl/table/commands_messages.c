@@ -17,7 +17,7 @@ static const struct command commands[] = {
      .run = browse_messages,
      .has_csv = true,
      .help = "show messages without consuming them; a filter is TEXT, routing_key=TEXT, "
-             "header.NAME=VALUE or body=TEXT"},
+             "header.NAME=VALUE, body=TEXT or death_reason=TEXT"},
     {.name = "move_messages",
      .usage = "[-p <vhost>] <queue> <destination> [--to-exchange] [--filter <text>] [--rate <n>]",
      .options = "to-exchange filter= rate=",
