@@ -96,6 +96,7 @@ sources += files(
   'ops/divided_follow.c',
   'ops/internal_queues.c',
   'ops/operation_alter.c',
+  'ops/offset_tracking.c',
   'ops/operation_audit.c',
   'ops/operation_barrier.c',
   'ops/operation_consume.c',

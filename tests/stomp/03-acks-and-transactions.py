@@ -18,6 +18,33 @@ def holds(queue, *bodies):
 
 
 @check
+def a_nack_attaches_headers():
+    if not TOKKI:
+        skip("RabbitMQ cannot attach headers")
+    client, _ = consuming(1, ack="client")
+    client.call("NACK", id=client.message()["ack"], set_x_reason="no stock", x_death="ignored")
+    again = client.message()
+    eq((again["x-reason"], again.get("x-death")), ("no stock", None))
+    client.send("NACK", id=again["ack"], set_x_death="forged")
+    client.error("precondition_failed", "the broker uses it")
+
+
+@check
+def a_subscription_to_a_stream_goes_on_after_its_acks():
+    if not TOKKI:
+        skip("RabbitMQ tracks no offsets")
+    stream = server.amqp().queue(unique(), exclusive=False, durable=True, arguments={"x-queue-type": "stream"})
+    server.client().publish(f"/amq/queue/{stream}", b"0", b"1")
+    for offset in "01":
+        client = server.client()
+        client.subscribe(f"/amq/queue/{stream}", ack="client", prefetch_count=9, x_stream_automatic_offset_tracking="true")
+        first = client.message()
+        eq(first["x-stream-offset"], offset)
+        client.call("ACK", id=first["ack"])
+        client.call("UNSUBSCRIBE", id="1")
+
+
+@check
 def acks_are_single_or_cumulative_in_every_version():
     for version in "1.0", "1.1", "1.2":
         for mode, left in ("client", ["2"]), ("client-individual", ["0", "2"]):

@@ -2,12 +2,15 @@
 /* Each bound follows from share_allowance, so a vhost exceeds max-bytes by no more than a small multiple of that. */
 #include "broker/limits/share_growth.h"
 
+#include "base/log.h"
 #include "core/queue/index/entries.h"
 
 /* A connection's parse ends after this much work. */
 #define WORK_PER_ALLOWANCE 65536U
 /* All messages of a full vhost can then die into an exchange with two queues, and most with three. */
 #define PASSING_ALLOWANCES 2U
+/* What an offset takes beside its name: a chunk of its own, or an entry in memory. */
+#define OFFSET_BYTES 128U
 
 /* ---- copies ---- */
 
@@ -52,4 +55,14 @@ bool share_is_full_without(const struct vhost *vhost, uint64_t bytes)
 
     return share &&
            ((vhost->alarms & ALARM_FAR_SHARE) || share->firm_bytes >= share->limit_bytes + bytes);
+}
+
+bool share_lets_offset_pass(const struct vhost *vhost, struct str stream, struct str name)
+{
+    if (share_lets_pass(vhost, OFFSET_BYTES + name.len))
+        return true;
+    log_warn_rarely("a stream offset is not stored, because its vhost has gone on storing them "
+                    "far beyond max-bytes; delete streams or raise the limit",
+                    "stream='%.*s' vhost='%.*s'", STR_ARG(stream), STR_ARG(vhost->name));
+    return false;
 }

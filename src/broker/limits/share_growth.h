@@ -20,6 +20,8 @@ uint64_t share_work_of_copies(const struct vhost *vhost, const struct message *m
 /* A full vhost still takes consumers' offsets, and dead letters for several queues. Counts so many bytes of these.
  * False: several times share_allowance has passed since its publishers were blocked, and nothing was counted. */
 bool share_lets_pass(const struct vhost *vhost, uint64_t bytes);
+/* The same for an offset that a stream is to store under `name`. A refusal is logged. */
+bool share_lets_offset_pass(const struct vhost *vhost, struct str stream, struct str name);
 /* Would the vhost be full even without so many of its bytes on this node? */
 bool share_is_full_without(const struct vhost *vhost, uint64_t bytes);
 

@@ -26,6 +26,7 @@
 #include "broker/node/connections.h"
 #include "broker/node/spill.h"
 #include "broker/ops/internal_queues.h"
+#include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_setting.h"
 #include "broker/ops/streams.h"
@@ -143,6 +144,9 @@ static const struct service services[] = {
      .free = own_messages_free},
 
     /* Consumers get their messages, and replicas learn all that has changed. The replicas' turn includes failover's. */
+    {.release = offset_tracking_free,
+     .session_ending = offset_tracking_session_end,
+     .consumer_ending = offset_tracking_consumer_ending},
     {.init = holdings_init,
      .turn = holdings_turn,
      .has_work = holdings_are_due,
@@ -290,6 +294,8 @@ static const struct session_observer observer = {
     .named_delivery = holdings_note_delivery,
     .locate = holdings_locate,
     .settles = holdings_settle,
+    .tracked_delivery = offset_tracking_delivered,
+    .tracked_settle = offset_tracking_settled,
 };
 
 /* ---- life ---- */

@@ -4,6 +4,7 @@
 
 #include "broker/events/event.h"
 #include "broker/limits/ack_timeout.h"
+#include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/remote/claim_request.h"
@@ -92,6 +93,8 @@ static void consume_finish(struct operation *operation, struct broker_shard *her
         consume->subscription = NULL;
     } else {
         join_queue(consume);
+        if (offset_tracking_is_wanted(consume))
+            offset_tracking_begin(subscription);
         event_consumer_created(subscription, consume->exclusive);
     }
     operation_return(operation, here);
@@ -208,6 +211,16 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     operation_send(operation, here, operation->origin, consume_finish);
 }
 
+static void go_to_queue(struct operation *operation, struct broker_shard *here)
+{
+    if (operation->refusal.code != REFUSAL_NONE)
+        consume_finish(operation, here);
+    else
+        operation_send(operation, here,
+                       CONTAINER_OF(operation, struct consume, operation)->queue.shard,
+                       consume_add);
+}
+
 void consume_start(struct broker_shard *here, const struct consume *request)
 {
     struct consume *consume =
@@ -243,7 +256,10 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);
     session->touched |= 1ULL << consume->queue.shard;
-    operation_send(operation, here, consume->queue.shard, consume_add);
+    if (offset_tracking_is_wanted(consume))
+        offset_tracking_find_start(consume, go_to_queue);
+    else
+        go_to_queue(operation, here);
 }
 
 /* ---- the queue has another leader ---- */
@@ -419,6 +435,8 @@ void cancel_start(struct broker_shard *here, const struct cancel *request)
 
     operation_keep(&cancel->operation, &cancel->tag);
     subscription->is_cancelling = true;
+    if (subscription->tracker && !cancel->is_leaving)
+        offset_tracking_flush(subscription->session);
     if (subscription->is_moving)
         subscription->cancel = &cancel->operation;
     else

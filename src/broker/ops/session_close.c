@@ -9,6 +9,7 @@
 
 #include "base/bug.h"
 #include "base/mem.h"
+#include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_barrier.h"
 #include "broker/ops/operation_consume.h"
 
@@ -37,6 +38,7 @@ static void requeue_and_wait(struct closing *closing)
     session_recover(closing->session, closing->session->gate & GATE_RELAYING
                                           ? QUEUE_SETTLE_UNREACHABLE
                                           : QUEUE_SETTLE_FAILED);
+    offset_tracking_flush(closing->session);
     barrier.operation.done = on_barrier;
     barrier.operation.context = closing;
     barrier_start(closing->session->broker, &barrier);

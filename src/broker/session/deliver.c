@@ -35,6 +35,8 @@ HOT void session_deliver(struct subscription *subscription, struct message *mess
         session->counts.delivered_ack++;
         ledger_add(&session->ledger, tag, subscription->queue, subscription->consumer, position);
         places_take(session);
+        if (UNLIKELY(subscription->tracker != NULL))
+            session->broker->observer->tracked_delivery(subscription, message, tag);
     }
     session->events->deliver(subscription, message, tag);
 }

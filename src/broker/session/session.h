@@ -63,7 +63,7 @@ struct session_events {
 };
 
 /* What the folders above this one do in the life of each session (node/services.c). All members are set. Only the
- * last three are called for a message, and only with a replicated queue (remote/holdings.h). */
+ * last five are called for a message, and only with a replicated queue (remote/holdings.h) or a tracked offset. */
 struct session_observer {
     void (*attached)(struct session *session);     /* it is new on this shard, or has moved here */
     void (*opened)(const struct session *session); /* a client has opened it */
@@ -79,6 +79,11 @@ struct session_observer {
     /* For a session with `holdings`. True: it has settled the run, wherever the queue's leader is now. */
     bool (*settles)(struct session *session, const struct ledger_run *run,
                     enum queue_settle_how how);
+    /* These are for a subscription with a `tracker`, and for a session with `trackers`. */
+    void (*tracked_delivery)(struct subscription *subscription, const struct message *message,
+                             uint64_t tag);
+    void (*tracked_settle)(struct session *session, const struct ledger_run *run,
+                           enum queue_settle_how how);
 };
 
 /* Of a subscription whose client does not count deliveries. */
@@ -122,6 +127,7 @@ struct subscription {
     struct message_name delivered;     /* of its last delivery, if that had a name */
     uint64_t reply_token;              /* with is_reply: the secret in its address */
     struct holding *holding;           /* remote/holdings.h; NULL: it has none */
+    struct offset_tracker *tracker;    /* ops/offset_tracking.h; or NULL */
     void *context;                     /* the protocol's */
     char names[];
 };
@@ -241,6 +247,7 @@ struct session {
     struct session_trace *trace;       /* trace.h; NULL: nobody wants copies */
     struct leases *leases;             /* lease.h; NULL: none */
     struct session_holdings *holdings; /* remote/holdings.h; NULL: it never had any */
+    struct offset_tracker *trackers;   /* ops/offset_tracking.h; a list */
     uint64_t over_quota_until_ms;      /* throttle.h */
 };
 

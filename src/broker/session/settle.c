@@ -28,6 +28,8 @@ void session_settle_run(struct session *session, const struct ledger_run *run,
 {
     if (session_settles_held(session, run, how))
         return;
+    if (UNLIKELY(session->trackers != NULL))
+        session->broker->observer->tracked_settle(session, run, how);
     places_free(session, run);
     if (run->queue.shard != session->broker->shard->id)
         session->touched |= 1ULL << run->queue.shard;

@@ -34,6 +34,9 @@
  * It reads this node's copy if that is in sync, else the leader's. It is cancelled when the stream is deleted, when it
  * meets a damaged chunk, or when it reads from another node and loses it. */
 
+/* True: the consumer's session stores its offset, and goes on from there (broker/ops/offset_tracking.h). */
+#define STREAM_TRACKS_OFFSET "x-stream-automatic-offset-tracking"
+
 /* A long, in place of x-stream-offset: begin at this time, in ms since 1970. */
 #define STREAM_FROM_MS "x-stream-timestamp-ms"
 

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/policy/argument_rules.h"
 #include "core/mqtt_names.h"
+#include "core/stream/requests.h"
 #include "core/table.h"
 #include "proto/stomp/destination.h"
 
@@ -142,7 +143,8 @@ const struct stomp_header *stomp_read_consumer_arguments(const struct stomp_fram
             return header;
         if (str_equals(header->name, STR("x-stream-filter")))
             put_list(table, *header);
-        if (str_equals(header->name, STR("x-stream-match-unfiltered")))
+        if (str_equals(header->name, STR("x-stream-match-unfiltered")) ||
+            str_equals(header->name, STR(STREAM_TRACKS_OFFSET)))
             table_put_bool(table, header->name, stomp_flag(frame, header->name, false));
         if (table->failed)
             return header;

@@ -172,9 +172,6 @@ HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request
     mem_free(batch.ids);
 }
 
-/* What an offset takes beside its name: a chunk of its own, or an entry in memory. */
-#define OFFSET_BYTES 128U
-
 /* It has no answer. An alarm does not stop it, since that would stop the consumer, too. */
 void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *request)
 {
@@ -193,13 +190,8 @@ void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *reques
     if (rsp_find(conn, rsp_read_or_write(conn, "queue", request->stream), request->stream,
                  &leader) != RSP_OK)
         return;
-    if (!share_lets_pass(conn->session.vhost, OFFSET_BYTES + request->name.len)) {
-        log_warn_rarely("a stream offset is not stored, because its vhost has gone on storing them "
-                        "far beyond max-bytes; delete streams or raise the limit",
-                        "stream='%.*s' vhost='%.*s'", STR_ARG(request->stream),
-                        STR_ARG(conn->session.vhost->name));
+    if (!share_lets_offset_pass(conn->session.vhost, request->stream, request->name))
         return;
-    }
     store_u64(offset, request->offset);
     conn->client.flow.may_be_congested = true;
     send_to(conn, leader, draft, &(struct rsp_batch){0});

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/policy/argument_rules.h"
 #include "broker/policy/queue_controls.h"
+#include "core/stream/requests.h"
 #include "links/run/component.h"
 #include "tools/ctl/move/survey.h"
 
@@ -188,6 +189,11 @@ void remove_what_rabbitmq_lacks(struct move *move)
     }
     FOR_EACH_OBJECT (queue, move->survey.queues)
         check_queue(move, queue);
+    FOR_EACH_OBJECT (consumer, move->survey.consumers)
+        if (object_argument(consumer, STREAM_TRACKS_OFFSET))
+            report_warn(&move->report, PART_LACKING, json_object_get(consumer, "queue"),
+                        "RabbitMQ ignores " STREAM_TRACKS_OFFSET
+                        ", so the consumers of these streams must keep their offsets themselves");
     FOR_EACH_OBJECT (queue, move_defined(move, "queues"))
         for (struct str keys = STR(ARGUMENTS_NOT_FOR_CLASSIC);
              keys.len > 0 && object_says(queue, "type", "classic");) {
