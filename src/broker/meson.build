@@ -41,6 +41,7 @@ sources += files(
   'exchange/dead_letter.c',
   'exchange/delayed.c',
   'exchange/delayed_entry.c',
+  'exchange/delivery_delay.c',
   'exchange/divided.c',
   'exchange/exchange_history.c',
   'exchange/exchange_keys.c',

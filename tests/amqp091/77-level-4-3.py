@@ -138,6 +138,14 @@ def a_retry_waits_for_the_time_that_its_consumer_names():
 
 
 @check
+def a_retry_waits_for_the_delay_that_its_consumer_names():
+    s, queue = session_at(broker), filled("a")
+    delivery = s.receiver("/queues/" + queue).get()
+    s.settle(delivery, "modified", annotations={Symbol("x-opt-delivery-delay"): Typed("long", 1_000_000)})
+    eq(round(shows(queue, messages_delayed=1)["next_delayed_at"] / 1000 - time.time(), -3), 1000)
+
+
+@check
 def a_purge_takes_waiting_dead_letters():
     rules = dict(dead_letter_exchange="missing", dead_letter_strategy="at-least-once", overflow="reject-publish")
     give_back(ch := channel(), queue := filled("a b", **rules), "basic.reject", requeue=False)

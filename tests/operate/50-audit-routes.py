@@ -16,6 +16,7 @@ CHANGE_NOTHING = r"(/api)?/login|.*/preview|/api/exchanges/\*/\*/(route|publish)
 BETWEEN_NODES = r"/api/backup/part.*|/api/cluster/(admit|dismiss|force)|/api/node/(checkpoint|replica-orders)"
 BETWEEN_NODES += "|/api/node/store-transient"
 READS = r".*/browse|/api/definitions.*|/api/all-configuration|/api/biography/.*|/api/trace-files/(node/\*/)?\*"
+READS += r"|.*/delayed|.*/dead-letter-reasons"
 LAST = ["/api/node/stop", "/api/node/reset", "/api/node/start", "/api/node/end"]
 SECRET = "s3cret-of-the-body"
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic.h"
+#include "core/queue/features/pick.h"
 
 struct delivery {
     struct fate *fate;
@@ -297,6 +298,28 @@ void client_purge(struct sim_copy *copy)
         copy->of->fates[i].may_go = true;
         await(copy, &copy->of->fates[i], round, true);
     }
+}
+
+void client_change_delayed(struct sim_copy *copy, bool deletes)
+{
+    const struct queue_scope scope = {.has_delay_lane = true, .delayed = DELAYED_ONLY};
+    struct queue_place place = QUEUE_PLACE_FIRST;
+    struct queue *queue = copy->queue;
+    struct queue_sight sight;
+    struct fate *fate;
+
+    if (!queue->copy || !queue_serves(queue) || !queue_look_in(queue, &scope, &place, &sight))
+        return;
+    fate = fate_at(copy, position_with_lane(queue_lane(queue, place.lane), place.position));
+    say_of(copy, deletes ? "deletes the delayed" : "releases", fate);
+    CHECK(copy->node->sim,
+          deletes ? queue_delete_delayed(queue, place) : queue_release_delayed(queue, place),
+          "a message is shown as delayed, and is not");
+    fate->may_go |= deletes;
+    if (deletes)
+        await(copy, fate, replica_commit_changes(replica_of(queue)), true);
+    else
+        fate->due_ms = 0;
 }
 
 /* ---- dead letters ---- */

@@ -117,6 +117,8 @@ static void act_as_client(struct sim *sim, struct sim_copy *copy)
         publish_some(sim, copy);
     else if (what < 70)
         settle_some(sim, copy);
+    else if (what < 73)
+        client_change_delayed(copy, what == 70);
     else if (what < 88)
         client_get(copy, one_in(sim, 4));
     else if (what < 93)

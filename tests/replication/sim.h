@@ -351,6 +351,8 @@ void client_commit(struct sim_copy *copy, uint64_t count);
 void client_put_off(struct sim_copy *copy);
 void client_bury_letters(struct sim_copy *copy);
 void client_purge(struct sim_copy *copy);
+/* An operator deletes the first delayed message, or has it delivered now. */
+void client_change_delayed(struct sim_copy *copy, bool deletes);
 void clients_vanish(struct sim_copy *copy);
 
 /* holders.c */

@@ -11,18 +11,34 @@ static struct str text_of(const struct job_choice *choice, const char *name)
     return json_text(json_object_get(choice->order, name));
 }
 
+int job_begin_browsing(struct browsing *browsing, struct node *node, const struct identity *by,
+                       const json_t *order, struct refusal *refusal)
+{
+    struct str vhost = json_text(json_object_get(order, "vhost"));
+    const json_t *exchange = json_object_get(order, "exchange");
+
+    if (exchange)
+        return browse_begin_exchange(browsing, node, by, vhost, json_text(exchange), refusal);
+    return browse_begin(browsing, node, by, vhost, json_text(json_object_get(order, "queue")),
+                        refusal);
+}
+
 uint64_t job_body_max(const struct job_choice *choice)
 {
     struct message_filter filter = message_filter_read(text_of(choice, "filter"));
-    return choice->action != JOB_DELETE || message_filter_reads_bodies(&filter) ? UINT64_MAX : 0;
+    return job_publishes(choice->action) || message_filter_reads_bodies(&filter) ? UINT64_MAX : 0;
 }
 
 struct queue_scope job_scope(const struct job_choice *choice)
 {
     const json_t *order = choice->order;
 
+    if (job_is_of_delayed(choice->action))
+        return (struct queue_scope){.has_delay_lane = true, .delayed = DELAYED_ONLY};
     if (choice->action != JOB_UNDO && choice->action != JOB_REWIND)
-        return (struct queue_scope){.has_delay_lane = choice->action == JOB_FORK};
+        return (struct queue_scope){.has_delay_lane = true,
+                                    .delayed =
+                                        choice->action == JOB_FORK ? DELAYED_TOO : DELAYED_NOT};
     return (struct queue_scope){
         .has_delay_lane = true,
         .is_past = true,
@@ -40,8 +56,8 @@ static bool is_meant(const struct job_choice *choice, const struct browsed_messa
     char place[PLACE_TEXT_MAX];
     size_t i;
 
-    if ((message->is_unacked && choice->action != JOB_FORK) || !message->copy ||
-        !message_filter_takes(&filter, message->copy))
+    if ((message->is_unacked && message->due_ms == 0 && choice->action != JOB_FORK) ||
+        !message->copy || !message_filter_takes(&filter, message->copy))
         return false;
     if (!positions)
         return true;
@@ -138,21 +154,33 @@ bool job_chooses(const struct job_choice *choice, const struct browsed_message *
         out->queue = choice->queue;
     else if (json_object_get(choice->order, "to_queue"))
         out->queue = text_of(choice, "to_queue");
-    else if (choice->action != JOB_DELETE)
+    else if (job_publishes(choice->action))
         send_to_exchange(choice, &out->draft);
     return true;
 }
 
 /* ---- permissions ---- */
 
+/* The messages of an exchange are meant for others too, so only a user who could delete the exchange may change them. */
+static int check_source(const struct job_choice *choice, const struct mandate *mandate,
+                        struct refusal *refusal)
+{
+    struct str exchange = text_of(choice, "exchange");
+
+    if (exchange.len == 0)
+        return mandate_check_reading(mandate, choice->queue, refusal);
+    if (mandate_check_exchange(mandate, PERMISSION_READ, exchange, &BROWSE_ANY_TOPIC, refusal) != 0)
+        return ERR_REFUSED;
+    return mandate_check_exchange(mandate, PERMISSION_CONFIGURE, exchange, NULL, refusal);
+}
+
 /* The way to a named queue is the default exchange, whose name is "". */
 int job_check_rights(const struct job_choice *choice, const struct mandate *mandate,
                      struct refusal *refusal)
 {
-    if (mandate_check(mandate, refusal) != 0 ||
-        mandate_check_reading(mandate, choice->queue, refusal) != 0)
+    if (mandate_check(mandate, refusal) != 0 || check_source(choice, mandate, refusal) != 0)
         return ERR_REFUSED;
-    if (choice->action == JOB_DELETE)
+    if (!job_publishes(choice->action))
         return 0;
     return mandate_check_writing(mandate, text_of(choice, "to_exchange"), NULL, refusal);
 }
@@ -161,7 +189,7 @@ int job_check_rights(const struct job_choice *choice, const struct mandate *mand
  * it comes from x-death, which any publisher can write. */
 static bool claims_nothing_new(const struct job_choice *choice, const struct chosen_message *chosen)
 {
-    if (choice->action == JOB_DELETE || choice->action == JOB_FORK)
+    if (!job_publishes(choice->action) || choice->action == JOB_FORK)
         return true;
     return choice->action != JOB_RETURN_DEAD_LETTERS && chosen->queue.data &&
            str_equals(chosen->queue, choice->queue);

@@ -147,7 +147,8 @@ static json_t *describe_risk(const struct drop_risk *risk)
 static json_t *describe(const struct job *job)
 {
     static const char *const actions[] = {
-        "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind", "fork"};
+        "delete", "copy",   "move", "requeue",        "return-dead-letters",
+        "undo",   "rewind", "fork", "delete-delayed", "deliver-now"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
     const char *user = identity_text(&job->mandate.caller.identity);
@@ -240,7 +241,7 @@ static bool may_go_on(struct job *job)
 {
     struct str vhost = json_text(json_object_get(job->order, "vhost"));
 
-    while (job->choice.action != JOB_DELETE && vhost_alarms_by_name(job->node, vhost) != 0)
+    while (job_publishes(job->choice.action) && vhost_alarms_by_name(job->node, vhost) != 0)
         if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS) || !has_rights(job))
             return false;
     return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);
@@ -297,7 +298,9 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                                      [JOB_RETURN_DEAD_LETTERS] = MESSAGES_MOVE,
                                                      [JOB_UNDO] = MESSAGES_RESTORE,
                                                      [JOB_REWIND] = MESSAGES_COPY,
-                                                     [JOB_FORK] = MESSAGES_COPY};
+                                                     [JOB_FORK] = MESSAGES_COPY,
+                                                     [JOB_DELETE_DELAYED] = MESSAGES_DELETE_DELAYED,
+                                                     [JOB_DELIVER_NOW] = MESSAGES_RELEASE_DELAYED};
     struct message_change change = {.kind = kinds[job->choice.action],
                                     .by = identity_for_shard(job),
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
@@ -378,9 +381,7 @@ static int find_undone(const struct job *job, struct queue_ref *out)
 static int work(struct job *job, struct refusal *refusal)
 {
     struct browsing browsing;
-    int rc =
-        browse_begin(&browsing, job->node, identity_for_shard(job),
-                     json_text(json_object_get(job->order, "vhost")), job->choice.queue, refusal);
+    int rc = job_begin_browsing(&browsing, job->node, identity_for_shard(job), job->order, refusal);
 
     browsing.is_bounded = true;
     browsing.skips_logged = job->choice.action == JOB_FORK;

@@ -41,7 +41,19 @@ enum job_action {
     JOB_UNDO,                /* purged messages, or those of a deleted queue */
     JOB_REWIND,              /* copies of acknowledged messages */
     JOB_FORK,                /* copies of all, which share their bytes on the disk */
+    JOB_DELETE_DELAYED,
+    JOB_DELIVER_NOW, /* delayed messages wait no longer */
 };
+
+static inline bool job_is_of_delayed(enum job_action action)
+{
+    return action == JOB_DELETE_DELAYED || action == JOB_DELIVER_NOW;
+}
+
+static inline bool job_publishes(enum job_action action)
+{
+    return action != JOB_DELETE && !job_is_of_delayed(action);
+}
 
 void jobs_init(struct jobs *jobs);
 void jobs_fini(struct jobs *jobs);
@@ -51,6 +63,7 @@ void jobs_open(struct jobs *jobs);
 
 /* `order` is an object with these, of which all but the first two may be missing:
  *     vhost queue               where the messages are
+ *     exchange                  the delayed exchange that has them; `queue` is "" then
  *     filter                    which (message_filter.h)
  *     positions                 or these: an array of texts
  *     to_queue                  where to ...
@@ -77,6 +90,10 @@ struct job_choice {
     struct str queue; /* of the job */
 };
 
+/* Calls browse_begin or browse_begin_exchange for the messages that the order names. */
+MUST_CHECK int job_begin_browsing(struct browsing *browsing, struct node *node,
+                                  const struct identity *by, const json_t *order,
+                                  struct refusal *refusal);
 /* Fill `out` for one that is meant. False: it is not. */
 bool job_chooses(const struct job_choice *choice, const struct browsed_message *message,
                  struct chosen_message *out);

@@ -108,7 +108,8 @@ int mandate_check(const struct mandate *mandate, struct refusal *refusal)
 /* ---- permissions ---- */
 
 struct access {
-    enum permission what; /* of a queue if it is read, else of an exchange */
+    enum permission what;
+    const char *kind; /* "queue" or "exchange" */
     struct str name;
     const struct str *key;
 };
@@ -118,7 +119,6 @@ static int check_once(const struct mandate *mandate, const struct access *access
                       struct refusal *refusal)
 {
     const struct requester by = {.identity = caller_identity(&mandate->caller)};
-    const char *kind = access->what == PERMISSION_READ ? "queue" : "exchange";
     int rc = auth_may_enter(by.identity, mandate->vhost);
     const struct exchange *exchange;
 
@@ -126,7 +126,8 @@ static int check_once(const struct mandate *mandate, const struct access *access
         return refuse(refusal, rc == ERR_AGAIN ? REFUSAL_LATER : REFUSAL_ACCESS_REFUSED,
                       "access to vhost '%.*s' refused for user '%s'", STR_ARG(mandate->vhost->name),
                       identity_text(by.identity));
-    if (check_permission(by, mandate->vhost, access->what, kind, access->name, refusal) != 0)
+    if (check_permission(by, mandate->vhost, access->what, access->kind, access->name, refusal) !=
+        0)
         return ERR_REFUSED;
     exchange = access->key ? view_find_exchange(catalog_view(mandate->vhost), access->name) : NULL;
     return exchange ? check_topic(by, mandate->vhost, access->what, exchange, *access->key, refusal)
@@ -153,11 +154,17 @@ static int check_access(const struct mandate *mandate, const struct access *acce
 
 int mandate_check_reading(const struct mandate *mandate, struct str queue, struct refusal *refusal)
 {
-    return check_access(mandate, &(struct access){PERMISSION_READ, queue, NULL}, refusal);
+    return check_access(mandate, &(struct access){PERMISSION_READ, "queue", queue, NULL}, refusal);
+}
+
+int mandate_check_exchange(const struct mandate *mandate, enum permission what, struct str exchange,
+                           const struct str *key, struct refusal *refusal)
+{
+    return check_access(mandate, &(struct access){what, "exchange", exchange, key}, refusal);
 }
 
 int mandate_check_writing(const struct mandate *mandate, struct str exchange, const struct str *key,
                           struct refusal *refusal)
 {
-    return check_access(mandate, &(struct access){PERMISSION_WRITE, exchange, key}, refusal);
+    return mandate_check_exchange(mandate, PERMISSION_WRITE, exchange, key, refusal);
 }

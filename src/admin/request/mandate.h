@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_MANDATE_H
 
 #include "admin/request/caller.h"
+#include "broker/session/access.h"
 #include "core/refusal.h"
 
 /* A later user or vhost of the same name is another one, and does not renew a mandate. Every node has all users, permissions
@@ -26,7 +27,7 @@ void mandate_fini(struct mandate *mandate);
 bool mandate_has_vhost(const struct mandate *mandate);
 bool mandate_has_user(const struct mandate *mandate);
 
-/* These return 0 or ERR_REFUSED. The last two wait for the user's backend if its last answer is too old. For a user who
+/* These return 0 or ERR_REFUSED. All but the first wait for the user's backend if its last answer is too old. For a user who
  * has logged in at another node they refuse with REFUSAL_LATER instead, and the caller asks again. */
 
 /* Do vhost and user still exist, does the user have the tag, and has the login not expired? */
@@ -34,6 +35,9 @@ MUST_CHECK int mandate_check(const struct mandate *mandate, struct refusal *refu
 MUST_CHECK int mandate_check_reading(const struct mandate *mandate, struct str queue,
                                      struct refusal *refusal);
 /* Topic permissions count too, unless `key` is NULL. */
+MUST_CHECK int mandate_check_exchange(const struct mandate *mandate, enum permission what,
+                                      struct str exchange, const struct str *key,
+                                      struct refusal *refusal);
 MUST_CHECK int mandate_check_writing(const struct mandate *mandate, struct str exchange,
                                      const struct str *key, struct refusal *refusal);
 

@@ -41,6 +41,7 @@ enum operation_reach {
     REACH_ROWS,         /* a list to which each node adds what it has */
     REACH_HOME,         /* the node that has the queue; the path begins with vhost and queue */
     REACH_HOME_OR_HERE, /* the same; this node when that one is down */
+    REACH_DELAYED,      /* the node that has an exchange's delayed messages */
     REACH_ANY,          /* the node that has the thing */
     REACH_ALL,          /* each node does it */
 };

@@ -8,6 +8,7 @@
 #include "admin/request/relayed_user.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "broker/state/delayed_queue.h"
 #include "broker/state/peers.h"
 
 #include <ctype.h>
@@ -183,8 +184,20 @@ static bool take_answer(struct request *request, json_t *answers)
     return answer != NULL;
 }
 
+static const struct queue_record *find_queue(const struct admin_operation *operation,
+                                             const struct vhost_view *view, struct str name)
+{
+    const struct exchange *exchange;
+
+    if (operation->reach != REACH_DELAYED)
+        return view_find_queue(view, name);
+    exchange = view_find_exchange(view, name);
+    return exchange ? delayed_queue_find(view, exchange) : NULL;
+}
+
 /* The home of the queue that the path names; "": this node, there is no such queue, or it is down and `must_run`. */
-static void find_home(const struct request *request, bool must_run, char name[256])
+static void find_home(const struct admin_operation *operation, const struct request *request,
+                      bool must_run, char name[256])
 {
     const struct node *node = request->node;
     const struct queue_record *queue = NULL;
@@ -196,7 +209,7 @@ static void find_home(const struct request *request, bool must_run, char name[25
     reclaim_pin(node->reclaim, &pin);
     vhost = catalog_find_vhost(node->catalog, request->names[0]);
     if (vhost)
-        queue = view_find_queue(catalog_view(vhost), request->names[1]);
+        queue = find_queue(operation, catalog_view(vhost), request->names[1]);
     if (queue && queue_home(queue) != node->home && peer_find(node, queue_home(queue), &facts) &&
         (!must_run || peer_is_heard(node, facts.home)))
         snprintf(name, 256, "%.*s", STR_ARG(facts.name));
@@ -213,9 +226,10 @@ bool reach_pass_on(const struct admin_operation *operation, struct request *requ
     bool may_stay = operation->reach == REACH_HOME_OR_HERE;
     char home[256];
 
-    if ((operation->reach != REACH_HOME && !may_stay) || !request->node || request->is_part)
+    if ((operation->reach != REACH_HOME && operation->reach != REACH_DELAYED && !may_stay) ||
+        !request->node || request->is_part)
         return false;
-    find_home(request, may_stay, home);
+    find_home(operation, request, may_stay, home);
     if (home[0] == '\0')
         return false;
     if (may_stay)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/ops/streams.h"
 #include "broker/session/access.h"
+#include "broker/state/delayed_queue.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -73,7 +74,8 @@ static void add_entry(struct browse_call *ask, struct broker_shard *here,
     ask->next_part = 0;
 }
 
-static void note_page(struct browse_call *ask, const struct queue_sight *sight)
+static void note_page(struct browse_call *ask, const struct queue *queue,
+                      const struct queue_sight *sight)
 {
     const struct entry_page *page = sight->page;
 
@@ -85,6 +87,9 @@ static void note_page(struct browse_call *ask, const struct queue_sight *sight)
         .unacked = ask->scope.is_past ? (struct entry_bits){{0}} : page->unacked,
         .redelivered = page->redelivered,
     };
+    for (uint32_t i = 0; page->holds && i < ENTRIES_PER_CHUNK; i++)
+        ask->page.due_ms[i] =
+            queue_due_at(queue, (struct queue_place){ask->place.lane, ask->page.first + i});
 }
 
 static void copy_part(struct browse_call *ask, struct broker_shard *here)
@@ -108,11 +113,12 @@ static bool add_next(struct browse_call *ask, struct broker_shard *here, const s
     }
     if (sight.entry) {
         add_entry(ask, here, &sight);
+        ask->batch[ask->count - 1].due_ms = queue_due_at(queue, ask->place);
         ask->place.position++;
         return true;
     }
     if (ask->count == 0)
-        note_page(ask, &sight);
+        note_page(ask, queue, &sight);
     return false;
 }
 
@@ -163,17 +169,61 @@ static int find_queue(struct browsing *browsing, const struct identity *by, stru
     return check_owner(queue, who, place, refusal);
 }
 
+/* An exchange has no queue before its first delayed message. */
+static int find_exchange(struct browsing *browsing, const struct identity *by, struct str vhost,
+                         struct str name, struct refusal *refusal)
+{
+    const struct vhost *place = catalog_find_vhost(browsing->node->catalog, vhost);
+    struct requester who = {.identity = by};
+    const struct exchange *exchange;
+    const struct queue_record *queue;
+
+    if (!place)
+        return ERR_NOT_FOUND;
+    if (check_permission(who, place, PERMISSION_READ, "exchange", name, refusal) != 0)
+        return ERR_REFUSED;
+    exchange = view_find_exchange(catalog_view(place), name);
+    if (!exchange)
+        return refuse_no_exchange(refusal, name, place);
+    if (exchange->type != EXCHANGE_DELAYED)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "exchange '%.*s' is not of the type x-delayed-message", STR_ARG(name));
+    queue = delayed_queue_find(catalog_view(place), exchange);
+    browsing->is_over = !queue;
+    if (queue)
+        browsing->queue = queue->ref;
+    return check_topic(who, place, PERMISSION_READ, exchange, BROWSE_ANY_TOPIC, refusal);
+}
+
+static struct browsing browsing_of(struct node *node)
+{
+    return (struct browsing){.node = node,
+                             .log = node->log,
+                             .spill = node->spill,
+                             .next = QUEUE_PLACE_FIRST,
+                             .body_max = UINT64_MAX};
+}
+
+int browse_begin_exchange(struct browsing *browsing, struct node *node, const struct identity *by,
+                          struct str vhost, struct str exchange, struct refusal *refusal)
+{
+    struct reclaim_pin pin;
+    int rc;
+
+    *browsing = browsing_of(node);
+    reclaim_pin(node->reclaim, &pin);
+    rc = find_exchange(browsing, by, vhost, exchange, refusal);
+    reclaim_unpin(node->reclaim, &pin);
+    return rc;
+}
+
 static int begin(struct browsing *browsing, struct node *node, const struct identity *by,
                  struct str vhost, struct str queue, bool only_looks, struct refusal *refusal)
 {
     struct reclaim_pin pin;
     int rc;
 
-    *browsing = (struct browsing){.node = node,
-                                  .log = node->log,
-                                  .spill = node->spill,
-                                  .next = QUEUE_PLACE_FIRST,
-                                  .body_max = UINT64_MAX};
+    *browsing = browsing_of(node);
     reclaim_pin(node->reclaim, &pin);
     rc = find_queue(browsing, by, vhost, queue, only_looks, refusal);
     reclaim_unpin(node->reclaim, &pin);

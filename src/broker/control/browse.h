@@ -20,6 +20,8 @@
  * Messages that come or go meanwhile are there or not. */
 
 #define BROWSE_BATCH ENTRIES_PER_CHUNK
+/* A user who may bind to a topic exchange with this key can read all of its messages. */
+#define BROWSE_ANY_TOPIC STR("#")
 /* A batch ends when its messages take more. */
 #define BROWSE_BYTES (4U << 20)
 
@@ -27,6 +29,7 @@ struct browsed_message {
     struct queue_place place;
     bool is_unacked;
     bool is_redelivered;
+    uint64_t due_ms;              /* queue_due_at */
     struct message_copy *copy;    /* NULL: it cannot be read */
     uint64_t body;                /* browse_read.c: the record with the body; 0: it is copied */
     uint32_t body_bytes;          /* about; of one that is not copied */
@@ -58,6 +61,10 @@ MUST_CHECK int browse_begin(struct browsing *browsing, struct node *node, const 
 MUST_CHECK int browse_begin_looking(struct browsing *browsing, struct node *node,
                                     const struct identity *by, struct str vhost, struct str queue,
                                     struct refusal *refusal);
+/* The same for the messages in an x-delayed-message exchange. The caller must be allowed to bind to all of its keys. */
+MUST_CHECK int browse_begin_exchange(struct browsing *browsing, struct node *node,
+                                     const struct identity *by, struct str vhost,
+                                     struct str exchange, struct refusal *refusal);
 /* The next batch, which may be empty. ERR_NOT_FOUND: the queue is gone. ERR_STOPPED, -ETIMEDOUT. */
 MUST_CHECK int browse_next(struct browsing *browsing);
 void browse_end(struct browsing *browsing);
@@ -77,6 +84,7 @@ struct browsed_page {
     struct entry_bits live;
     struct entry_bits unacked;
     struct entry_bits redelivered;
+    uint64_t due_ms[ENTRIES_PER_CHUNK];
 };
 
 /* Fill the batch with the messages of `page`, from `from` on. */

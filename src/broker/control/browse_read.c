@@ -34,6 +34,7 @@ static void add_entries(struct browsing *browsing, const struct browsed_page *pa
             .place = {page->lane, page->first + i},
             .is_unacked = bits_has(&page->unacked, i),
             .is_redelivered = bits_has(&page->redelivered, i),
+            .due_ms = page->due_ms[i],
             .body = entries[i].body,
             .body_bytes = entries[i].body_bytes,
             .logged = browsing->skips_logged && !(entries[i].body & SPILLED)

@@ -95,6 +95,8 @@ enum message_change_kind {
     MESSAGES_MOVE,
     MESSAGES_RESTORE, /* move purged ones (core/queue/features/past.h) */
     MESSAGES_ADD,     /* copy some that are in no queue; of `queue` only the shard counts */
+    MESSAGES_DELETE_DELAYED,
+    MESSAGES_RELEASE_DELAYED,
 };
 
 /* A queue that confirms a copy although it may drop that one, or an older message. */

@@ -15,6 +15,7 @@
 #include "broker/session/deliver.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/queue_names.h"
+#include "cluster/replica/replica.h"
 
 #include <stdio.h>
 
@@ -29,6 +30,7 @@ struct change_call {
     struct message_change *change;
     struct session session;
     struct timer watch;
+    uint64_t began_ms;
     struct draft_parts parts; /* of the message at `next` */
     uint32_t next;            /* messages before it were dealt with, but for ... */
     uint32_t waiting;         /* ... the confirms of so many */
@@ -82,6 +84,11 @@ static bool picks(const struct message_change *change)
     return change->kind == MESSAGES_DELETE || change->kind == MESSAGES_MOVE;
 }
 
+static bool is_of_delayed(const struct message_change *change)
+{
+    return change->kind == MESSAGES_DELETE_DELAYED || change->kind == MESSAGES_RELEASE_DELAYED;
+}
+
 static void finish_message(struct change_call *ask, struct chosen_message *chosen, bool is_safe)
 {
     struct queue *queue = queue_of(ask);
@@ -89,6 +96,9 @@ static void finish_message(struct change_call *ask, struct chosen_message *chose
     chosen->result = is_safe ? CHOSEN_IS_DONE : CHOSEN_STAYS;
     chosen->publish = 0;
     ask->has_refusal |= !is_safe;
+    if (!is_safe && is_of_delayed(ask->change))
+        refuse(&ask->change->refusal, REFUSAL_RESOURCE_LOCKED,
+               "the leader is changing or lacks its replicas; try again");
     if (queue && is_safe && ask->change->kind == MESSAGES_RESTORE)
         lane_forget(queue_lane(queue, chosen->place.lane), chosen->place.position);
     if (!queue || !picks(ask->change))
@@ -276,6 +286,50 @@ static void share_next(struct change_call *ask, const struct queue *source, stru
     durable_confirm(fork->commits, lsn, ask->session.ref, chosen->publish);
 }
 
+/* ---- delayed messages ---- */
+
+/* Returns what queue->commits must reach for the queue's changes to be safe, or 0. */
+static lsn_t commit_changes(struct queue *queue)
+{
+    struct stage *stage = queue->host->stage;
+
+    if (queue->copy)
+        return replica_commit_changes(replica_of(queue));
+    return queue->settings.durable && stage_keeps(stage) ? stage_all(stage) : 0;
+}
+
+/* A leader that is new, or has been idle, serves only when it has heard from its replicas. */
+static bool waits_for_replicas(const struct change_call *ask, struct queue *queue)
+{
+    return is_of_delayed(ask->change) && queue_is_live(queue) && !queue_serves(queue) &&
+           queue->host->shard->now_ms < ask->began_ms + REPLICA_PATIENCE_MS;
+}
+
+/* A message counts as done when the change is committed, because a crash must not bring back what was cancelled. */
+static void change_delayed(struct change_call *ask, struct queue *queue)
+{
+    struct chosen_message *chosen = &ask->change->list[ask->next++];
+    bool deletes = ask->change->kind == MESSAGES_DELETE_DELAYED;
+    lsn_t lsn;
+
+    if (!queue_serves(queue)) {
+        finish_message(ask, chosen, false);
+        return;
+    }
+    chosen->result = CHOSEN_IS_GONE;
+    if (!(deletes ? queue_delete_delayed(queue, chosen->place)
+                  : queue_release_delayed(queue, chosen->place)))
+        return;
+    lsn = commit_changes(queue);
+    if (lsn == 0) {
+        finish_message(ask, chosen, true);
+        return;
+    }
+    ask->waiting++;
+    chosen->publish = confirms_add(&ask->session.confirms, 1);
+    durable_confirm(queue->commits, lsn, ask->session.ref, chosen->publish);
+}
+
 /* ---- one after the other ---- */
 
 /* False: the rest of it follows in the next turn. */
@@ -286,6 +340,10 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
 
     if (chosen->logged.entry.body != 0) {
         share_next(ask, queue, vhost);
+        return true;
+    }
+    if (is_of_delayed(change)) {
+        change_delayed(ask, queue);
         return true;
     }
     if (picks(change) && !ask->is_picked) {
@@ -322,7 +380,7 @@ static void go_on(struct call *call, struct shard *shard)
     if (ask->change->is_of_past)
         queue_pin_past(queue);
     while (ask->next < ask->change->count) {
-        if (waits_for_checkpoint(ask)) {
+        if (waits_for_checkpoint(ask) || waits_for_replicas(ask, queue)) {
             timer_start(&shard->timers, &ask->watch, shard->now_ms + CHECKPOINT_POLL_MS);
             return;
         }
@@ -373,6 +431,7 @@ static void start(struct call *call, struct shard *shard)
 
     session_open(&ask->session, broker_of(shard), NULL, NULL, NULL, &events);
     ask->session.is_confirming = true;
+    ask->began_ms = shard->now_ms;
     timer_init(&ask->watch, on_watch);
     if (!declare_delay_queue(ask, broker_of(shard)))
         go_on(call, shard);

@@ -6,6 +6,7 @@
 #include "broker/events/biography.h"
 #include "broker/events/trace.h"
 #include "broker/exchange/delayed_entry.h"
+#include "broker/exchange/delivery_delay.h"
 #include "broker/exchange/interceptors.h"
 #include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
@@ -138,6 +139,8 @@ enum intake_verdict intake_check(struct session *session, struct intake *intake,
     if (UNLIKELY(publication->has_mqtt_headers) && !session->events->is_mqtt &&
         (intake->origin == ORIGIN_CLIENT || intake->origin == ORIGIN_API))
         publication_drop_mqtt_headers(session->broker, &intake->publication, message);
+    if (UNLIKELY(publication->has_delivery_delay) && rules->is_new)
+        delivery_delay_apply(session->broker, &intake->publication, message);
     if (UNLIKELY(interceptors_are_on(session->broker->node)) && rules->is_new)
         interceptors_apply(session->broker, &intake->publication, message);
     if (UNLIKELY(rules->publisher != NULL))

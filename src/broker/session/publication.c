@@ -74,6 +74,8 @@ static void read_headers(struct publication *out)
             out->has_copies = out->has_bcc = true;
         else if (str_equals(name, STR("x-opt-delivery-time")))
             out->due_ms = read_due(&value);
+        else if (str_equals(name, STR("x-opt-delivery-delay")))
+            out->has_delivery_delay = true;
         else if (str_equals(name, STR("x-delay")))
             out->delay_ms = read_delay(&value);
         else if (value.tag != 'S' && mqtt_names_private_header(name))
@@ -112,6 +114,7 @@ static int read_properties(const struct session *session, const struct identity 
     out->is_persistent = content_is_persistent(props);
     out->has_copies = false;
     out->has_bcc = false;
+    out->has_delivery_delay = false;
     out->has_mqtt_headers = false;
     out->due_ms = 0;
     out->delay_ms = 0;

@@ -25,8 +25,9 @@ struct publication {
     bool is_persistent;
     bool has_copies; /* the headers name further routing keys in CC or BCC */
     bool has_bcc;
-    bool has_mqtt_headers; /* private ones (core/mqtt_names.h), as it was published */
-    bool wants_reply;      /* reply-to is the direct reply-to name */
+    bool has_delivery_delay; /* exchange/delivery_delay.h */
+    bool has_mqtt_headers;   /* private ones (core/mqtt_names.h), as it was published */
+    bool wants_reply;        /* reply-to is the direct reply-to name */
     bool has_replies; /* one of its keys for the default exchange is a direct reply-to address */
 };
 

@@ -104,6 +104,9 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
  * cut off could, much later, delete what its successor has confirmed. */
 bool replica_end(struct replica *replica);
 
+/* Returns the round whose commit makes all changes safe that this leader has made so far. */
+lsn_t replica_commit_changes(struct replica *replica);
+
 /* Call this on the leader before a purge, and purge only when the queue serves afterwards. */
 void replica_prepare_purge(struct replica *replica);
 

@@ -17,6 +17,11 @@ lsn_t leader_join_round(struct leader *leader)
     return replica->round + 1;
 }
 
+lsn_t replica_commit_changes(struct replica *replica)
+{
+    return leader_join_round(replica->leader);
+}
+
 static COLD struct enqueue_result refuse_message(struct replica *replica,
                                                  const struct message *message)
 {

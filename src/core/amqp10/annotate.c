@@ -24,16 +24,26 @@ bool amqp10_annotations_are_valid(struct str annotations)
     return true;
 }
 
-uint64_t amqp10_delivery_time_ms(struct str annotations)
+static uint64_t find_ms(struct str annotations, struct str key)
 {
     struct amqp10_value map = amqp10_decode(annotations);
-    struct amqp10_value due = amqp10_find(&map, STR("x-opt-delivery-time"));
+    struct amqp10_value due = amqp10_find(&map, key);
 
     if (amqp10_is_unsigned(&due))
         return due.number;
     return (amqp10_is_integer(&due) || due.type == AMQP10_TIMESTAMP) && due.integer > 0
                ? (uint64_t)due.integer
                : 0;
+}
+
+uint64_t amqp10_delivery_time_ms(struct str annotations)
+{
+    return find_ms(annotations, STR("x-opt-delivery-time"));
+}
+
+uint64_t amqp10_delivery_delay_ms(struct str annotations)
+{
+    return find_ms(annotations, STR("x-opt-delivery-delay"));
 }
 
 static bool has_key(const struct amqp10_value *map, struct str key)

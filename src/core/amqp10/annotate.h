@@ -20,6 +20,8 @@ bool amqp10_annotations_are_valid(struct str annotations);
 void amqp10_merge_annotations(struct writer *w, struct str newer, struct str older);
 /* Returns the x-opt-delivery-time of valid annotations as a Unix time, or 0. */
 uint64_t amqp10_delivery_time_ms(struct str annotations);
+/* Returns their x-opt-delivery-delay, or 0. */
+uint64_t amqp10_delivery_delay_ms(struct str annotations);
 /* Give `message` an image of its own with these valid annotations. Thread: the shard that it is on. */
 void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
                      struct str annotations);

@@ -218,6 +218,8 @@ static void restore_holds(struct lane *lane, const struct recovered_queue *model
         uint64_t until_ms = stage_mono_ms(lane->host->stage, hold->until_ms) + CUT_MS;
         bool is_marked = model->spans.count > 0 && hold->position < model->delivered;
         struct holds *holds;
+        if (lane->held > 0) /* A later record replaces the time of an earlier one. */
+            lane_release_range(lane, hold->position, hold->position + 1);
         if (until_ms <= now_ms)
             continue;
         lane_restore_hold(lane, hold->position, MIN(until_ms, now_ms + HOLD_MAX_MS),

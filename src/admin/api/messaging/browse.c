@@ -30,6 +30,13 @@ struct browse_answer {
 
 /* ---- one message ---- */
 
+static const char *state_of(const struct browsed_message *message)
+{
+    if (message->due_ms != 0)
+        return "delayed";
+    return message->is_unacked ? "unacknowledged" : "ready";
+}
+
 static json_t *describe(const struct browsed_message *message, uint64_t body_max)
 {
     struct message_copy *copy = message->copy;
@@ -41,8 +48,9 @@ static json_t *describe(const struct browsed_message *message, uint64_t body_max
     json = copy ? message_json(copy, false) : json_pack("{s:b}", "unreadable", 1);
     place_text(message->place, place);
     json_object_set_new(json, "position", json_string(place));
-    json_object_set_new(json, "state",
-                        json_string(message->is_unacked ? "unacknowledged" : "ready"));
+    json_object_set_new(json, "state", json_string(state_of(message)));
+    if (message->due_ms != 0)
+        json_object_set_new(json, "due_at", json_integer((json_int_t)message->due_ms));
     json_object_set_new(json, "redelivered", json_boolean(message->is_redelivered));
     return json;
 }
@@ -61,7 +69,7 @@ static bool add(struct browse_answer *answer, const struct browsed_message *mess
 {
     const struct message_copy *copy = message->copy;
 
-    if (answer->waits_for_ready && message->is_unacked)
+    if (answer->waits_for_ready && message->is_unacked && message->due_ms == 0)
         return true;
     answer->waits_for_ready = false;
     if (copy ? !message_filter_takes(&answer->filter, copy) : answer->filter.kind != FILTER_NOTHING)
@@ -186,7 +194,10 @@ static void answer_browse(struct request *request, const struct browsing *browsi
                                       browsing->is_over ? json_null() : json_string(next)));
 }
 
-static void browse_queue(struct request *request)
+typedef int begin_fn(struct browsing *browsing, struct node *node, const struct identity *by,
+                     struct str vhost, struct str name, struct refusal *refusal);
+
+static void browse(struct request *request, begin_fn *begin, enum delayed_choice delayed)
 {
     const char *filter = request_argument(request, "filter");
     struct browse_answer answer = {.filter = message_filter_read(str_from_c(filter)),
@@ -202,11 +213,13 @@ static void browse_queue(struct request *request)
         !read_place(request, &from))
         return;
     answer.messages = json_array();
-    rc = browse_begin_looking(&browsing, request->node, caller_identity(&request->caller),
-                              request->names[0], request->names[1], &refusal);
+    rc = begin(&browsing, request->node, caller_identity(&request->caller), request->names[0],
+               request->names[1], &refusal);
     browsing.next = from;
+    browsing.scope = (struct queue_scope){.has_delay_lane = true, .delayed = delayed};
+    browsing.is_over |= delayed == DELAYED_ONLY && browsing.queue.type == QUEUE_STREAM;
     browsing.body_max = message_filter_reads_bodies(&answer.filter) ? UINT64_MAX : answer.body_max;
-    if (rc == 0)
+    if (rc == 0 && !browsing.is_over)
         rc = is_from(request, "end") ? walk_to_end(request, &browsing, &answer)
                                      : walk(request, &browsing, &answer);
     if (rc == 0)
@@ -217,6 +230,21 @@ static void browse_queue(struct request *request)
     json_decref(answer.messages);
 }
 
+static void browse_queue(struct request *request)
+{
+    browse(request, browse_begin_looking, DELAYED_NOT);
+}
+
+static void browse_delayed_in_queue(struct request *request)
+{
+    browse(request, browse_begin_looking, DELAYED_ONLY);
+}
+
+static void browse_delayed_in_exchange(struct request *request)
+{
+    browse(request, browse_begin_exchange, DELAYED_ONLY);
+}
+
 /* ---- routes ---- */
 
 static const struct admin_operation browse_operations[] = {
@@ -225,5 +253,11 @@ static const struct admin_operation browse_operations[] = {
               "look at messages without taking them; ?from (a position, or end), count, filter, "
               "truncate",
           .vhost = 1, .reach = REACH_HOME),
+    ROUTE("GET", "/api/queues/*/*/delayed", browse_delayed_in_queue, FOR_MANAGEMENT,
+          .help = "browse the messages that wait for a delivery time or a retry", .vhost = 1,
+          .reach = REACH_HOME),
+    ROUTE("GET", "/api/exchanges/*/*/delayed", browse_delayed_in_exchange, FOR_MANAGEMENT,
+          .help = "browse the messages that wait in a delayed exchange", .vhost = 1,
+          .reach = REACH_DELAYED),
 };
 const struct route_table browse_routes = ROUTE_TABLE(browse_operations);

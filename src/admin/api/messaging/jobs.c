@@ -98,15 +98,32 @@ static int check_target(const struct request *request, const json_t *order, stru
     return 0;
 }
 
-/* Is there such a queue, and may the caller read it? */
-static int check_source(const struct request *request, struct refusal *refusal)
+static int check_exchange_owner(const struct request *request, struct refusal *refusal)
+{
+    struct requester by = {.identity = caller_identity(&request->caller)};
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    int rc;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    rc = vhost ? check_permission(by, vhost, PERMISSION_CONFIGURE, "exchange", request->names[1],
+                                  refusal)
+               : ERR_NOT_FOUND;
+    reclaim_unpin(request->node->reclaim, &pin);
+    return rc;
+}
+
+/* Is there such a queue or exchange, and may the caller take its messages? */
+static int check_source(const struct request *request, const json_t *order, struct refusal *refusal)
 {
     struct browsing browsing;
-    int rc = browse_begin(&browsing, request->node, caller_identity(&request->caller),
-                          request->names[0], request->names[1], refusal);
+    int rc = job_begin_browsing(&browsing, request->node, caller_identity(&request->caller), order,
+                                refusal);
 
     browse_end(&browsing);
-    return rc;
+    return rc == 0 && json_object_get(order, "exchange") ? check_exchange_owner(request, refusal)
+                                                         : rc;
 }
 
 /* ---- start ---- */
@@ -117,9 +134,9 @@ void job_request_start(struct request *request, enum job_action action, const js
     struct reclaim_pin pin;
     json_t *jobs;
     uint64_t id;
-    int rc = check_source(request, &refusal);
+    int rc = check_source(request, order, &refusal);
 
-    if (rc == 0 && action != JOB_DELETE) {
+    if (rc == 0 && job_publishes(action)) {
         reclaim_pin(request->node->reclaim, &pin);
         rc = check_target(request, order, &refusal);
         reclaim_unpin(request->node->reclaim, &pin);
@@ -197,6 +214,31 @@ static void post_job(struct request *request)
     json_decref(order);
 }
 
+/* Takes `order`. */
+static void start_delayed_job(struct request *request, json_t *order)
+{
+    struct str action = json_text(json_object_get(request->body, "action"));
+    bool deletes = str_equals(action, STR("delete"));
+
+    if (!deletes && !str_equals(action, STR("deliver-now")))
+        request_refuse(request, REQUEST_BAD, "'action' must be delete or deliver-now");
+    else if (read_choice(request, order))
+        job_request_start(request, deletes ? JOB_DELETE_DELAYED : JOB_DELIVER_NOW, order);
+    json_decref(order);
+}
+
+static void change_delayed_in_queue(struct request *request)
+{
+    start_delayed_job(request, new_order(request));
+}
+
+static void change_delayed_in_exchange(struct request *request)
+{
+    start_delayed_job(request,
+                      json_pack("{s:o, s:s, s:o}", "vhost", json_of_text(request->names[0]),
+                                "queue", "", "exchange", json_of_text(request->names[1])));
+}
+
 static void return_dead_letters(struct request *request)
 {
     json_t *order = new_order(request);
@@ -257,7 +299,7 @@ static int declare_fork(const struct request *request, const json_t *order, uint
                                    .is_placed = shard < request->node->shards->count,
                                    .shard = shard};
     struct reclaim_pin pin;
-    int rc = check_source(request, refusal);
+    int rc = check_source(request, order, refusal);
 
     if (rc != 0)
         return rc;
@@ -390,6 +432,14 @@ static const struct admin_operation job_start_operations[] = {
     ROUTE("POST", "/api/queues/*/*/return-dead-letters", return_dead_letters, FOR_MANAGEMENT,
           .help = "send dead letters back to where they came from", .vhost = 1, .is_parallel = true,
           .reach = REACH_HOME),
+    ROUTE("POST", "/api/queues/*/*/delayed", change_delayed_in_queue, FOR_MANAGEMENT,
+          .help = "delete delayed messages, or deliver them now: {\"action\": \"deliver-now\", "
+                  "\"filter\": \"text\"}",
+          .vhost = 1, .is_parallel = true, .reach = REACH_HOME),
+    ROUTE("POST", "/api/exchanges/*/*/delayed", change_delayed_in_exchange, FOR_MANAGEMENT,
+          .help = "delete an exchange's delayed messages, or deliver them now: {\"action\": "
+                  "\"delete\", \"filter\": \"text\"}",
+          .vhost = 1, .is_parallel = true, .reach = REACH_DELAYED),
 };
 const struct route_table job_start_routes = ROUTE_TABLE(job_start_operations);
 

@@ -66,11 +66,15 @@ void queue_annotate(struct queue *queue, uint64_t position, struct str annotatio
 uint64_t lane_retry_time_ms(const struct lane *lane, uint64_t position)
 {
     struct str annotations = return_counts_annotations(lane->entries.returns, position);
-    uint64_t due_ms = annotations.len > 0 ? amqp10_delivery_time_ms(annotations) : 0;
     uint64_t now_ms = lane->host->shard->now_ms;
     uint64_t wall_ms = stage_wall_ms(lane->host->stage, now_ms);
+    uint64_t wait_ms;
 
-    return due_ms > wall_ms ? now_ms + 1 + MIN(due_ms - wall_ms, (uint64_t)HOLD_MAX_MS) : 0;
+    if (annotations.len == 0)
+        return 0;
+    wait_ms = MAX(amqp10_delivery_time_ms(annotations), wall_ms) - wall_ms;
+    wait_ms = MAX(wait_ms, amqp10_delivery_delay_ms(annotations));
+    return wait_ms > 0 ? now_ms + 1 + MIN(wait_ms, (uint64_t)HOLD_MAX_MS) : 0;
 }
 
 COLD void lane_apply_annotations(struct lane *lane, uint64_t position, struct message *message)

@@ -26,7 +26,7 @@ void lane_set_annotations(struct lane *lane, uint64_t position, struct str annot
                           bool has_disk_alarm);
 /* The same for a live message, but only in memory. Empty ones are ignored. */
 void lane_keep_annotations(struct lane *lane, uint64_t position, struct str annotations);
-/* Returns the x-opt-delivery-time that a consumer has given the message, by the shard's clock. 0: it has none in the future. */
+/* Returns when a consumer's x-opt-delivery-time or x-opt-delivery-delay ends, by the shard's clock. 0: the message need not wait. */
 uint64_t lane_retry_time_ms(const struct lane *lane, uint64_t position);
 /* Put the annotations into `message`, a reference to the one at `position`. */
 void lane_apply_annotations(struct lane *lane, uint64_t position, struct message *message);

@@ -71,6 +71,8 @@ void lane_restore_keys(struct lane *lane, const struct message_keys *keys);
 
 /* The message at `position`, which may be gone, is held back until then. */
 void lane_restore_hold(struct lane *lane, uint64_t position, uint64_t until_ms, bool was_delivered);
+/* Held messages of [position, end) are ready at once, as far as the chunk of `position` goes. */
+void lane_release_range(struct lane *lane, uint64_t position, uint64_t end);
 
 /* ---- timers ---- */
 

@@ -95,8 +95,6 @@ void flush_held(struct lane *lane, struct held_run *run);
 void classic_hand_over_due(struct classic_queue *classic);
 /* These held entries of chunk `number` are ready now. */
 void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *entries);
-/* Held messages of [position, end) are ready at once, as far as the chunk of `position` goes. */
-void lane_release_range(struct lane *lane, uint64_t position, uint64_t end);
 /* All of them are ready now. */
 void lane_release_all(struct lane *lane);
 

@@ -37,12 +37,39 @@ static uint64_t find_current(const struct lane *lane, uint64_t from, struct entr
     return position;
 }
 
+/* This is find_current for only the delayed messages, or only the others. */
+static uint64_t find_by_delay(const struct lane *lane, bool wants_delayed, uint64_t from,
+                              struct entry_bits *meant)
+{
+    uint64_t others = lane->ready + lane->unacked - lane->held;
+
+    if ((wants_delayed ? lane->held : others) == 0)
+        return lane->entries.tail;
+    while ((from = find_current(lane, from, meant)) < lane->entries.tail) {
+        struct entry_bits held = lane_held_in(lane, from / ENTRIES_PER_CHUNK);
+        struct entry_bits rest = bits_from(from, UINT64_MAX);
+        struct entry_bits wanted =
+            wants_delayed ? bits_and(&rest, &held) : bits_without(&rest, &held);
+        uint64_t skipped = bits_next(&wanted, 0) - from % ENTRIES_PER_CHUNK;
+
+        *meant = bits_and(meant, &wanted);
+        if (skipped == 0)
+            break;
+        from += skipped;
+    }
+    return from;
+}
+
 static bool look_in_lane(const struct lane *lane, const struct queue_scope *scope,
                          uint64_t *position, struct queue_sight *out)
 {
     *out = (struct queue_sight){0};
-    *position = scope->is_past ? find_retired(lane, scope, *position, &out->meant)
-                               : find_current(lane, *position, &out->meant);
+    if (scope->is_past)
+        *position = find_retired(lane, scope, *position, &out->meant);
+    else if (scope->delayed == DELAYED_TOO)
+        *position = find_current(lane, *position, &out->meant);
+    else
+        *position = find_by_delay(lane, scope->delayed == DELAYED_ONLY, *position, &out->meant);
     if (*position >= lane->entries.tail)
         return false;
     out->page = entries_page(&lane->entries, *position);
@@ -75,6 +102,17 @@ bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
 bool queue_look(const struct queue *queue, struct queue_place *place, struct queue_sight *out)
 {
     return queue_look_in(queue, &(struct queue_scope){0}, place, out);
+}
+
+uint64_t queue_due_at(const struct queue *queue, struct queue_place place)
+{
+    const struct holds *holds =
+        entries_holds(&queue_lane(queue, place.lane)->entries, place.position);
+    uint32_t i = (uint32_t)(place.position % ENTRIES_PER_CHUNK);
+
+    return holds && bits_has(&holds->held, i)
+               ? stage_wall_ms(queue->host->stage, holds_until(holds, i))
+               : 0;
 }
 
 void queue_ends(const struct queue *queue, uint64_t ends[QUEUE_LANES_MAX])

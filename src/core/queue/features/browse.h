@@ -23,9 +23,13 @@ struct queue_sight {
     uint64_t body;           /* of an entry that is MESSAGE_OUT: the record of its body */
 };
 
+/* What a scope does with the messages that wait for a delivery time or for a retry. */
+enum delayed_choice { DELAYED_TOO, DELAYED_NOT, DELAYED_ONLY };
+
 /* Which messages are looked at. {0}: the ready and the unacknowledged ones. */
 struct queue_scope {
-    bool has_delay_lane;     /* also those that came with a delivery time */
+    bool has_delay_lane; /* also those that came with a delivery time */
+    enum delayed_choice delayed;
     bool is_past;            /* instead: those that were retired ... */
     enum past_reason reason; /* ... for this reason ... */
     uint32_t from_s;         /* ... in these seconds */
@@ -37,6 +41,9 @@ struct queue_scope {
 bool queue_look(const struct queue *queue, struct queue_place *place, struct queue_sight *out);
 bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
                    struct queue_place *place, struct queue_sight *out);
+
+/* Returns when the message is due, in Unix milliseconds, or 0 if it is not delayed. */
+uint64_t queue_due_at(const struct queue *queue, struct queue_place place);
 
 /* The position behind the last message of each lane. */
 #define QUEUE_LANES_MAX 256U

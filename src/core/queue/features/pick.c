@@ -44,3 +44,27 @@ void queue_return_picked(struct queue *queue, struct queue_place place)
 {
     lane_return_taken(queue_lane(queue, place.lane), place.position);
 }
+
+/* ---- delayed messages ---- */
+
+bool queue_delete_delayed(struct queue *queue, struct queue_place place)
+{
+    struct lane *lane = queue_lane(queue, place.lane);
+
+    if (!lane || !is_held(lane, place.position))
+        return false;
+    lane_drop(lane, place.position, place.position + 1);
+    return true;
+}
+
+/* The log and the other replicas get a new due time, which replaces the old one. */
+bool queue_release_delayed(struct queue *queue, struct queue_place place)
+{
+    struct lane *lane = queue_lane(queue, place.lane);
+
+    if (!lane || !is_held(lane, place.position))
+        return false;
+    flush_held(lane, &(struct held_run){place.position, queue->host->shard->now_ms, 1, true});
+    lane_release_range(lane, place.position, place.position + 1);
+    return true;
+}

@@ -20,4 +20,8 @@ void queue_return_picked(struct queue *queue, struct queue_place place);
 struct message_key queue_take_key(struct queue *queue, struct queue_place place);
 void queue_return_key(struct queue *queue, struct queue_place place, const struct message_key *key);
 
+/* These delete a delayed message, or make it ready now. The queue must serve. They return false if no message waits there. */
+bool queue_delete_delayed(struct queue *queue, struct queue_place place);
+bool queue_release_delayed(struct queue *queue, struct queue_place place);
+
 #endif

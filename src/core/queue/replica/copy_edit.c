@@ -124,10 +124,17 @@ static void hold(struct lane *lane, uint64_t position, uint64_t until_ms)
 {
     struct held_run run = {position, until_ms, 1, position < lane->marked};
 
-    if (position < lane->next)
+    if (position >= lane->next) {
+        lane_release_range(lane, position, position + 1);
+        lane_restore_hold(lane, position, until_ms, run.was_delivered);
+    } else if (is_held(lane, position)) {
+        struct entry_bits one = bits_from(position, position + 1);
+
+        entries_release(&lane->entries, &lane->host->store, position, &one);
+        entries_hold(&lane->entries, &lane->host->store, position, until_ms);
+    } else {
         return;
-    lane_release_range(lane, position, position + 1);
-    lane_restore_hold(lane, position, until_ms, run.was_delivered);
+    }
     flush_held(lane, &run);
 }
 

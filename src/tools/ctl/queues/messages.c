@@ -26,6 +26,8 @@
     "position state redelivered exchange routing_key properties payload_bytes payload "            \
     "payload_encoding"
 
+#define DELAYED_TABLE_COLUMNS "position due_at routing_key payload_bytes payload"
+
 static const char *option_or(const struct invocation *invocation, const char *name,
                              const char *usual)
 {
@@ -78,19 +80,37 @@ static int gather(const struct invocation *invocation, const struct command *com
     return code;
 }
 
-static void print_messages(const struct invocation *invocation, json_t *messages, const char *next)
+/* People get the local time in place of Unix milliseconds. */
+static void spell_due_times(json_t *messages)
+{
+    for (size_t i = 0; i < json_array_size(messages); i++) {
+        json_t *message = json_array_get(messages, i);
+        time_t second = (time_t)(json_count(message, "due_at") / 1000);
+        struct tm local;
+        char text[40];
+
+        if (second > 0 && localtime_r(&second, &local) &&
+            strftime(text, sizeof text, "%F %T%z", &local) > 0)
+            json_object_set_new(message, "due_at", json_string(text));
+    }
+}
+
+static void print_messages(const struct invocation *invocation, json_t *messages, const char *next,
+                           const char *names)
 {
     bool is_table = is_for_people(invocation);
     struct columns columns;
 
-    columns_read(is_table ? TABLE_COLUMNS : ALL_COLUMNS, &columns);
+    if (is_table)
+        spell_due_times(messages);
+    columns_read(names, &columns);
     columns.keeps_order = true;
     rows_print(messages, &columns, invocation, !invocation->is_silent);
     if (*next && is_table && !invocation->is_quiet)
         printf("There are more: --from %s\n", next);
 }
 
-int browse_messages(struct invocation *invocation, const struct command *command)
+static int browse(struct invocation *invocation, const struct command *command, const char *columns)
 {
     size_t count = strtoul(option_or(invocation, "count", "0"), NULL, 10);
     json_t *messages = json_array();
@@ -101,9 +121,24 @@ int browse_messages(struct invocation *invocation, const struct command *command
     if (code == EXIT_SUCCESS)
         code = gather(invocation, command, count > 0 ? count : MESSAGES_USUAL, from, messages);
     if (code == EXIT_SUCCESS)
-        print_messages(invocation, messages, from);
+        print_messages(invocation, messages, from, columns);
     json_decref(messages);
     return code;
+}
+
+int browse_messages(struct invocation *invocation, const struct command *command)
+{
+    return browse(invocation, command, is_for_people(invocation) ? TABLE_COLUMNS : ALL_COLUMNS);
+}
+
+int browse_delayed(struct invocation *invocation, const struct command *command)
+{
+    struct command chosen = *command;
+
+    if (invocation_option(invocation, "exchange"))
+        chosen.path = "/api/exchanges/$p/$1/delayed?from=$2&count=$3&filter=$4&truncate=$5";
+    return browse(invocation, &chosen,
+                  is_for_people(invocation) ? DELAYED_TABLE_COLUMNS : ALL_COLUMNS " due_at");
 }
 
 /* ---- jobs ---- */
@@ -149,11 +184,20 @@ json_t *delete_body(const struct invocation *invocation)
     json_t *order;
 
     if (!invocation_option(invocation, "filter")) {
-        fputs("Error:\n--filter is required; purge_queue deletes all messages\n", stderr);
+        fprintf(stderr, "Error:\n--filter is required; %s deletes all messages\n",
+                invocation_option(invocation, "exchange") ? "purge_delayed" : "purge_queue");
         return NULL;
     }
     order = order_of(invocation);
     json_object_set_new(order, "action", json_string("delete"));
+    return order;
+}
+
+json_t *deliver_now_body(const struct invocation *invocation)
+{
+    json_t *order = order_of(invocation);
+
+    json_object_set_new(order, "action", json_string("deliver-now"));
     return order;
 }
 
@@ -245,4 +289,13 @@ int run_job(struct invocation *invocation, const struct command *command)
     }
     json_decref(job);
     return code;
+}
+
+int run_delayed_job(struct invocation *invocation, const struct command *command)
+{
+    struct command chosen = *command;
+
+    if (invocation_option(invocation, "exchange"))
+        chosen.path = "/api/exchanges/$p/$1/delayed";
+    return run_job(invocation, &chosen);
 }
