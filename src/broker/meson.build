@@ -92,6 +92,7 @@ sources += files(
   'node/turn.c',
   'node/volumes.c',
   'ops/congestion.c',
+  'ops/deleted_letters.c',
   'ops/delivery_headers.c',
   'ops/divided_all.c',
   'ops/divided_follow.c',

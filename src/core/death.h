@@ -8,7 +8,7 @@
 /* One death. Owner: the caller; strings are borrowed. */
 struct death {
     struct str queue;
-    struct str reason;      /* "rejected", "expired", "maxlen" or "delivery_limit" */
+    struct str reason;      /* "rejected", "expired", "maxlen" and so on */
     struct str exchange;    /* that the message was published to ... */
     struct str routing_key; /* ... with this key, and those in the CC header */
     struct str expiration;  /* the property, which it loses; empty: it had none */

@@ -9,7 +9,7 @@ finish = begin(Site("paged", node, node))
 
 @check
 def the_node_is_killed():
-    node.kill()
+    kill(node)
     node.start()
     eq(node.halt(), [])
     node.start()

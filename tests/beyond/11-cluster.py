@@ -19,7 +19,7 @@ def await_leaders(*kinds):
 
 @check
 def the_node_is_killed():
-    a.kill()
+    kill(a)
     await_leaders("quorum", "mirrored")
 
 

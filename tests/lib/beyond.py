@@ -14,12 +14,26 @@ OPTIONS = ["--management-port=0", "--metrics-port=0", "--queue-memory=1MiB"]
 BACKLOG = [b"%d " % i + b"x" * 1000 for i in range(1500)] + [b"y" * 700_000]
 
 _scenarios = []
+_last_steps = []
 _config = tempfile.NamedTemporaryFile(suffix=".conf")
 os.environ["RABBITMQ_CONFIG_FILE"] = _config.name
 
 
 def scenario(function):
     _scenarios.append(function)
+
+
+def before_the_kill(function):
+    _last_steps.append(function)
+
+
+def kill(node):
+    """The last steps of the first site run last."""
+    try:
+        while _last_steps:
+            _last_steps.pop()()
+    finally:
+        node.kill()
 
 
 class Site:

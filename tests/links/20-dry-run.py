@@ -122,6 +122,20 @@ def extensions_are_named_and_left_out_on_the_way_back():
 
 
 @check
+def extensions_for_consumers_and_deletions_are_named_on_the_way_back():
+    move = Move("export-to", ours, remote)
+    old, tracking = move.old, "x-stream-automatic-offset-tracking"
+    old.queue("saved", x_dead_letter_on_delete=True)
+    old.queue("events", x_queue_type="stream")
+    old.api.put(f"/policies/{old.vhost}/tame", {"pattern": "a", "definition": {"max-prefetch": 9}})
+    old.ch.rpc("basic.qos", prefetch_count=1)
+    old.ch.consume("events", "billing", arguments={tracking: True})
+    report = move.report()
+    for words, name in ("x-dead-letter-on-delete", "saved"), ("max-prefetch", "tame"), (tracking, "events"):
+        eq(named(report, "lacking", words), [name])
+
+
+@check
 def the_check_of_the_configuration_names_lacking_plugins():
     names = "rabbitmq_lvc_exchange,rabbitmq_top,rabbitmq_shovel"
     with open(os.path.join(ours.directory, "other_plugins"), "w") as file:

@@ -343,6 +343,16 @@ void client_bury_letters(struct sim_copy *copy)
         settle(copy, take_oldest(&copy->letters), QUEUE_SETTLE_DEAD);
 }
 
+/* Invariant (a) sees to it that a message leaves only after its dead letter. Here no client holds any, and targets work. */
+void client_check_last_letters(struct sim_copy *copy)
+{
+    struct queue_counts counts = queue_count(copy->queue);
+
+    check_copies(copy->node->sim, copy->of);
+    CHECK(copy->node->sim, counts.ready + counts.delayed + counts.dead == 0,
+          "(i) q%u n%u ends before its last dead letters are safe", copy->of->id, copy->node->id);
+}
+
 /* ---- the rest ---- */
 
 static void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int rc)

@@ -76,6 +76,12 @@ static void on_abandoned(struct replica *replica)
     struct sim *sim = node_of(replica->host)->sim;
 
     say(sim, "q%u is abandoned by n%u", queue->id, replica->host->node);
+    if (replica->leader && replica->group.is_ending) {
+        if (!queue->is_deleted)
+            client_check_last_letters(copy_of(replica->queue));
+        queue->is_deleted = true;
+        return;
+    }
     CHECK(sim, !queue->settings.durable, "q%u is abandoned, and is durable", queue->id);
     for (uint32_t i = 0; i < sim->node_count && !queue->is_deleted; i++)
         CHECK(sim, !copy_is_in_sync(&sim->nodes[i].copies[queue->id]),

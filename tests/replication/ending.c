@@ -176,6 +176,24 @@ static bool drains(struct sim *sim, struct sim_queue *queue)
     return true;
 }
 
+/* The first leader loses its power while dead letters are on their way. */
+static bool ends_with_letters(struct sim *sim, struct sim_queue *queue)
+{
+    struct sim_copy *leader = enter_leader(sim, queue);
+
+    if (queue->is_stream || !queue->settings.effective.dead_letters_on_delete)
+        return true;
+    if (leader && !queue->group.is_ending) {
+        (void)replica_end(replica_of(leader->queue));
+    } else if (leader && !queue->has_lost_ending_leader) {
+        queue->has_lost_ending_leader = true;
+        node_end(leader->node, END_POWER_CUT);
+    } else {
+        return_deliveries(sim, queue, QUEUE_SETTLE_FAILED);
+    }
+    return false;
+}
+
 static bool has_nothing_in_flight(struct sim *sim, struct sim_queue *queue)
 {
     struct sim_copy *leader = enter_leader(sim, queue);
@@ -234,6 +252,7 @@ void ending_run(struct sim *sim)
             node_end(&sim->nodes[i], END_POWER_CUT);
         await_goal(sim, commits, "(d) nothing commits after a power cut");
     }
+    await_goal(sim, ends_with_letters, "(i) a queue with last dead letters never ends");
     await_goal(sim, drains, "(d) messages are never delivered or dropped");
     await_goal(sim, has_nothing_in_flight, "bytes or replies stay in flight");
 }

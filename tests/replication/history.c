@@ -22,6 +22,7 @@ static void choose_rules(struct sim *sim, struct queue_effective *rules)
 {
     if (one_in(sim, 3))
         rules->dead_letter_exchange = STR("dead");
+    rules->dead_letters_on_delete = rules->dead_letter_exchange.data && one_in(sim, 2);
     if (rules->dead_letter_exchange.data && one_in(sim, 3))
         rules->max_length = 1 + roll(sim, 200);
     if (rules->max_length != QUEUE_NO_LIMIT && one_in(sim, 2))

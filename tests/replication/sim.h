@@ -80,6 +80,7 @@ struct sim_queue {
     bool awaits_winner;   /* what either has kept is known with its first commit */
     bool had_majority;    /* in sync, at some time */
     bool is_deleted;
+    bool has_lost_ending_leader;
     bool was_sync_cancelled;
     bool is_converting; /* it is to become a quorum queue */
     struct sim_sender senders[SENDERS_MAX];
@@ -350,6 +351,8 @@ void client_commit(struct sim_copy *copy, uint64_t count);
 /* The oldest delivery is settled last. */
 void client_put_off(struct sim_copy *copy);
 void client_bury_letters(struct sim_copy *copy);
+/* Invariant (i), when the leader of a queue with x-dead-letter-on-delete is about to delete it. */
+void client_check_last_letters(struct sim_copy *copy);
 void client_purge(struct sim_copy *copy);
 /* An operator deletes the first delayed message, or has it delivered now. */
 void client_change_delayed(struct sim_copy *copy, bool deletes);

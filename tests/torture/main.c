@@ -57,6 +57,7 @@ static void tell_of_rules(const struct torture_counts *counts)
            U(counts->cut), U(counts->refused), U(counts->letters[DEATH_REJECTED]),
            U(counts->letters[DEATH_EXPIRED]), U(counts->letters[DEATH_MAXLEN]),
            U(counts->letters[DEATH_DELIVERY_LIMIT]));
+    printf("%llu dead letters came from deleted queues\n", U(counts->letters[DEATH_QUEUE_DELETED]));
     printf("%llu messages were shared with a fork\n", U(counts->shared));
     printf(
         "%llu messages were retired, %llu forgotten; %llu deleted queues were there at a start\n",

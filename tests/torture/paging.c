@@ -186,6 +186,8 @@ static void look_at_host(const struct sim *sim, uint16_t shard)
     for (enum past_reason reason = 0; reason < PAST_REASONS; reason++)
         if (sim->remains && sim->remains->ref.shard == shard)
             messages += queue_past_totals(sim->remains, reason).count;
+    if (sim->remains && sim->remains->ref.shard == shard)
+        messages += last_letters_left(sim);
     CHECK(sim, sim->shards[shard].host.messages == messages, "a shard has %llu messages, not %llu",
           (unsigned long long)sim->shards[shard].host.messages, (unsigned long long)messages);
 }

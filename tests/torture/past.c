@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is purged, acknowledged or deleted stays as long as it should, and nothing else does. */
 #include "torture.h"
+#include "base/mem.h"
+#include "core/queue/features/last_letters.h"
 #include "core/queue/features/remains.h"
 
 uint64_t on_undo_window(const struct queue_host *host)
@@ -67,11 +69,14 @@ void past_end_remains(struct sim *sim, bool is_crash)
     queue_table_set(queue->host->table, queue->ref.slot, NULL);
     queue_free(queue);
     sim->remains = NULL;
+    mem_free(sim->last_letters);
+    sim->last_letters = NULL;
 }
 
 void past_prepare_remains(struct sim *sim, struct queue *queue)
 {
-    if (queue_undo_window_ms(queue) == 0)
+    queue->sends_last_letters = last_letters_count(queue) > 0;
+    if (queue_undo_window_ms(queue) == 0 && !queue->sends_last_letters)
         return;
     past_end_remains(sim, false);
     shard_current = queue->host->shard;

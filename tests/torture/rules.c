@@ -23,6 +23,7 @@ static struct sim_rules random_rules(struct sim *sim)
     effective->overflow = (enum queue_overflow)roll(sim, 3);
     if (hits(sim, 2, 3))
         effective->dead_letter_exchange = STR("");
+    effective->dead_letters_on_delete = hits(sim, 2, 3);
     rules.dead_to = (uint8_t)roll(sim, SIM_QUEUES);
     effective->is_paused = hits(sim, 1, 10);
     effective->is_traced = hits(sim, 1, 4);
@@ -175,8 +176,8 @@ static struct sim_queue *find_queue(struct sim *sim, const struct queue *queue)
 
 /* The copy goes to another queue, or to the same. The original stays until it has come there. The copy has a body of its
  * own, as image_readdress makes it: no checkpoint knows of a new reference to an old one. */
-void on_dead_letter(struct queue *queue, struct message *message, uint64_t position,
-                    enum queue_death reason)
+static void publish_letter(struct queue *queue, struct message *message, uint64_t position,
+                           enum queue_death reason)
 {
     struct sim_shard *at = CONTAINER_OF(queue->host, struct sim_shard, host);
     struct sim *sim = at->sim;
@@ -198,6 +199,16 @@ void on_dead_letter(struct queue *queue, struct message *message, uint64_t posit
         publish_to(sim, at->shard->id, &to, 1, copy, live.number, 0);
     }
     letter->last_mail = sim->last_mail;
+}
+
+void on_dead_letter(struct queue *queue, struct message *message, uint64_t position,
+                    enum queue_death reason)
+{
+    if (reason == DEATH_QUEUE_DELETED)
+        last_letters_take(CONTAINER_OF(queue->host, struct sim_shard, host)->sim, message,
+                          position);
+    else
+        publish_letter(queue, message, position, reason);
 }
 
 static void settle_letter(struct sim *sim, const struct sim_letter *letter)
@@ -233,6 +244,7 @@ void rules_go_on(struct sim *sim)
         change_rules(sim);
     if (hits(sim, 1, 3))
         settle_some(sim);
+    last_letters_go_on(sim);
     shard_current = sim->shards[shard].shard;
     if (room > 0 && hits(sim, 1, 2))
         (void)dead_hand_over(&sim->shards[shard].host, 1 + (uint32_t)roll(sim, room));

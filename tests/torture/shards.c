@@ -282,6 +282,8 @@ void queue_end(struct sim *sim, uint8_t name)
     if (remains_of(at->queue)) {
         remains_keep(at->queue);
         sim->remains = at->queue;
+        if (at->queue->sends_last_letters)
+            last_letters_begin(sim, at);
     } else {
         queue_table_set(shard->host.table, at->queue->ref.slot, NULL);
         queue_free(at->queue);

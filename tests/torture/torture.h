@@ -342,6 +342,7 @@ struct sim {
     bool has_rules;
     uint64_t undo_window_ms;
     struct queue *remains;              /* the queue that was deleted last; or NULL */
+    struct last_letters *last_letters;  /* what that queue has to dead-letter; or NULL */
     struct sim_rules rules[SIM_QUEUES]; /* by name */
     uint64_t now_ms;
     uint64_t lives;
@@ -484,6 +485,14 @@ bool past_observe(struct sim *sim, const struct sim_queue *queue, struct live_me
 void past_prepare_remains(struct sim *sim, struct queue *queue);
 /* In good order; or with `is_crash` without a record. */
 void past_end_remains(struct sim *sim, bool is_crash);
+
+/* last_letters.c: sim->remains, which `queue` was, dead-letters its messages. */
+void last_letters_begin(struct sim *sim, const struct sim_queue *queue);
+void last_letters_take(struct sim *sim, const struct message *message, uint64_t position);
+/* Some letters are confirmed. */
+void last_letters_go_on(struct sim *sim);
+/* Returns how many messages the remains must still have. */
+uint64_t last_letters_left(const struct sim *sim);
 
 /* paging.c */
 /* Where the message at `position` is; NULL as of the functions of entries.h. */
@@ -648,7 +657,7 @@ struct torture_counts {
     uint64_t retired;
     uint64_t forgotten;
     uint64_t remains;                           /* deleted queues that a start found */
-    uint64_t letters[DEATH_DELIVERY_LIMIT + 1]; /* by reason */
+    uint64_t letters[QUEUE_DEATHS]; /* by reason */
     uint64_t unread_times;                      /* pages of a start whose times were not known */
     uint64_t clock_steps;
     uint64_t stepped_paged;  /* messages with a time to live that were in pages at a step */

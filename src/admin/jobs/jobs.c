@@ -399,7 +399,7 @@ static int work(struct job *job, struct refusal *refusal)
         rc = ERR_REFUSED;
     }
     if (rc == 0 && job->choice.action == JOB_UNDO)
-        rc = undo_forget(job->node, browsing.queue, true);
+        rc = undo_forget(job->node, browsing.queue, FORGET_IF_EMPTY);
     browse_end(&browsing);
     return rc;
 }

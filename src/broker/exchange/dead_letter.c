@@ -104,7 +104,7 @@ static void add_origin(struct dead_letters *letters, const struct origin *origin
 
 static void settle(struct broker_shard *here, const struct origin *first, uint64_t count)
 {
-    struct queue *queue = queue_find(&here->queues, first->queue);
+    struct queue *queue = queue_find_for_letters(&here->queues, first->queue);
 
     if (queue && count > 0)
         queue_settle(queue, first->position, count, QUEUE_SETTLE_DEAD, NULL);
@@ -187,13 +187,14 @@ static COLD void keep_stuck(struct dead_letters *letters, struct queue *queue,
 
 /* ---- not taken ---- */
 
-static bool must_arrive(const struct queue *queue)
+/* A queue that ends takes no more messages, so its overflow does not matter. */
+static bool must_arrive(const struct queue *queue, enum queue_death death)
 {
     const struct queue_effective *effective = &queue->settings.effective;
 
     return effective->dead_letter_exchange.data &&
            effective->dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE &&
-           effective->overflow == OVERFLOW_REJECT_PUBLISH;
+           (effective->overflow == OVERFLOW_REJECT_PUBLISH || death_is_of_queue(death));
 }
 
 static void note_drop(const struct broker_shard *here, struct queue *queue, enum queue_death death,
@@ -250,7 +251,7 @@ static uint64_t conditions_of(const struct broker_shard *here, const struct queu
 static void on_refused(struct dead_letters *letters, struct origin *origin)
 {
     struct broker_shard *here = letters->session.broker;
-    struct queue *queue = queue_find(&here->queues, origin->queue);
+    struct queue *queue = queue_find_for_letters(&here->queues, origin->queue);
 
     if (!queue)
         return;
@@ -262,7 +263,10 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         origin->is_settled = overdue_keep(&letters->overdues, origin->overdue, OVERDUE_FAILED);
         return;
     }
-    if (!must_arrive(queue) && !origin->is_for_later && !replicas_are_failing_over(here) &&
+    /* A whole queue must not be lost because a target's node is down, or not linked yet after a start. */
+    if (!must_arrive(queue, origin->reason) &&
+        (!death_is_of_queue(origin->reason) || origin->has_met_full_queue) &&
+        !origin->is_for_later && !replicas_are_failing_over(here) &&
         !atomic_load(&here->shard->stop_requested) &&
         (origin->conditions == 0 ||
          origin->conditions == conditions_of(here, queue, current_version(here, queue)))) {
@@ -499,7 +503,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable */
-    } else if (must_arrive(queue)) {
+    } else if (must_arrive(queue, reason)) {
         log_warn_rarely(
             "a dead letter has no queue to go to, or would go round a cycle, so it is kept "
             "and retried; check the queue's dead-letter exchange and its bindings",

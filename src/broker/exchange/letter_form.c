@@ -21,6 +21,8 @@ static const struct str reasons[] = {
     [DEATH_EXPIRED] = {"expired", 7},
     [DEATH_MAXLEN] = {"maxlen", 6},
     [DEATH_DELIVERY_LIMIT] = {"delivery_limit", 14},
+    [DEATH_QUEUE_DELETED] = {"queue_deleted", 13},
+    [DEATH_QUEUE_EXPIRED] = {"queue_expired", 13},
 };
 
 /* Each death repeats the CC header, which may be nearly all of the headers. */
@@ -68,6 +70,14 @@ static int compare_incarnations(const void *a, const void *b)
     return (*first > *second) - (*first < *second);
 }
 
+/* A queue is deleted only once, so like a consumer's reject that cannot repeat by itself. */
+static bool ends_cycle(struct str reason)
+{
+    return str_equals(reason, reasons[DEATH_REJECTED]) ||
+           str_equals(reason, reasons[DEATH_QUEUE_DELETED]) ||
+           str_equals(reason, reasons[DEATH_QUEUE_EXPIRED]);
+}
+
 /* Write the incarnations of the queues in which a message died since a client last published or rejected it. Returns
  * their number. `deaths` is the value of x-death, and the broker has written its first `own` entries. */
 static size_t find_cycles(const struct vhost_view *view, struct str deaths, uint32_t own,
@@ -81,8 +91,7 @@ static size_t find_cycles(const struct vhost_view *view, struct str deaths, uint
     table_iter_init(&iter, deaths);
     for (; own > 0 && array_next(&iter, &death) && death.tag == 'F'; own--) {
         const struct queue_record *queue;
-        if (table_find_longstr(death.bytes, STR("reason"), &text) &&
-            str_equals(text, reasons[DEATH_REJECTED]))
+        if (table_find_longstr(death.bytes, STR("reason"), &text) && ends_cycle(text))
             break;
         if (!table_find_longstr(death.bytes, STR("queue"), &text) || text.len > 255)
             continue;
@@ -109,6 +118,8 @@ static uint32_t drop_cycles(struct letter_form *form, const struct vhost_view *v
         return 0;
     cycles = mem_alloc((deaths.bytes.len / DEATH_BYTES_MIN + 1) * sizeof *cycles);
     cycle_count = find_cycles(view, deaths.bytes, form->own_deaths, cycles);
+    if (death_is_of_queue(form->reason)) /* A replicated queue is still bound while it ends. */
+        cycles[cycle_count++] = form->queue;
     qsort(cycles, cycle_count, sizeof *cycles, compare_incarnations);
     for (uint32_t i = 0; i < to->count; i++)
         if (!bsearch(&to->queues[i].incarnation, cycles, cycle_count, sizeof *cycles,

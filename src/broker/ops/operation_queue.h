@@ -47,6 +47,7 @@ struct queue_delete {
     struct queue_ref queue;
     struct queue *dying;
     struct str description; /* of a queue that another node has deleted (undo.h) */
+    bool was_led_here;      /* likewise */
 };
 
 struct queue_purge {

@@ -91,14 +91,19 @@ static void delete_end(struct operation *operation, struct broker_shard *here)
     operation_return(operation, here);
 }
 
+static void end_slot(struct node *node, const struct queue *queue)
+{
+    if (queue->is_retained)
+        undo_keep_slot(node, queue->ref);
+    else
+        slot_give(node, queue->ref.shard, queue->ref.slot);
+}
+
 static void delete_committed(struct operation *operation, struct broker_shard *here)
 {
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
 
-    if (remains_of(delete->dying))
-        undo_keep_slot(here->node, delete->queue);
-    else
-        slot_give(here->node, delete->queue.shard, delete->queue.slot);
+    end_slot(here->node, delete->dying);
     operation_send(operation, here, delete->queue.shard, delete_end);
 }
 
@@ -148,7 +153,7 @@ static void delete_decided(struct queue_delete *delete, struct broker_shard *her
 
     if (record && record->ref.incarnation == queue->ref.incarnation) {
         struct str description = undo_describe(here->node, delete->vhost, view, record);
-        undo_prepare(queue, description);
+        undo_prepare(queue, description, true);
         str_free(description);
     }
     delete->dying = queue;
@@ -286,7 +291,9 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
-    delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
+    /* The request comes here again while a replicated queue sends its last dead letters. */
+    if (delete->message_count == 0)
+        delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
     if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
         replica_of(queue)->had_consumer)
         audit_unused_queue(here, queue); /* its last consumer left while the leader changed */
@@ -364,8 +371,11 @@ void queue_delete_idle(struct queue *queue)
     if (!request.vhost || queue->state == QUEUE_DELETING)
         return;
     /* A replicated queue comes here again when its replicas have agreed on the end, whoever asked for it. */
-    if (!queue->copy || !replica_of(queue)->group.is_ending)
+    if (!queue->copy || !replica_of(queue)->group.is_ending) {
         audit_unused_queue(here, queue);
+        queue->has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
+                             !(queue->settings.auto_delete && queue->abandoned_ms != 0);
+    }
     if (!ends_by_group(queue))
         delete_decided(delete_new(here, &request), here, queue);
 }
@@ -385,6 +395,8 @@ bool queues_delete_of_vhost(struct broker_shard *here, struct vhost *vhost, uint
     for (uint32_t left = batch_size(here); left > 0 && *slot < slots; ++*slot) {
         struct queue *queue = queue_table_get(here->queues.table, *slot);
         struct queue_delete request = {.vhost = vhost};
+        if (queue && queue_is_remains(queue) && queue->sends_last_letters)
+            undo_look(queue);
         if (!queue || queue->state == QUEUE_DELETING || !is_in(queue, vhost, last))
             continue;
         request.name = queue->name;
@@ -406,10 +418,19 @@ static void delete_follow(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
-    undo_prepare(queue, delete->description);
+    undo_prepare(queue, delete->description, delete->was_led_here);
     delete->dying = queue;
     queue_begin_delete(queue);
     operation_send(operation, here, CATALOG_SHARD, delete_committed);
+}
+
+/* The catalog decides, because this node's replica may not have seen the last group yet. */
+static bool is_led_here(const struct node *node, const struct vhost_view *view,
+                        uint64_t incarnation)
+{
+    const struct replicated_queue *queue = view_find_replicated(view, incarnation);
+
+    return !queue || queue->group.leader == node->home;
 }
 
 void queues_delete_by_others(struct broker_shard *here, const struct catalog_command *command)
@@ -417,6 +438,7 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
     const struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, command->vhost);
     struct queue_ref own[CATALOG_RECORD_QUEUES_MAX];
     struct str descriptions[CATALOG_RECORD_QUEUES_MAX];
+    bool was_led_here[CATALOG_RECORD_QUEUES_MAX];
     struct catalog_result result;
     size_t count = 0;
 
@@ -425,13 +447,17 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
         const struct queue_record *queue =
             view_find_any_queue(catalog_working_view(vhost), id->name);
         if (queue && queue->ref.incarnation == id->incarnation &&
-            slot_find(here->node, catalog_working_view(vhost), queue, &own[count]))
+            slot_find(here->node, catalog_working_view(vhost), queue, &own[count])) {
+            was_led_here[count] =
+                is_led_here(here->node, catalog_working_view(vhost), id->incarnation);
             descriptions[count++] =
                 undo_describe(here->node, vhost, catalog_working_view(vhost), queue);
+        }
     }
     catalog_apply(here->node->catalog, command, &result);
     for (size_t i = 0; i < count; i++) {
-        struct queue_delete request = {.queue = own[i], .description = descriptions[i]};
+        struct queue_delete request = {
+            .queue = own[i], .description = descriptions[i], .was_led_here = was_led_here[i]};
         struct queue_delete *delete =
             operation_new(here, &request, sizeof request, descriptions[i].len);
         operation_keep(&delete->operation, &delete->description);
@@ -656,7 +682,7 @@ static void delete_all_committed(struct operation *operation, struct broker_shar
         CONTAINER_OF(operation, struct exclusive_queues_delete, operation);
 
     for (uint32_t i = 0; i < delete->count; i++)
-        slot_give(here->node, operation->origin, delete->dying[i]->ref.slot);
+        end_slot(here->node, delete->dying[i]);
     operation_send(operation, here, operation->origin, delete_all_end);
 }
 
@@ -713,6 +739,7 @@ static void decide_batch(struct exclusive_queues_delete *delete, uint32_t count)
         struct queue *queue = CONTAINER_OF(link, struct queue, exclusive);
         delete->dying[i] = queue;
         delete->ids[i] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
+        undo_prepare(queue, STR(""), !catalog_view(delete->vhost)->deleted);
         queue_begin_delete(queue);
     }
 }

@@ -6,8 +6,10 @@
 #include "broker/policy/arguments.h"
 #include "broker/session/far.h"
 #include "broker/metadata/slots.h"
+#include "broker/ops/deleted_letters.h"
 #include "broker/ops/undo_internal.h"
 #include "cluster/replica/replica.h"
+#include "core/queue/features/last_letters.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "core/recovery/restore.h"
@@ -15,6 +17,7 @@
 #include "cluster/replica/replica_internal.h"
 
 #define KEPT_LOOK_MS 1000U
+#define SENDING_LOOK_MS 100U
 #define LISTING_MS 30000U
 /* With so many kept queues, further ones are kept only if they have messages. */
 #define EMPTY_QUEUES_MAX 1000U
@@ -149,16 +152,31 @@ static uint64_t seconds_left(const struct queue *queue, uint32_t since_s)
 }
 
 /* Its messages expire by themselves, unless a job reads them. */
-static void on_look(struct timer *timer)
+static bool can_be_undone(const struct queue *queue)
 {
-    struct queue *queue = CONTAINER_OF(timer, struct remains, timer)->queue;
+    return has_its_vhost(queue) && ((queue_undo_window_ms(queue) > 0 &&
+                                     seconds_left(queue, remains_of(queue)->deleted_s) > 0) ||
+                                    queue_past_totals(queue, PAST_PURGED).count > 0);
+}
+
+void undo_look(struct queue *queue)
+{
+    struct remains *remains = remains_of(queue);
     struct shard *shard = queue->host->shard;
 
-    if (!has_its_vhost(queue) || (seconds_left(queue, remains_of(queue)->deleted_s) == 0 &&
-                                  queue_past_totals(queue, PAST_PURGED).count == 0))
-        give_up(queue);
+    if (remains->deleted_s == 0)
+        return;
+    if (deleted_letters_go_on(queue))
+        timer_start(&shard->timers, &remains->timer, shard->now_ms + SENDING_LOOK_MS);
+    else if (can_be_undone(queue))
+        timer_start(&shard->timers, &remains->timer, shard->now_ms + KEPT_LOOK_MS);
     else
-        timer_start(&shard->timers, timer, shard->now_ms + KEPT_LOOK_MS);
+        give_up(queue);
+}
+
+static void on_look(struct timer *timer)
+{
+    undo_look(CONTAINER_OF(timer, struct remains, timer)->queue);
 }
 
 /* ---- keeping ---- */
@@ -192,9 +210,13 @@ static bool is_worth_keeping(const struct queue *queue)
     return has_room_for(queue);
 }
 
-void undo_prepare(struct queue *queue, struct str description)
+void undo_prepare(struct queue *queue, struct str description, bool sends_letters)
 {
-    if (description.len > 0 && queue_undo_window_ms(queue) > 0 && is_worth_keeping(queue))
+    bool keeps = description.len > 0 && queue_undo_window_ms(queue) > 0 && is_worth_keeping(queue);
+
+    if (sends_letters && deleted_letters_begin(queue, keeps ? description : STR("")))
+        return;
+    if (keeps)
         remains_begin(queue, description);
 }
 
@@ -214,7 +236,8 @@ void undo_keep(struct queue *queue)
     remains_keep(queue);
     atomic_fetch_add(&undo_of(node_of(queue))->kept_queues, 1);
     timer_init(&remains_of(queue)->timer, on_look);
-    timer_start(&shard->timers, &remains_of(queue)->timer, shard->now_ms + KEPT_LOOK_MS);
+    timer_start(&shard->timers, &remains_of(queue)->timer,
+                shard->now_ms + (queue->sends_last_letters ? 0 : KEPT_LOOK_MS));
 }
 
 /* ---- a start ---- */
@@ -262,6 +285,7 @@ static int restore_one(struct node *node, const struct recovery *recovery,
     shard_current = queue->host->shard;
     rc = restore_queue(queue, recovery, node->log, error);
     remains_restore(queue, model->description, model->deleted_s);
+    deleted_letters_restore(queue);
     undo_keep(queue);
     return rc;
 }
@@ -285,10 +309,11 @@ static void add_row(struct listing *listing, const struct queue *queue)
     struct past_totals purged = queue_past_totals(queue, PAST_PURGED);
     const struct remains *remains = remains_of(queue);
     uint32_t at_s = remains ? remains->deleted_s : purged.newest_s;
+    struct undo_row row;
 
     if (remains ? at_s == 0 || !has_its_vhost(queue) : purged.count == 0)
         return;
-    *(struct undo_row *)listing_add(listing) = (struct undo_row){
+    row = (struct undo_row){
         .vhost = listing_keep(listing, queue->vhost),
         .name = listing_keep(listing, queue->name),
         .description = listing_keep(listing, remains ? remains->description : STR("")),
@@ -298,6 +323,13 @@ static void add_row(struct listing *listing, const struct queue *queue)
         .at_s = at_s,
         .left_s = seconds_left(queue, at_s),
     };
+    if (!queue->sends_last_letters || can_be_undone(queue))
+        *(struct undo_row *)listing_add(listing) = row;
+    if (!queue->sends_last_letters || last_letters_count(queue) == 0)
+        return;
+    row.id = row.left_s = 0;
+    row.messages = last_letters_count(queue);
+    *(struct undo_row *)listing_add(listing) = row;
 }
 
 int undo_list(struct node *node, struct listing **out)
@@ -310,7 +342,7 @@ int undo_list(struct node *node, struct listing **out)
 struct forgetting {
     struct call call;
     struct queue_ref queue;
-    bool if_empty;
+    enum undo_forgetting how;
 };
 
 static void forget(struct call *call, struct shard *shard)
@@ -318,8 +350,13 @@ static void forget(struct call *call, struct shard *shard)
     const struct forgetting *ask = CONTAINER_OF(call, struct forgetting, call);
     struct queue *queue = queue_find(&broker_of(shard)->queues, ask->queue);
 
-    if (queue && (!ask->if_empty || queue_past_totals(queue, PAST_PURGED).count == 0)) {
-        if (!queue_is_remains(queue))
+    if (queue &&
+        (ask->how != FORGET_IF_EMPTY || queue_past_totals(queue, PAST_PURGED).count == 0)) {
+        bool goes_on_sending = queue->sends_last_letters && ask->how != FORGET_DEAD_LETTERS_TOO;
+
+        if (goes_on_sending)
+            queue->settings.effective.undo_window_ms = 0;
+        if (!queue_is_remains(queue) || goes_on_sending)
             queue_forget_purged(queue);
         else if (remains_of(queue)->deleted_s != 0)
             give_up(queue);
@@ -327,8 +364,8 @@ static void forget(struct call *call, struct shard *shard)
     call_end(call, 0);
 }
 
-int undo_forget(struct node *node, struct queue_ref queue, bool if_empty)
+int undo_forget(struct node *node, struct queue_ref queue, enum undo_forgetting how)
 {
-    struct forgetting ask = {.queue = queue, .if_empty = if_empty};
+    struct forgetting ask = {.queue = queue, .how = how};
     return call_wait(&ask.call, node->shards->shards[queue.shard], forget, CALL_WAITS_ALWAYS);
 }

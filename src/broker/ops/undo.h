@@ -19,12 +19,15 @@ void undo_adapt_window(struct node *node);
  * with "source", "routing_key" and "arguments". Without data: such a queue is not kept. */
 struct str undo_describe(const struct node *node, const struct vhost *vhost,
                          const struct vhost_view *view, const struct queue_record *record);
-/* Step 1. The queue gets remains (remains_of) if this node will keep it. `description` is borrowed. */
-void undo_prepare(struct queue *queue, struct str description);
+/* Step 1. The queue gets remains (remains_of) if this node will keep it. `description` is borrowed.
+ * `sends_letters`: it is up to this node to follow x-dead-letter-on-delete (deleted_letters.h). */
+void undo_prepare(struct queue *queue, struct str description, bool sends_letters);
 /* Step 2, in place of slot_give. */
 void undo_keep_slot(struct node *node, struct queue_ref queue);
 /* Step 3, in place of queue_free. */
 void undo_keep(struct queue *queue);
+/* Gives up a kept queue if it is not needed any more. This also happens regularly. */
+void undo_look(struct queue *queue);
 
 /* At a start, when the catalog is restored. Errors: as restore_queue. */
 MUST_CHECK int undo_restore(struct node *node, const struct recovery *recovery,
@@ -37,7 +40,7 @@ struct undo_row {
     struct str name;
     struct str description; /* empty: the queue is there, and was purged */
     struct queue_ref queue; /* for browsing and undo_forget */
-    uint64_t id;            /* the queue's incarnation */
+    uint64_t id;            /* the queue's incarnation; 0: the row counts its last dead letters */
     uint64_t messages;
     uint32_t at_s;
     uint64_t left_s;
@@ -45,7 +48,14 @@ struct undo_row {
 
 /* What this node can bring back, as rows of struct undo_row. */
 MUST_CHECK int undo_list(struct node *node, struct listing **out);
-/* Give that up now. `if_empty`: only a deleted queue that has no message left. */
-MUST_CHECK int undo_forget(struct node *node, struct queue_ref queue, bool if_empty);
+
+enum undo_forgetting {
+    FORGET_IF_EMPTY, /* only a deleted queue that has no message left */
+    FORGET_KEPT,
+    FORGET_DEAD_LETTERS_TOO,
+};
+
+/* Give that up now. */
+MUST_CHECK int undo_forget(struct node *node, struct queue_ref queue, enum undo_forgetting how);
 
 #endif

@@ -172,6 +172,11 @@ const struct argument_rule queue_rules[] = {
      WORD("min-masters client-local random")},
 
     /* docs/beyond.md. */
+    {ARGUMENT("x-dead-letter-on-delete", TYPE_BOTH),
+     POLICY("dead-letter-on-delete", TYPE_BOTH, "dead-letter-on-delete value"), .value = VALUE_FLAG,
+     FIELD(dead_letters_on_delete), EXTENDS(TYPE_ALL),
+     PAGE(.group = "Dead letters", .place = 5,
+          .help = "When the queue is deleted or expires, its messages are dead-lettered.")},
     {ARGUMENT("x-history", TYPE_BOTH),
      POLICY("history", TYPE_BOTH, "history: a time such as \"2h\" or a size such as \"500MB\""),
      OPERATOR, .value = VALUE_RETENTION, .policy_wins = true, FIELD(history), EXTENDS(TYPE_ALL),

@@ -208,6 +208,8 @@ static bool sample_queue(struct broker_shard *here)
 
     if (!link)
         return false;
+    if (queue_is_remains(queue)) /* sampler_end_queue has taken it out of the sums */
+        return true;
     queue_read_counters(queue, &now);
     add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, &now,
                 COUNTER_LEVELS);

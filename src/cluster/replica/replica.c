@@ -2,9 +2,12 @@
 /* The life of a replica: it learns of groups and epochs, and leads or follows as they say. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/features/last_letters.h"
 
 /* A proposal whose outcome is open is sent again after this time. */
 #define PROPOSE_AGAIN_MS 5000U
+/* Rule 60. The client that deletes the queue must get its answer within REPLICA_PATIENCE_MS. */
+#define LAST_LETTERS_MS 10000U
 
 /* ---- what all roles use ---- */
 
@@ -189,6 +192,34 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
     replica_mark_dirty(replica);
 }
 
+/* Rule 60: while the queue exists, the next leader can go on with its dead letters. */
+static bool awaits_last_letters(const struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+
+    return last_letters_count(replica->queue) > 0 &&
+           (leader->last_letters_until_ms == 0 ||
+            (queue_count(replica->queue).dead > 0 &&
+             host_now(replica->host) < leader->last_letters_until_ms));
+}
+
+static void look_at_end(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (!awaits_last_letters(leader)) {
+        replica->host->events->abandoned(replica);
+        return;
+    }
+    if (leader->last_letters_until_ms == 0) {
+        leader->wants_end = true;
+        leader->last_letters_until_ms = host_now(replica->host) + LAST_LETTERS_MS;
+        last_letters_give_up_waiting(replica->queue);
+    }
+    replica_look_in(replica, LOOK_MS);
+    leader_look(leader);
+}
+
 void replica_look(struct replica *replica)
 {
     if (replica->host->is_stopped || replica->queue->state == QUEUE_DELETING)
@@ -198,7 +229,7 @@ void replica_look(struct replica *replica)
     if (UNLIKELY(rescue_is_under_way(replica)))
         rescue_look(replica);
     if (replica->leader && replica->group.is_ending)
-        replica->host->events->abandoned(replica);
+        look_at_end(replica->leader);
     else if (replica->leader)
         leader_look(replica->leader);
     else if (!group_find(&replica->group, replica->host->node))
@@ -280,7 +311,7 @@ bool replica_may_lack_transient(const struct replica *replica)
 
 bool replica_end(struct replica *replica)
 {
-    if (!replica->leader || replica->group.is_ending)
+    if (!replica->leader || (replica->group.is_ending && !awaits_last_letters(replica->leader)))
         return false;
     replica->leader->wants_end = true;
     replica->leader->must_plan = true;

@@ -155,6 +155,7 @@ struct leader {
     bool was_refused; /* the queue has asked whether it serves, and it did not */
     bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */
     bool wants_end;   /* replica_end */
+    uint64_t last_letters_until_ms; /* rule 60; 0: it has not given up its messages */
     bool must_plan;
     bool keeps_unchecked; /* the policy would remove a member that is unchecked */
     uint64_t published_ms;

@@ -20,6 +20,7 @@ sources += files(
   'features/classic_type.c',
   'features/clock_step.c',
   'features/fork.c',
+  'features/last_letters.c',
   'features/memory_queue.c',
   'features/past.c',
   'features/past_forget.c',

@@ -35,6 +35,13 @@ static struct listing *list(struct request *request)
     return listing;
 }
 
+static const char *state_of(const struct undo_row *row)
+{
+    if (row->id == 0)
+        return "dead-lettering";
+    return row->description.len > 0 ? "deleted" : "purged";
+}
+
 static json_t *describe(const struct request *request, const struct listing *listing)
 {
     json_t *rows = json_array();
@@ -43,12 +50,12 @@ static json_t *describe(const struct request *request, const struct listing *lis
         const struct undo_row *row = row_at(listing, i);
         if (is_meant(request, row, 0))
             json_array_append_new(
-                rows, json_pack("{s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:I}", "vhost",
-                                json_of_text(row->vhost), "name", json_of_text(row->name), "node",
-                                json_of_text(request->node->settings.name), "state",
-                                row->description.len > 0 ? "deleted" : "purged", "id",
-                                (json_int_t)row->id, "messages", (json_int_t)row->messages, "at",
-                                (json_int_t)row->at_s, "seconds_left", (json_int_t)row->left_s));
+                rows,
+                json_pack("{s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:I}", "vhost",
+                          json_of_text(row->vhost), "name", json_of_text(row->name), "node",
+                          json_of_text(request->node->settings.name), "state", state_of(row), "id",
+                          (json_int_t)row->id, "messages", (json_int_t)row->messages, "at",
+                          (json_int_t)row->at_s, "seconds_left", (json_int_t)row->left_s));
     }
     return rows;
 }
@@ -69,7 +76,7 @@ static void merge_deleted_queues(struct request *request)
 
     for (size_t i = json_array_size(request->answer); i-- > 0;) {
         uint64_t id = json_count(json_array_get(request->answer, i), "id");
-        if (json_object_getn(seen, (const char *)&id, sizeof id))
+        if (id != 0 && json_object_getn(seen, (const char *)&id, sizeof id))
             json_array_remove(request->answer, i);
         json_object_setn_new_nocheck(seen, (const char *)&id, sizeof id, json_true());
     }
@@ -87,7 +94,8 @@ static void forget_deleted_queue(struct request *request)
         return;
     for (size_t i = 0; rc == 0 && i < listing->count; i++)
         if (is_meant(request, row_at(listing, i), id ? strtoull(id, NULL, 10) : 0))
-            rc = undo_forget(request->node, row_at(listing, i)->queue, false);
+            rc = undo_forget(request->node, row_at(listing, i)->queue,
+                             id ? FORGET_KEPT : FORGET_DEAD_LETTERS_TOO);
     listing_free(listing);
     request_end(request, rc);
 }
@@ -174,7 +182,7 @@ static const json_t *choose(const json_t *rows, uint64_t wanted)
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
         uint64_t id = json_count(row, "id");
-        if ((wanted == 0 || id == wanted) &&
+        if (id != 0 && (wanted == 0 || id == wanted) &&
             (id > json_count(best, "id") ||
              (id == json_count(best, "id") &&
               json_count(row, "messages") > json_count(best, "messages"))))

@@ -44,7 +44,8 @@ void remains_begin(struct queue *queue, struct str description)
 {
     const struct remains *remains = remains_new(queue, description, past_now_s(queue->host));
 
-    stage_remains(queue->host->stage, queue->ref.incarnation, remains->deleted_s, description);
+    if (queue->settings.durable && stage_keeps(queue->host->stage))
+        stage_remains(queue->host->stage, queue->ref.incarnation, remains->deleted_s, description);
 }
 
 /* This needs no records: a start does it again. */
@@ -69,10 +70,12 @@ void remains_keep(struct queue *queue)
     queue->state = QUEUE_DELETING;
     queue->ref.incarnation |= REMAINS_BIT;
     queue->settings.effective.history = (struct retention){0};
-    dead_queue_free(queue);
     steering_reset(queue);
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
-        retire_all(lane, remains_of(queue));
+    if (!queue->sends_last_letters) {
+        dead_queue_free(queue);
+        for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+            retire_all(lane, remains_of(queue));
+    }
     list_remove(&queue->dirty);
     list_remove(&queue->changed);
 }
@@ -81,5 +84,6 @@ void remains_end(struct queue *queue)
 {
     queue_forget_purged(queue); /* so the cleaners learn of it */
     remains_of(queue)->deleted_s = 0;
-    stage_remains(queue->host->stage, queue->ref.incarnation & LANE_REST, 0, STR(""));
+    if (queue->settings.durable && stage_keeps(queue->host->stage))
+        stage_remains(queue->host->stage, queue->ref.incarnation & LANE_REST, 0, STR(""));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Remains: a durable queue that was deleted, and is kept for the undo window. */
+/* Remains: a queue that was deleted, and is kept for the undo window or for its last dead letters. */
 #ifndef TOKKI_CORE_QUEUE_REMAINS_H
 #define TOKKI_CORE_QUEUE_REMAINS_H
 
@@ -8,7 +8,7 @@
 /* The catalog and the cluster forget such a queue as any other. Each node that had a copy keeps that by itself:
  *
  *     remains_begin   before the deletion is in the log: a record says what the queue was
- *     remains_keep    in place of queue_free: all its messages count as purged (past.h)
+ *     remains_keep    in place of queue_free: all its messages count as purged (past.h), unless it sends_last_letters
  *     remains_end     a second record says that it is gone; queue_free follows
  *
  * It stays in QUEUE_DELETING and keeps its slot, so no checkpoint misses it. Its ref gets REMAINS_BIT, so old handles find
@@ -23,13 +23,6 @@ struct remains {
     bool is_restored;       /* that time was read at the start */
     struct timer timer;     /* the broker's */
 };
-
-#define REMAINS_BIT (UINT64_C(1) << 63)
-
-static inline bool queue_is_remains(const struct queue *queue)
-{
-    return (queue->ref.incarnation & REMAINS_BIT) != 0;
-}
 
 /* Returns NULL if the queue is not kept after its deletion. */
 struct remains *remains_of(const struct queue *queue);

@@ -154,7 +154,9 @@ static void stories_die(struct lane *lane, uint64_t position, enum queue_death r
                                                     [DEATH_EXPIRED] = "expired",
                                                     [DEATH_MAXLEN] = "maxlen",
                                                     [DEATH_DELIVERY_LIMIT] = "delivery_limit",
-                                                    [DEATH_DUE] = "due"};
+                                                    [DEATH_DUE] = "due",
+                                                    [DEATH_QUEUE_DELETED] = "queue_deleted",
+                                                    [DEATH_QUEUE_EXPIRED] = "queue_expired"};
 
     tell_at(lane, position, words[reason], has_dead_letters(lane));
 }

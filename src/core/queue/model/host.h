@@ -27,8 +27,15 @@ enum queue_death {
     DEATH_MAXLEN,         /* the queue was full */
     DEATH_DELIVERY_LIMIT, /* it came back too often */
     DEATH_DUE,            /* of a hidden queue: its time has come, and the exchange routes it */
+    DEATH_QUEUE_DELETED,  /* features/last_letters.h */
+    DEATH_QUEUE_EXPIRED,
     QUEUE_DEATHS,
 };
+
+static inline bool death_is_of_queue(enum queue_death death)
+{
+    return death == DEATH_QUEUE_DELETED || death == DEATH_QUEUE_EXPIRED;
+}
 
 #define QUEUE_TABLE_PAGE 1024U
 #define QUEUE_TABLE_PAGES 4096U

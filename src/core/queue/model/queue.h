@@ -73,6 +73,7 @@ struct queue_effective {
     struct str dead_letter_exchange;
     struct str dead_letter_key;
     enum dead_letter_strategy dead_letter_strategy;
+    bool dead_letters_on_delete; /* features/last_letters.h */
     uint64_t
         ack_timeout_ms; /* of its deliveries; QUEUE_NO_LIMIT: that of the node (queue_table.ack_limits) */
     uint64_t disconnected_timeout_ms; /* QUEUE_NO_LIMIT: that of the node */
@@ -224,6 +225,8 @@ struct queue {
     bool is_hidden;            /* an exchange owns it, and routes what is ready (DEATH_DUE) ... */
     bool is_memory;            /* ... or keeps its memory there (features/memory_queue.h) */
     bool is_retained;          /* its messages outlive its deletion, and can still be paged out */
+    bool sends_last_letters;   /* they are dead-lettered then (features/last_letters.h) */
+    bool has_expired;          /* x-expires is the cause of its deletion */
     bool tells_consumers;      /* how many it has is in queue_table.consumers, too */
     bool is_urgent;            /* a message must go now or never, so no consumer is awaited */
     bool forgets_acknowledged; /* nothing of a message has to outlive its acknowledgement */
@@ -340,6 +343,27 @@ static inline struct queue *queue_find(const struct queue_host *host, struct que
 {
     struct queue *queue = queue_table_get(host->table, ref.slot);
     return queue && queue->ref.incarnation == ref.incarnation ? queue : NULL;
+}
+
+/* A deleted queue that is kept has this in its ref (features/remains.h). */
+#define REMAINS_BIT (UINT64_C(1) << 63)
+
+static inline bool queue_is_remains(const struct queue *queue)
+{
+    return (queue->ref.incarnation & REMAINS_BIT) != 0;
+}
+
+/* This is queue_find for the work on dead letters, which may have begun before the queue was deleted. */
+static inline struct queue *queue_find_for_letters(const struct queue_host *host,
+                                                   struct queue_ref ref)
+{
+    struct queue *queue = queue_find(host, ref);
+
+    if (LIKELY(queue != NULL))
+        return queue;
+    ref.incarnation |= REMAINS_BIT;
+    queue = queue_find(host, ref);
+    return queue && queue->sends_last_letters ? queue : NULL;
 }
 
 /* `queue` may be NULL. */

@@ -26,7 +26,7 @@ void load_take_page(struct log_fetch *fetch, uint32_t i)
 {
     struct load_request *load = load_of(fetch);
     struct log_fetched *record = &fetch->records[i];
-    uint64_t incarnation = load->ref.incarnation | (uint64_t)load->lane << LANE_SHIFT;
+    uint64_t incarnation = (load->ref.incarnation & LANE_REST) | (uint64_t)load->lane << LANE_SHIFT;
 
     if (record->header.kind != RECORD_PAGE)
         record->rc = ERR_CORRUPT;
@@ -397,7 +397,7 @@ static void chain_arrived(struct lane *lane, struct load_request *load)
 
 static void take_answer(struct queue_host *host, struct load_request *load)
 {
-    struct queue *queue = queue_find(host, load->ref);
+    struct queue *queue = queue_find_for_letters(host, load->ref);
     struct lane *lane = queue ? queue_lane(queue, load->lane) : NULL;
 
     if (!lane)

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+# With x-dead-letter-on-delete a queue's messages go to its dead-letter exchange, however the queue ends.
+from beyond import BACKLOG, before_the_kill, scenario
+from harness import eq, unique, until
+from replicated import empty, numbers
+
+
+def into(target, exchange=""):
+    return {"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": target, "x-dead-letter-on-delete": True}
+
+
+def unsent(site, queue):
+    rows = site.api.get(f"/deleted-queues/%2F/{queue}")
+    return sum(row["messages"] for row in rows if row["state"] == "dead-lettering")
+
+
+def letters(site, queue, target, count):
+    """Returns the sorted pairs of body and reason, when all have come."""
+    ch = site.channel()
+    until(lambda: ch.count(target) >= count and not unsent(site, queue), "the dead letters")
+    return sorted((one.body, one.props["headers"]["x-last-death-reason"]) for one in empty(site.node, target))
+
+
+def deleted(contents):
+    return sorted((body, "queue_deleted") for body in contents)
+
+
+@scenario
+def deletion_dead_letters_messages_in_every_state(site):
+    target, ch = site.declare(), site.channel()
+    queue = site.declare(into(target))
+    site.fill(queue, [b"purged"])
+    ch.rpc("queue.purge", queue=queue)
+    site.fill(queue, [b"acked", b"rejected", b"held", *BACKLOG])
+    site.fill(queue, [b"delayed"], **{"x-opt-delivery-delay": 3_600_000})
+    for _ in range(3):
+        ch.get(queue, no_ack=False)
+    ch.ack(1)
+    ch.send("basic.reject", delivery_tag=2, requeue=False)
+    eq(ch.rpc("queue.delete", queue=queue).message_count, len(BACKLOG))
+    wanted = sorted([(b"rejected", "rejected"), *deleted([b"held", b"delayed", *BACKLOG])])
+    assert letters(site, queue, target, len(wanted)) == wanted
+
+
+@scenario
+def unused_queues_dead_letter_their_messages(site):
+    target, ch = site.declare(), site.channel()
+    queue = site.declare(into(target))
+    site.fill(queue, [b"old"])
+    site.api.put(f"/operator-policies/%2F/{queue}", {"pattern": f"^{queue}$", "definition": {"expires": 1}})
+    eq(letters(site, queue, target, 1), [(b"old", "queue_expired")])
+    for name, kind in (("", "exclusive"), (unique(site.kind), "exclusive"), (unique(site.kind), "auto_delete")):
+        ch = site.channel()
+        queue = ch.rpc("queue.declare", queue=name, durable=True, arguments=into(target), **{kind: True}).queue
+        site.fill(queue, numbers(0, 3))
+        ch.rpc("basic.qos", prefetch_count=1)
+        ch.consume(queue)
+        ch.ack(ch.delivery().delivery_tag)
+        ch.c.end()
+        eq(letters(site, queue, target, 2), deleted(numbers(1, 3)))
+
+
+@scenario
+def last_dead_letters_outlive_their_node(site):
+    """The exchange routes nothing until the node is killed. A replicated queue has not ended by then."""
+    target, ch = site.declare(), site.channel()
+    queue = site.declare({**into(target, "amq.direct"), "x-dead-letter-strategy": "at-least-once"})
+    site.fill(queue, BACKLOG)
+
+    @before_the_kill
+    def delete():
+        ch.send("queue.delete", queue=queue)
+        if site.kind in ("quorum", "mirrored"):
+            until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_ready"] == 0, "the end to begin")
+        else:
+            ch.wait("queue.delete-ok")
+            site.ctl("undelete_queue", queue)
+            eq(unsent(site, queue), len(BACKLOG))
+
+    yield
+    site.channel().bind(target, "amq.direct", target)
+    assert letters(site, queue, target, len(BACKLOG)) == deleted(BACKLOG)
