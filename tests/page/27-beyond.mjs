@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // timeout: 120
 // The features of docs/beyond.md, clicked through.
-import { check, main, picture, publish, waitForMessages } from "./lib.mjs";
+import { check, confirm, main, picture, publish, waitForMessages } from "./lib.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const take = (api, queue) => api("POST", `queues/%2F/${queue}/get`, { count: 9, ackmode: "ack_requeue_false", encoding: "auto" });
@@ -39,6 +39,36 @@ check("a deleted queue is brought back", async ({ open, api }) => {
   await button(page, "Bring back").click();
   await page.getByRole("link", { name: "oops" }).waitFor();
   await waitForMessages(api, "oops", 1);
+});
+
+check("a delayed message is delivered now, and one in an exchange is deleted", async ({ open, api }) => {
+  await api("PUT", "exchanges/%2F/postponed", { type: "x-delayed-message", arguments: { "x-delayed-type": "direct" } });
+  await api("POST", "exchanges/%2F/postponed/publish", { routing_key: "k", properties: { headers: { "x-delay": 3600000 } }, payload: "", payload_encoding: "string" });
+  await api("PUT", "queues/%2F/scheduled", { durable: true });
+  await publish(api, "scheduled", "later", { headers: { "x-opt-delivery-delay": 3600000 } });
+  const page = await open();
+  await page.goto("/#/queues/%2F/scheduled");
+  await page.getByText("Due", { exact: true }).waitFor();
+  await picture(page, "queue-delayed");
+  await confirm(page, button(page, "Deliver now"), "Deliver 1 message now");
+  await page.getByText("Delivered 1 delayed message of scheduled").waitFor();
+  await page.goto("/#/exchanges/%2F/postponed");
+  await page.getByRole("heading", { name: "postponed" }).waitFor();
+  await confirm(page, button(page, "Delete all"), "Delete all 1 message");
+  await page.getByText("Deleted 1 message from postponed").waitFor();
+});
+
+check("dead letters are grouped by reason", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/reasons", { durable: true });
+  await api("PUT", "queues/%2F/doomed", { durable: true, arguments: { "x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "reasons" } });
+  await publish(api, "doomed", "plain");
+  await publish(api, "doomed", "the explained one", { headers: { "x-reason": "no stock" } });
+  await waitForMessages(api, "reasons", 2);
+  const page = await open();
+  await page.goto("/#/queues/%2F/reasons");
+  await page.getByLabel("Dead letters by reason").selectOption({ label: "no stock (1)" });
+  await page.getByText("the explained one").waitFor();
+  await picture(page, "queue-reasons");
 });
 
 check("rewind", async ({ open, api }) => {

@@ -71,6 +71,9 @@ export function tellQueue(queue) {
   return finished >= KEEPING_UP * incoming(queue) ? t("Keeping up") : t("More arrives than is processed");
 }
 
+// A consumer that is held back before it has used up its own prefetch has reached that of its queue.
+export const isCapped = ({ held_back_by: obstacle, prefetch_count: own, messages_unacknowledged: unacked }) => obstacle === "prefetch used up" && (!own || unacked < own);
+
 const OBSTACLES = {
   "prefetch used up": "Prefetch limit reached",
   "prefetch of the channel used up": "Channel prefetch limit reached",
@@ -91,8 +94,10 @@ const HELD = {
   "connection blocked": ["An alarm has blocked the connection of {tag}, so its acknowledgements are not being read.", "Use separate connections for publishing and consuming."],
 };
 
+const CAPPED = [HELD["prefetch used up"][0], "It has reached the max-prefetch of its queue's policy."];
+
 // [what holds a consumer back, what helps], or null.
 export function whyHeldBack(consumer) {
-  const texts = HELD[consumer.held_back_by];
+  const texts = isCapped(consumer) ? CAPPED : HELD[consumer.held_back_by];
   return texts ? texts.map((text) => t(text, { tag: consumer.consumer_tag, n: consumer.prefetch_count })) : null;
 }

@@ -12,6 +12,7 @@ import { Facts, Lacks, Missing, Section } from "../parts/basics.jsx";
 import { Bindings, bindingSources, exchangeName } from "../parts/bindings.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Danger } from "../parts/danger.jsx";
+import { DelayedMessages } from "../parts/delayed_messages.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
@@ -115,6 +116,7 @@ export const Exchange = live(sources, ({ exchange, publishers = exchange.incomin
       <Publishers publishers={publishers} vhost={exchange.vhost} arriving={rateOf(exchange.message_stats, "publish_in")} isOfExchange />
       {outOf ? <Bindings kind="exchange" object={exchange} into={into} outOf={outOf} query={query} refresh={refresh} />
         : <Section title={t("Bindings")}><p class="quiet">{t("Every queue is bound to this exchange by its own name. That cannot be changed.")}</p></Section>}
+      {exchange.messages_delayed > 0 && <DelayedMessages queue={exchange} isExchange refresh={refresh} />}
       {!exchange.internal && permits("write", exchange.vhost, exchange.name || "amq.default") && (
         <Section title={t("Publish a message")} aside={t("The routing preview updates as you type.")}>
           <Publish vhost={exchange.vhost} exchange={exchange.name} />

@@ -16,6 +16,7 @@ import { Bindings, bindingSources } from "../parts/bindings.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Consumers } from "../parts/consumers.jsx";
 import { Danger } from "../parts/danger.jsx";
+import { DelayedMessages } from "../parts/delayed_messages.jsx";
 import { DeletedQueues } from "../parts/deleted_queues.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { Messages } from "../parts/messages.jsx";
@@ -182,6 +183,7 @@ export const Queue = live(sources, ({ queue, findings = [], settings, publishers
     {hasCounts(queue) && (isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />)}
     {hasCounts(queue) && (!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
     {hasCounts(queue) && <Messages queue={queue} refresh={refresh} />}
+    {queue.messages_delayed > 0 && <DelayedMessages queue={queue} refresh={refresh} />}
     {hasCounts(queue) && isStream(queue) && <Retention queue={queue} />}
     <QueueSettings queue={queue} settings={settings} />
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}

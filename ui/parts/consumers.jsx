@@ -2,7 +2,7 @@
 // Consumers, and what holds each of them back.
 import { h } from "preact";
 import { duration, number, rate, time } from "../lib/format.js";
-import { tellObstacle } from "../lib/reasons.js";
+import { isCapped, tellObstacle } from "../lib/reasons.js";
 import { link } from "../lib/route.js";
 import { t } from "../lib/text.js";
 import { Bar, Chip, ClientLink, Section, SkipList } from "./basics.jsx";
@@ -16,9 +16,10 @@ const Obstacle = ({ consumer }) => {
   return <span><Chip kind={waits ? "" : "watch"}>{obstacle}</Chip> <span class="quiet">{since}</span></span>;
 };
 
-const Prefetch = ({ consumer: { ack_required: acks, prefetch_count: limit, messages_unacknowledged: unacked } }) => {
+const Prefetch = ({ consumer, consumer: { ack_required: acks, prefetch_count: limit, messages_unacknowledged: unacked } }) => {
   if (!acks) return <span class="quiet">{t("auto-ack")}</span>;
   if (unacked === undefined) return "–";
+  if (isCapped(consumer)) return <span>{number(unacked)} <span class="quiet">max-prefetch</span></span>;
   if (!limit) return <span>{number(unacked)} <span class="quiet">{t("no limit")}</span></span>;
   return <span><Bar name="fillbar" part={unacked / limit} kind={unacked >= limit ? "full" : ""} />{t("{n} of {all}", { n: unacked, all: limit })}</span>;
 };

@@ -10,6 +10,7 @@ import { permits } from "../lib/rights.js";
 import { t } from "../lib/text.js";
 import { Search, Section, SkipList } from "./basics.jsx";
 import { Danger } from "./danger.jsx";
+import { DeathReasons } from "./death_reasons.jsx";
 import { GetMessages } from "./get_messages.jsx";
 import { NameField } from "./name_field.jsx";
 import { Message } from "./payload.jsx";
@@ -21,16 +22,22 @@ const SHOWN_BYTES = 50000;
 const TYPING_MS = 250;
 
 // What a consumer has is its own: it cannot be moved or deleted.
-const isReady = ({ state }) => state === "ready";
+const isWaiting = ({ state }) => state !== "unacknowledged";
+const hasDied = ({ properties }) => properties?.headers?.["x-death"];
+
+function tellTime({ due_at: due, properties }) {
+  if (due) return time(due);
+  return properties?.timestamp ? time(properties.timestamp * 1000) : "";
+}
 
 const Row = ({ message, isOpen, isPicked, onOpen, onPick }) => (
   <tr class={isOpen ? "on" : ""} onClick={onOpen}>
     <td onClick={(e) => e.stopPropagation()}>
-      {onPick && isReady(message) && <input type="checkbox" checked={isPicked} onChange={onPick} aria-label={t("Select message {n}", { n: message.position })} />}
+      {onPick && isWaiting(message) && <input type="checkbox" checked={isPicked} onChange={onPick} aria-label={t("Select message {n}", { n: message.position })} />}
     </td>
     <td class="num quiet">{message.position}</td>
     <td class="pad"><button class="pick" aria-pressed={String(isOpen)}>{message.routing_key || "–"}</button></td>
-    <td class="quiet">{!isReady(message) ? t("unacked") : message.properties?.timestamp ? time(message.properties.timestamp * 1000) : ""}</td>
+    <td class="quiet">{!isWaiting(message) ? t("unacked") : tellTime(message)}</td>
     <td class="num nowrap">{bytes(message.payload_bytes || 0)}</td>
   </tr>
 );
@@ -128,7 +135,7 @@ export class Messages extends Component {
     const { filter, start } = this.state;
     const turn = this.turn = {};
     const search = new URLSearchParams({ count: COUNT, truncate: SHOWN_BYTES, filter, from });
-    const { messages = [], next, refusal } = await get(this.where(`browse?${search}`)).catch((error) => ({ refusal: error }));
+    const { messages = [], next, refusal } = await get(`${this.where("browse")}?${search}`).catch((error) => ({ refusal: error }));
     if (turn !== this.turn) return;
     if (!refusal && !messages.length && from !== "" && (from !== start || (from === "ready" && !filter))) {
       this.load(from === start ? "" : start); // consumers have all, or this part of the queue has gone
@@ -140,7 +147,7 @@ export class Messages extends Component {
     this.from = from === "" ? start : from;
     this.setState({
       messages, next, refusal, listed: filter, isRead: true, open: Math.max(0, kept.findIndex(({ position }) => position === opened)),
-      picked: new Set(kept.filter(isReady).map(({ position }) => position).filter((position) => this.state.picked.has(position))),
+      picked: new Set(kept.filter(isWaiting).map(({ position }) => position).filter((position) => this.state.picked.has(position))),
     });
   }
 
@@ -157,14 +164,18 @@ export class Messages extends Component {
   }
 
   pickAll(isPicked) {
-    this.setState({ picked: new Set(isPicked ? this.state.messages.filter(isReady).map(({ position }) => position) : []) });
+    this.setState({ picked: new Set(isPicked ? this.state.messages.filter(isWaiting).map(({ position }) => position) : []) });
+  }
+
+  total() {
+    return this.props.queue.messages_ready;
   }
 
   // Which messages an action is for, as the broker is told and in words.
   scope() {
     const { picked, listed } = this.state;
     if (picked.size) return { choice: { positions: [...picked] }, words: SCOPES.picked(picked.size) };
-    return listed ? { choice: { filter: listed }, words: SCOPES.filtered(0, listed) } : { choice: {}, words: SCOPES.all(this.props.queue.messages_ready) };
+    return listed ? { choice: { filter: listed }, words: SCOPES.filtered(0, listed) } : { choice: {}, words: SCOPES.all(this.total()) };
   }
 
   async start(what, order) {
@@ -178,10 +189,9 @@ export class Messages extends Component {
     const scope = this.scope();
     const isOff = !permits("read", queue.vhost, queue.name) || filter !== listed || !(picked.size || (listed ? messages.length : queue.messages_ready));
     const maySend = permits("write", queue.vhost, "amq.default");
-    const hasDied = messages.some(({ properties }) => properties?.headers?.["x-death"]);
     return (
       <div class="end">
-        {hasDied && (
+        {messages.some(hasDied) && (
           <Danger key={`return ${JSON.stringify(scope.choice)}`} title={scope.words.back} loss={scope.words.backCost} onArm={this.props.refresh} disabled={isOff}
             onClick={() => act(() => this.start("return-dead-letters", scope.choice))} />
         )}
@@ -196,7 +206,7 @@ export class Messages extends Component {
 
   renderList({ messages, next, picked, open }) {
     const canPick = !isStream(this.props.queue);
-    const count = messages.filter(isReady).length;
+    const count = messages.filter(isWaiting).length;
     return (
       <div class="msgs">
         <div class="list">
@@ -204,7 +214,7 @@ export class Messages extends Component {
           <table>
             <thead><tr>
               <th>{canPick ? <input type="checkbox" aria-label={t("Select all shown")} checked={count > 0 && picked.size === count} disabled={!count} onChange={(e) => this.pickAll(e.target.checked)} /> : <span class="sr">{t("Messages")}</span>}</th>
-              <th class="num">{canPick ? "#" : t("Offset")}</th><th class="pad">{t("Routing key")}</th><th>{messages.some((one) => isReady(one) && one.properties?.timestamp) ? t("Timestamp") : t("State")}</th><th class="num">{t("Size")}</th>
+              <th class="num">{canPick ? "#" : t("Offset")}</th><th class="pad">{t("Routing key")}</th><th>{messages[0].due_at ? t("Due") : messages.some((one) => isWaiting(one) && one.properties?.timestamp) ? t("Timestamp") : t("State")}</th><th class="num">{t("Size")}</th>
             </tr></thead>
             <tbody>
               {messages.map((message, i) => (
@@ -235,6 +245,7 @@ export class Messages extends Component {
             <option value="end">{t("From the newest")}</option>
           </select>
           <Search label={t("Routing key, header or text")} value={filter} onInput={(text) => this.search(text)} />
+          {messages.some(hasDied) && <DeathReasons address={this.where("dead-letter-reasons")} filter={filter} onChoose={(text) => this.search(text)} />}
           <button class="btn plain" onClick={() => this.load()}>{t("Refresh")}</button>
           {!isStream(queue) && this.renderActions()}
         </div>

@@ -44,12 +44,14 @@ const JOB_TEXTS = {
   undo: "Restoring messages to {queue}",
   fork: "Forking {queue}",
   rewind: "Rewinding {queue}",
+  "delete-delayed": "Deleting messages from {queue}",
+  "deliver-now": "Delivering delayed messages of {queue}",
 };
 
 // A job does not know how many messages it has still to read.
 const Job = ({ job, onStop }) => (
   <li>
-    <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}{job.warning && <p class="bad">{t("Warning: {warning}", job)}</p>}</span>
+    <span>{t(JOB_TEXTS[job.action], { queue: job.exchange || job.queue })}{job.warning && <p class="bad">{t("Warning: {warning}", job)}</p>}</span>
     <small>{job.messages_done > 0 && t("{n} so far", { n: job.messages_done })}</small>
     <button class="btn plain" onClick={onStop}>{t("Stop")}</button>
   </li>
@@ -71,6 +73,8 @@ const DONE = {
   undo: "Restored {n} {n:message|messages} to {queue}",
   fork: "Forked {queue} into {to} with {n} {n:message|messages}",
   rewind: "Replayed {n} acknowledged {n:message|messages} into {to}",
+  "delete-delayed": "Deleted {n} {n:message|messages} from {queue}",
+  "deliver-now": "Delivered {n} delayed {n:message|messages} of {queue}",
 };
 
 // [how a job has ended, whether that is bad]
@@ -83,7 +87,7 @@ function outcomeOf({ action, state: how, queue, to_queue: toQueue, to_exchange: 
 }
 
 function tellEnd(job) {
-  const [text, isBad] = outcomeOf(job);
+  const [text, isBad] = outcomeOf({ ...job, queue: job.exchange || job.queue });
   if (job.warning) tell(`${text.replace(/\.$/, "")}. ${t("Warning: {warning}", job)}`, { isBad: true });
   else tell(text, { isBad });
 }
