@@ -16,6 +16,24 @@ async function openQueue({ open, api }, name, args = {}) {
   return page;
 }
 
+check("alter a queue and end the rollout", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "altered", { "x-max-length": 9 });
+  page.mayLog = /400/;
+  await button(page, "Alter queue").click();
+  await page.locator("form", { has: button(page, "Apply the change") }).getByRole("combobox").first().selectOption("quorum");
+  await page.getByRole("textbox", { name: "x-max-length" }).fill("5");
+  await button(page, "Apply the change").click();
+  await page.getByText("a length limit drops the oldest messages").waitFor();
+  await picture(page, "queue-alter");
+  await page.getByLabel("Apply it even if it can lose messages").check();
+  await button(page, "Apply the change").click();
+  await button(page, "End the rollout").click();
+  await button(page, "End the rollout").waitFor({ state: "detached" });
+  const queue = await api("GET", "queues/%2F/altered");
+  if (queue.type !== "quorum" || queue.arguments["x-max-length"] !== 5) throw new Error(JSON.stringify(queue.arguments));
+  await waitForMessages(api, "altered", 1);
+});
+
 check("pause and resume", async ({ open, api }) => {
   const page = await openQueue({ open, api }, "paused");
   await button(page, "Pause delivery").click();

@@ -2,7 +2,7 @@
 // The form that declares a queue, a stream or a super stream.
 import { h } from "preact";
 import { create, path } from "../lib/api.js";
-import { queueArguments } from "../lib/queue_keys.gen.js";
+import { argumentsOfType } from "../lib/queue_arguments.js";
 import { go, link } from "../lib/route.js";
 import { settingsObject } from "../lib/settings.js";
 import { t } from "../lib/text.js";
@@ -11,10 +11,7 @@ import { Entry, firstVhost, RequestForm, SettingsEntry, Tick, tooLong } from "..
 const SUPER = "super stream";
 const TYPES = ["classic", "quorum", "stream", SUPER];
 
-// A stream's own arguments come first.
-const knownOf = (type) => Object.fromEntries(queueArguments
-  .filter(({ types }) => types.includes(type === SUPER ? "stream" : type))
-  .sort((a, b) => (b.group === "Streams") - (a.group === "Streams")).map((one) => [one.name, one]));
+const knownOf = (type) => argumentsOfType(type === SUPER ? "stream" : type);
 
 // The type is always sent: without it the virtual host's default would decide. Only classic queues can be transient.
 const declareQueue = ({ name, vhost, type, isDurable, isAutoDelete, settings }) => create(path`queues/${vhost}/${name}`, {

@@ -10,6 +10,7 @@ import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
 import { t } from "../lib/text.js";
+import { AlterQueue } from "../parts/alter_queue.jsx";
 import { Findings } from "../parts/attention.jsx";
 import { Facts, Lacks, Missing, Section } from "../parts/basics.jsx";
 import { Bindings, bindingSources } from "../parts/bindings.jsx";
@@ -186,6 +187,7 @@ export const Queue = live(sources, ({ queue, findings = [], settings, publishers
     {queue.messages_delayed > 0 && <DelayedMessages queue={queue} refresh={refresh} />}
     {hasCounts(queue) && isStream(queue) && <Retention queue={queue} />}
     <QueueSettings queue={queue} settings={settings} />
+    {!queue.exclusive && <AlterQueue queue={queue} refresh={refresh} />}
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <DeletedQueues vhost={queue.vhost} name={queue.name} />
     <Replicas queue={queue} replicas={replicas} />
