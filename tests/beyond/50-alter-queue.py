@@ -252,14 +252,16 @@ def rights_and_the_audit_log():
 def order_holds_where_quorum_queues_have_priorities():
     for level in "4.2", "4.3":
         crash(level)
-        plain, ranked = declare(), declare({"x-max-priority": 9})
+        plain, ranked = declare(), declare({"x-max-priority": 200})
         fill(node, plain, numbers(0, 2), TRANSIENT)
         fill(node, ranked, [b"1"])
-        fill(node, ranked, [b"0"], with_priority(8))
+        fill(node, ranked, [b"0"], with_priority(200))
         assert "delivery limit" in alter(plain, QUORUM, 400)["reason"]
         for queue in plain, ranked:
             node.ctl("alter_queue", queue, '{"x-max-priority": null, "x-delivery-limit": -1}', "--type", "quorum")
             fill(node, queue, numbers(2, 4))
+        if level == "4.3":
+            eq(shown(ranked)["messages_by_priority"], {"0": 3, "31": 1})
         fill(node, plain, [b"urgent"], with_priority(9))
         crash(level)
         eq(bodies(empty(node, plain)), [b"urgent", *numbers(0, 4)])

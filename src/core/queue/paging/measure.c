@@ -125,7 +125,8 @@ static void add_ready_by_kind(struct queue_measure *measure, const struct lane *
     returned = bits_count(&back);
     measure->ready_returned += returned;
     if (measure->by_priority)
-        measure->by_priority[lane->number] += bits_count(&ready) - returned;
+        measure->by_priority[MIN(lane->number, STRICT_PRIORITIES - 1)] +=
+            bits_count(&ready) - returned; /* A converted queue may have more lanes. */
     if (lane != lane->queue->delayed &&
         lane->number > classic_default_lane(classic_of(lane->queue))->number)
         measure->ready_high += bits_count(&ready) - returned;
