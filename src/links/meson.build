@@ -32,6 +32,7 @@ sources += files(
   'run/forwarding.c',
   'run/forwarding_bindings.c',
   'run/forwarding_messages.c',
+  'run/forwarding_retries.c',
   'run/host.c',
   'run/migrated_message.c',
   'run/mover.c',
@@ -44,6 +45,7 @@ sources += files(
   'run/stream_offset.c',
   'run/topology.c',
   'run/topology_fetch.c',
+  'run/topology_route.c',
 )
 
 unit_tests += {

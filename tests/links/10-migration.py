@@ -9,7 +9,6 @@ from harness import TARGET, check, eq, main, skip, until
 from links import Cable, Site, keys, numbers, start_other, start_ours
 from moving import amqp10
 from proton import Message, symbol, ulong
-from wire import THREE_NODES
 
 ours, other = start_ours(), start_other()
 FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
@@ -111,18 +110,66 @@ def a_deleted_forwarding_diverts_nothing():
     eq(here.bodies("late", 1), ["stays"])
 
 
+def subscribe(site, exchange, key):
+    channel = site.channel()
+    queue = channel.queue(exclusive=True)
+    channel.bind(queue, exchange, key)
+    channel.consume(queue, no_ack=True)
+    return channel
+
+
 @check
-def a_forwarded_message_that_one_queue_refuses_is_not_lost():
+def a_full_queue_of_the_other_broker_causes_no_loss_and_no_duplicate():
     here, there = sites()
-    there.fill(there.queue("full", x_max_length=1, x_overflow="reject-publish"), ["first"])
-    for queue in "full", there.queue("other"):
-        there.ch.bind(queue, "amq.direct", "k")
+    limit = {"max-length": 3, "overflow": "reject-publish"}
+    there.api.put(f"/policies/{there.vhost}/limit", {"pattern": "^small", "definition": limit})
+    there.fill(there.queue("small-full"), ["old"] * 3)
+    there.ch.bind("small-full", "amq.topic", "sport.*")
+    there.ch.bind(there.queue("small-unrelated"), "amq.topic", "weather.*")
+    subscribers = [subscribe(site, "amq.topic", "#") for site in (here, there)]
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    here.fill("k", ["second"], "amq.direct")
-    until(lambda: there.ch.count("other") > 1, "a retry")
-    assert THREE_NODES or until(lambda: b"may get it twice" in ours.log())
-    eq(there.bodies("full", 2), ["first", "second"])
+    for key, body in ("sport.chess", "1"), ("sport.golf", "2"), ("news", "3"):
+        here.fill(key, [body], "amq.topic")
+        eq([channel.delivery().body.decode() for channel in subscribers], [body] * 2)
+    here.status(FORWARDING + ".out", forwarded=1, pending=2)
+    until(lambda: here.api.get(f"/queues/{here.vhost}/{OUTBOX}").get("messages") == 2, "the outbox keeps them")
+    late = [(m.routing_key, m.body) for m in there.take("small-full", 5)[3:]]
+    eq(sorted(late), [("sport.chess", b"1"), ("sport.golf", b"2")])
+    here.status(FORWARDING + ".out", forwarded=3, pending=0)
+    here.fill("news", ["last"], "amq.topic")
+    eq([channel.delivery().body for channel in subscribers], [b"last"] * 2)
+    eq([there.ch.count(queue) for queue in ("small-full", "small-unrelated")], [0, 0])
+
+
+@check
+def a_refusing_queue_that_is_deleted_causes_no_duplicate():
+    here, there = sites()
+    there.ch.bind(there.queue("leaves", x_max_length=0, x_overflow="reject-publish"), "amq.headers", league=1)
+    subscriber = subscribe(there, "amq.headers", "")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.fill("", ["once"], "amq.headers", headers={"league": 1})
+    eq(subscriber.delivery().body, b"once")
+    there.ch.rpc("queue.delete", queue="leaves")
+    here.status(FORWARDING + ".out", forwarded=1, pending=0)
+    subscriber.quiet()
+
+
+@check
+def a_full_queue_of_this_broker_causes_no_loss_and_no_duplicate():
+    here, there = sites()
+    here.fill(here.queue("full", x_max_length=1, x_overflow="reject-publish"), ["first"])
+    here.ch.bind("full", "amq.direct", "k")
+    subscriber = subscribe(here, "amq.direct", "k")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    there.fill("k", ["second"], "amq.direct")
+    eq(subscriber.delivery().body, b"second")
+    here.status(FORWARDING + ".in", pending=1)
+    eq(here.bodies("full", 2), ["first", "second"])
+    here.status(FORWARDING + ".in", pending=0)
+    subscriber.quiet()
 
 
 @check

@@ -9,16 +9,68 @@
 #include "core/routing/route_internal.h"
 #include "core/routing/view.h"
 
+/* ---- one binding ---- */
+
+struct binding_tester {
+    const struct vhost_view *view;
+    const struct route_input *input;
+    struct edit edit;
+    struct route_result alone;
+};
+
+struct binding_tester *binding_tester_new(const struct vhost_view *view,
+                                          const struct route_input *input)
+{
+    struct binding_tester *tester = mem_alloc(sizeof *tester);
+
+    *tester =
+        (struct binding_tester){.view = view, .input = input, .edit = {.reclaim = reclaim_new(0)}};
+    route_result_init(&tester->alone);
+    tester->alone.passes_memories = true;
+    return tester;
+}
+
+void binding_tester_free(struct binding_tester *tester)
+{
+    route_result_fini(&tester->alone);
+    reclaim_free(tester->edit.reclaim);
+    mem_free(tester);
+}
+
+static bool matches_alone(struct binding_tester *tester, const struct exchange *exchange,
+                          const struct binding *binding)
+{
+    struct exchange copy = *exchange;
+
+    memset(&copy.state, 0, sizeof copy.state);
+    copy.bindings_from = (struct hamt){0};
+    copy.has_alternate = false;
+    tester->edit.stamp++;
+    copy.ops->bind(&copy, &tester->edit, binding);
+    route_step(tester->view, &copy, tester->input, &tester->alone);
+    copy.ops->clear(&copy, &tester->edit);
+    return tester->alone.matches > 0;
+}
+
+bool binding_tester_matches(struct binding_tester *tester, const struct exchange *exchange,
+                            struct str key, struct str arguments)
+{
+    const struct binding binding = {
+        .item.key = key, .routing_key = key, .arguments = arguments, .target.uses = 1};
+
+    tester->alone.steps = 0;
+    return matches_alone(tester, exchange, &binding);
+}
+
+/* ---- the whole way ---- */
+
 struct explanation {
     const struct vhost_view *view;
     const struct route_input *input;
     struct route_result *route;
     struct route_hops *hops;
     uint8_t *entered; /* exchanges, by mark */
-
-    /* For the copies. */
-    struct edit edit;
-    struct route_result alone;
+    struct binding_tester *tester;
 };
 
 static void add_hop(struct explanation *e, const struct route_hop *hop)
@@ -31,22 +83,7 @@ static void add_hop(struct explanation *e, const struct route_hop *hop)
 
 static bool gave_up(const struct explanation *e)
 {
-    return route_gave_up(e->route) || route_gave_up(&e->alone);
-}
-
-static bool matches_alone(struct explanation *e, const struct exchange *exchange,
-                          const struct binding *binding)
-{
-    struct exchange copy = *exchange;
-
-    memset(&copy.state, 0, sizeof copy.state);
-    copy.bindings_from = (struct hamt){0};
-    copy.has_alternate = false;
-    e->edit.stamp++;
-    copy.ops->bind(&copy, &e->edit, binding);
-    route_step(e->view, &copy, e->input, &e->alone);
-    copy.ops->clear(&copy, &e->edit);
-    return e->alone.matches > 0;
+    return route_gave_up(e->route) || route_gave_up(&e->tester->alone);
 }
 
 static void explain_bindings(struct explanation *e, const struct exchange *exchange,
@@ -59,7 +96,7 @@ static void explain_bindings(struct explanation *e, const struct exchange *excha
     hamt_iter_init(&iter, &exchange->bindings_from);
     while (!gave_up(e) && (binding = view_next_binding(&iter)))
         if (route->marks[binding->target.mark] == route->round &&
-            matches_alone(e, exchange, binding))
+            matches_alone(e->tester, exchange, binding))
             add_hop(e, &(struct route_hop){exchange, binding, binding->kind, binding->destination,
                                            before});
 }
@@ -101,12 +138,11 @@ bool route_explain(const struct vhost_view *view, const struct exchange *exchang
                             .route = route,
                             .hops = hops,
                             .entered = mem_alloc_zero(view->mark_limit + 1),
-                            .edit = {.reclaim = reclaim_new(0)}};
+                            .tester = binding_tester_new(view, input)};
     bool is_complete;
 
-    route_result_init(&e.alone);
     /* One that remembers (x-recent-history ...) is explained as the fanout that it is in the end. */
-    e.alone.passes_memories = route->passes_memories = true;
+    route->passes_memories = true;
     route->steps = 0;
     hops->count = 0;
     explain_one(&e, exchange, HOP_NONE);
@@ -122,8 +158,7 @@ bool route_explain(const struct vhost_view *view, const struct exchange *exchang
     }
     is_complete = !gave_up(&e);
     route->passes_memories = false;
-    route_result_fini(&e.alone);
-    reclaim_free(e.edit.reclaim);
+    binding_tester_free(e.tester);
     mem_free(e.entered);
     return is_complete;
 }

@@ -33,4 +33,12 @@ bool route_explain(const struct vhost_view *view, const struct exchange *exchang
                    struct route_hops *hops);
 void route_hops_fini(struct route_hops *hops);
 
+/* Tries one message against bindings that the view need not have. It borrows both arguments. */
+struct binding_tester *binding_tester_new(const struct vhost_view *view,
+                                          const struct route_input *input);
+/* `exchange` is of the type direct, fanout, topic or headers. */
+bool binding_tester_matches(struct binding_tester *tester, const struct exchange *exchange,
+                            struct str key, struct str arguments);
+void binding_tester_free(struct binding_tester *tester);
+
 #endif

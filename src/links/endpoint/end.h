@@ -112,6 +112,7 @@ struct end {
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];
+    bool is_tokkimq;
     bool stores_amqp10; /* The other broker keeps messages of AMQP 1.0 in their own format. */
 };
 

@@ -99,6 +99,23 @@ bool rewrite_begin(struct rewrite *rewrite, struct str properties, size_t more_b
     return content_props_parse(properties, &rewrite->props) == 0;
 }
 
+bool rewrite_remove_headers(struct rewrite *rewrite, struct str names)
+{
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, rewrite->props.headers);
+    while (table_next(&iter, &name, &value))
+        if (!str_has_word(names, name))
+            table_put(&rewrite->headers, name, &value);
+    if (writer_len(&rewrite->headers) == rewrite->props.headers.len)
+        return false;
+    rewrite->props.headers = STR("");
+    rewrite->props.flags &= (uint16_t)~CONTENT_HAS_HEADERS;
+    return true;
+}
+
 struct str rewrite_finish(struct rewrite *rewrite)
 {
     struct writer w = writer_of(rewrite->buffer + rewrite->half_bytes, rewrite->half_bytes);

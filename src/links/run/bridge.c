@@ -140,10 +140,14 @@ static void on_source_finished(void *context, const struct end_reply *reply)
     end_then(bridge->mover.source, on_source_cleaned_up);
 }
 
-static void stop_if_drained(struct bridge *bridge)
+static bool awaits_answers(const struct bridge *bridge)
 {
-    if (bridge->state != BRIDGE_DRAINING || bridge->has_drained ||
-        mover_in_flight(&bridge->mover) > 0)
+    return mover_in_flight(&bridge->mover) + bridge->mover.handed_over > 0;
+}
+
+void bridge_stop_if_drained(struct bridge *bridge)
+{
+    if (bridge->state != BRIDGE_DRAINING || bridge->has_drained || awaits_answers(bridge))
         return;
     bridge->has_drained = true;
     if (bridge->plan.kind->drains_patiently) {
@@ -165,7 +169,7 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
         set_state(bridge, BRIDGE_DRAINING);
         bridge->has_drained = false;
         start_timer(bridge, DRAIN_MS);
-        stop_if_drained(bridge);
+        bridge_stop_if_drained(bridge);
     }
 }
 
@@ -178,7 +182,7 @@ static void check_drain(struct bridge *bridge)
         start_timer(bridge, DRAIN_MS);
         return;
     }
-    if (mover_in_flight(&bridge->mover) > 0)
+    if (awaits_answers(bridge))
         tell(bridge, LOG_WARN, "stops without its last confirms; expect duplicates at ",
              bridge->destination_uri);
     finish_stop(bridge);
@@ -276,7 +280,7 @@ static void on_confirmed(void *context, uint64_t number, bool multiple, enum que
     else if (bridge->state == BRIDGE_PROBING && bridge->mover.pending == 0)
         start_timer(bridge, 0);
     else
-        stop_if_drained(bridge);
+        bridge_stop_if_drained(bridge);
 }
 
 static void on_flow(void *context)
@@ -567,7 +571,7 @@ void bridge_describe(const struct bridge *bridge, struct writer *row)
     if (bridge->plan.vhost)
         table_put_longstr(row, STR("vhost"), bridge->plan.vhost->name);
     table_put_i64(row, STR("forwarded"), (int64_t)bridge->mover.forwarded);
-    table_put_i64(row, STR("pending"), (int64_t)bridge->mover.pending);
+    table_put_i64(row, STR("pending"), (int64_t)mover_unsettled(&bridge->mover));
     if (bridge->state == BRIDGE_RUNNING)
         table_put_longstr(row, STR("blocked_status"), str_from_c(flow_name(bridge)));
     bridge->plan.kind->describe(bridge, row);

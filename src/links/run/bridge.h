@@ -143,6 +143,8 @@ void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *
 void bridge_run(void *bridge, const struct end_reply *reply);
 /* While it runs, have `tick` called within `ms`. Bridges with the same period wake the shard together. */
 void bridge_tick_in(struct bridge *bridge, uint32_t ms);
+/* The kind has settled a delivery, for which a stop may have waited. */
+void bridge_stop_if_drained(struct bridge *bridge);
 /* These two serve all kinds that a shovel parameter defines. */
 void shovel_describe(const struct bridge *bridge, struct writer *row);
 void shovel_delete_parameter(struct bridge *bridge);

@@ -20,6 +20,8 @@
 #define PROXY_EXPIRES_MS (30 * 60 * 1000)
 /* RabbitMQ 3 has no value that means "unlimited". */
 #define DELIVERY_LIMIT 1000000000
+/* A message may wait long for a full queue, and a redelivery would repeat it in the others. */
+#define ACK_TIMEOUT_MS INT32_MAX
 #define ARGUMENTS_BYTES 256U
 
 static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES};
@@ -154,6 +156,7 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
         table_put_longstr(&w, STR("x-dead-letter-routing-key"), STR(FORWARDING_TAP));
     } else {
         table_put_i32(&w, STR("x-delivery-limit"), DELIVERY_LIMIT);
+        table_put_i32(&w, STR("x-consumer-timeout"), ACK_TIMEOUT_MS);
     }
     declare.arguments = writer_text(&w);
     if (is_proxy)
@@ -215,7 +218,7 @@ static const struct bridge *find_carrier(const struct forwarding *self, struct s
 static bool is_drained(const struct end_reply *queue, const struct bridge *carrier)
 {
     return queue->message_count == 0 && carrier && carrier->state == BRIDGE_RUNNING &&
-           carrier->mover.pending == 0;
+           mover_unsettled(&carrier->mover) == 0;
 }
 
 /* The outbox drains first, because its messages may come back through the tap. A count leaves out
@@ -279,6 +282,16 @@ static void on_tap_counted(void *context, const struct end_reply *reply)
               on_outbox_counted);
 }
 
+static void add_snapshot(struct forwarding *self, const struct topology *topology)
+{
+    topology_clear(&self->earlier[ARRAY_LEN(self->earlier) - 1]);
+    memmove(self->earlier + 1, self->earlier, sizeof self->earlier - sizeof *self->earlier);
+    self->earlier[0] = self->remote;
+    self->remote = *topology;
+    self->remote.began_ms = self->round_began_ms;
+    self->remote.ended_ms = bridge_broker(&self->bridge)->shard->now_ms;
+}
+
 /* Without a new snapshot, messages go on flowing by the last one. */
 static void on_fetched(void *context, const struct topology *topology, const char *error)
 {
@@ -292,8 +305,7 @@ static void on_fetched(void *context, const struct topology *topology, const cha
         bridge_tick_in(bridge, ROUND_MS);
         return;
     }
-    topology_clear(&self->remote);
-    self->remote = *topology;
+    add_snapshot(self, topology);
     self->rest_ms = (uint32_t)MIN(REST_FACTOR * took_ms, (uint64_t)REST_MAX_MS);
     self->rest_ms = MAX(self->rest_ms, ROUND_MS);
     if (bridge->state != BRIDGE_RUNNING)
@@ -309,6 +321,14 @@ static void begin_round(struct bridge *bridge)
 {
     forwarding_of(bridge)->round_began_ms = bridge_broker(bridge)->shard->now_ms;
     topology_fetch_start(forwarding_of(bridge)->fetch);
+}
+
+void forwarding_hurry(struct forwarding *self)
+{
+    if (self->rest_ms > ROUND_MS && timer_is_running(&self->bridge.timer)) {
+        self->rest_ms = ROUND_MS;
+        bridge_tick_in(&self->bridge, ROUND_MS);
+    }
 }
 
 /* ---- the bridge ---- */
@@ -375,6 +395,8 @@ static void fini(struct bridge *bridge)
     struct forwarding *self = forwarding_of(bridge);
 
     topology_clear(&self->remote);
+    for (size_t i = 0; i < ARRAY_LEN(self->earlier); i++)
+        topology_clear(&self->earlier[i]);
     binding_set_clear(&self->mirrored);
     mem_free(self->awaiting_local.items);
     mem_free(self->awaiting_remote.items);

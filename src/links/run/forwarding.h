@@ -26,6 +26,8 @@ extern const struct bridge_kind outbound_kind;
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
 
 #define FORWARDING_RECENT_CALLERS 4096U
+/* These are enough to have one from before a nack, and two from after it. */
+#define FORWARDING_SNAPSHOTS 4U
 
 enum forwarding_stage {
     FORWARDING_STARTS,
@@ -41,8 +43,9 @@ struct forwarding {
     enum forwarding_stage stage;
     struct topology_fetch *fetch;
     struct topology remote;
-    struct binding_set mirrored; /* what the other broker was asked to bind */
-    uint64_t mirrored_version;   /* of the view that they were made from */
+    struct topology earlier[FORWARDING_SNAPSHOTS - 1]; /* the newest first */
+    struct binding_set mirrored;                       /* what the other broker was asked to bind */
+    uint64_t mirrored_version;                         /* of the view that they were made from */
     uint64_t round_began_ms;
     uint32_t rest_ms; /* between two rounds */
     uint64_t rounds;
@@ -65,6 +68,16 @@ static inline struct forwarding *forwarding_of(struct bridge *bridge)
 {
     return CONTAINER_OF(bridge, struct forwarding, bridge);
 }
+
+/* The newest snapshot has the age 0. One that was never read is empty. */
+static inline const struct topology *forwarding_snapshot(const struct forwarding *self,
+                                                         unsigned age)
+{
+    return age == 0 ? &self->remote : &self->earlier[age - 1];
+}
+
+/* Shortens a long rest before the next snapshot. */
+void forwarding_hurry(struct forwarding *self);
 
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "broker/exchange/intake.h"
 #include "links/run/forwarding.h"
+#include "links/run/forwarding_retries.h"
 #include "links/run/migrated_message.h"
 
 #include <stdlib.h>
@@ -15,15 +16,30 @@
 static const struct migration_changes usual_changes = {.unwanted_headers = STR("x-delivery-count")};
 static const struct migration_changes reply_changes = {.unwanted_headers =
                                                            STR(DEATH_HEADERS " x-delivery-count")};
+static const struct migration_changes retry_changes = {
+    .unwanted_headers = STR(RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " x-delivery-count")};
+
+/* A queue that only this broker has. */
+struct subscriber {
+    uint64_t incarnation;
+    struct str name; /* valid only while the view keeps its version */
+    bool may_refuse;
+};
 
 struct inbound {
     struct bridge bridge;
     struct intake_router router;
-    uint64_t
-        *subscribers; /* heap: the sorted incarnations of the queues that only this broker has */
+    struct intake_router unlimited_router; /* It leaves out the subscribers that may refuse. */
+    struct subscriber *subscribers;        /* heap, sorted by incarnation */
     size_t subscriber_count;
+    bool has_limited; /* One of them may refuse. */
     uint64_t version; /* of the view, and the forwarding's round, when these were collected */
     uint64_t round;
+};
+
+struct outbound {
+    struct bridge bridge;
+    struct retries retries;
 };
 
 static void consume(struct bridge *bridge, struct str queue)
@@ -46,10 +62,23 @@ static struct forwarding *need_forwarding(struct bridge *bridge)
 
 /* ---- from the other broker ---- */
 
+/* This also compares subscribers, which begin with their incarnation. */
 static int compare_incarnations(const void *a, const void *b)
 {
     return (*(const uint64_t *)a > *(const uint64_t *)b) -
            (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+static void add_subscriber(struct inbound *self, const struct vhost_view *view,
+                           const struct queue_record *queue)
+{
+    const struct queue_effective effective = policy_queue_effective(
+        &bridge_broker(&self->bridge)->policies, view, queue->name, queue->arguments);
+    bool may_refuse = effective.overflow != OVERFLOW_DROP_HEAD || effective.deduplicates;
+
+    self->subscribers[self->subscriber_count++] =
+        (struct subscriber){queue->ref.incarnation, queue->name, may_refuse};
+    self->has_limited |= may_refuse;
 }
 
 static void collect_subscribers(struct inbound *self, const struct forwarding *forwarding)
@@ -65,13 +94,20 @@ static void collect_subscribers(struct inbound *self, const struct forwarding *f
     self->subscribers =
         mem_resize(self->subscribers, (view->queues.count + 1) * sizeof *self->subscribers);
     self->subscriber_count = 0;
+    self->has_limited = false;
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter)))
         if (!forwarding_is_common_queue(forwarding, queue->name) &&
             !str_equals(queue->name, STR(OUTBOX_QUEUE)))
-            self->subscribers[self->subscriber_count++] = queue->ref.incarnation;
+            add_subscriber(self, view, queue);
     qsort(self->subscribers, self->subscriber_count, sizeof *self->subscribers,
           compare_incarnations);
+}
+
+static struct subscriber *find_subscriber(const struct inbound *self, const struct queue_ref *queue)
+{
+    return bsearch(&queue->incarnation, self->subscribers, self->subscriber_count,
+                   sizeof *self->subscribers, compare_incarnations);
 }
 
 /* The other broker has served the common queues, and has applied any delay or deduplication. */
@@ -95,10 +131,42 @@ static void route_to_subscribers(const struct intake_router *router,
     out->passes_memories = false;
     mem_free((void *)(uintptr_t)input.more_keys);
     for (uint32_t i = 0; i < out->count; i++)
-        if (bsearch(&out->queues[i].incarnation, self->subscribers, self->subscriber_count,
-                    sizeof *self->subscribers, compare_incarnations))
+        if (find_subscriber(self, &out->queues[i]))
             out->queues[kept++] = out->queues[i];
     out->count = kept;
+}
+
+static void route_to_unlimited(const struct intake_router *router,
+                               const struct publication *publication, struct route_result *out)
+{
+    const struct inbound *self = CONTAINER_OF(router, const struct inbound, unlimited_router);
+    uint32_t kept = 0;
+
+    route_to_subscribers(&self->router, publication, out);
+    for (uint32_t i = 0; i < out->count; i++)
+        if (!find_subscriber(self, &out->queues[i])->may_refuse)
+            out->queues[kept++] = out->queues[i];
+    out->count = kept;
+}
+
+/* Returns the names of the message's queues that may refuse it. They last until the turn ends. */
+static struct ring find_limited(const struct inbound *self, const struct message_draft *message)
+{
+    struct publication publication = {.exchange = message->exchange,
+                                      .routing_key = message->routing_key};
+    struct route_result *route = &bridge_broker(&self->bridge)->route;
+    struct ring names = {0};
+
+    if (!self->has_limited || content_props_parse(message->properties, &publication.props) != 0)
+        return names;
+    publication_read_address(&publication, true);
+    route_to_subscribers(&self->router, &publication, route);
+    for (uint32_t i = 0; i < route->count; i++) {
+        const struct subscriber *subscriber = find_subscriber(self, &route->queues[i]);
+        if (subscriber->may_refuse)
+            *RING_PUSH(&names, struct str) = subscriber->name;
+    }
+    return names;
 }
 
 /* A reply has died in its caller's proxy. This addresses it to that caller. */
@@ -121,22 +189,60 @@ static bool readdress_reply(struct message_draft *message)
     return true;
 }
 
+/* A retry was sent to the tap alone. This gives it its own address back. */
+static bool readdress_retry(struct message_draft *message)
+{
+    struct content_props props;
+    struct str exchange;
+    struct str key;
+
+    if (message->exchange.len > 0 || content_props_parse(message->properties, &props) != 0 ||
+        !table_find_longstr(props.headers, STR(RETRY_EXCHANGE_HEADER), &exchange) ||
+        !table_find_longstr(props.headers, STR(RETRY_KEY_HEADER), &key) ||
+        exchange.len > UINT8_MAX || key.len > UINT8_MAX)
+        return false;
+    message->exchange = exchange;
+    message->routing_key = key;
+    return true;
+}
+
+static const struct migration_changes *readdress(struct message_draft *message)
+{
+    if (readdress_reply(message))
+        return &reply_changes;
+    return readdress_retry(message) ? &retry_changes : &usual_changes;
+}
+
+/* A queue that may refuse gets a message of its own, so that a retry repeats nothing in the others. */
 static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
     const struct forwarding *forwarding = need_forwarding(bridge);
+    const struct migration_changes *changes = readdress(&parcel->message);
+    struct ring limited;
 
     if (!forwarding)
         return;
     collect_subscribers(self, forwarding);
-    parcel->router = &self->router;
-    (void)migrated_message_forward(
-        bridge, parcel, tag, readdress_reply(&parcel->message) ? &reply_changes : &usual_changes);
+    limited = find_limited(self, &parcel->message);
+    for (uint32_t i = 0; i <= limited.count && bridge->state == BRIDGE_RUNNING; i++) {
+        struct parcel part = *parcel;
+        if (i > 0)
+            part.queue = *RING_AT(&limited, struct str, i - 1);
+        else
+            part.router = limited.count > 0 ? &self->unlimited_router : &self->router;
+        (void)migrated_message_forward(bridge, &part, i == limited.count ? tag : MOVER_PART_TAG,
+                                       changes);
+    }
+    mem_free(limited.items);
 }
 
 static void prepare_inbound(struct bridge *bridge)
 {
-    CONTAINER_OF(bridge, struct inbound, bridge)->router.route = route_to_subscribers;
+    struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
+
+    self->router.route = route_to_subscribers;
+    self->unlimited_router.route = route_to_unlimited;
     consume(bridge, STR(FORWARDING_TAP));
 }
 
@@ -180,27 +286,38 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
 }
 
-/* A nack does not say which queue has refused the message. Without a retry, a durable queue could lose it. */
-static void warn_of_nack(struct bridge *bridge)
+static struct retries *retries_of(struct bridge *bridge)
 {
-    if (bridge->mover.rest_ms > 0)
-        log_warn_rarely("a forwarded message is sent again, so some queues may get it twice; "
-                        "look for a queue of the other broker that is full, down or just deleted",
-                        "vhost='%.*s'", STR_ARG(bridge->plan.vhost->name));
+    return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
+}
+
+static void take_answer(struct mover *mover, const struct parcel *parcel, uint64_t tag,
+                        bool is_confirmed)
+{
+    retries_take_answer(retries_of(CONTAINER_OF(mover, struct bridge, mover)), parcel, tag,
+                        is_confirmed);
+}
+
+static void clear_retries(struct bridge *bridge)
+{
+    retries_clear(retries_of(bridge));
 }
 
 static void prepare_outbound(struct bridge *bridge)
 {
+    retries_start(retries_of(bridge), bridge);
+    bridge->mover.take_answer = take_answer;
     consume(bridge, STR(OUTBOX_QUEUE));
 }
 
 const struct bridge_kind outbound_kind = {
     MIGRATION_KIND,
-    .size = sizeof(struct bridge),
+    .size = sizeof(struct outbound),
     .starts_reversed = true,
     .drops_copies = true,
     .prepare = prepare_outbound,
     .forward = forward_outbound,
-    .confirmed = warn_of_nack,
+    .stopping = clear_retries,
+    .failed = clear_retries,
     .describe = shovel_describe,
 };

@@ -97,24 +97,6 @@ static void adapt_user_id(struct adaptation *self)
     self->has_changed = true;
 }
 
-static void remove_headers(struct adaptation *self, struct str names)
-{
-    struct writer *kept = &self->bridge->rewrite.headers;
-    struct table_value value;
-    struct table_iter iter;
-    struct str name;
-
-    table_iter_init(&iter, self->props->headers);
-    while (table_next(&iter, &name, &value))
-        if (!str_has_word(names, name))
-            table_put(kept, name, &value);
-    if (writer_len(kept) == self->props->headers.len)
-        return;
-    self->props->headers = STR("");
-    self->props->flags &= (uint16_t)~CONTENT_HAS_HEADERS;
-    self->has_changed = true;
-}
-
 /* No broker delivers the filter value that a client of the stream protocol gave. But the message has that value
  * somewhere, because its consumers must filter too. */
 static void restore_filter_value(struct adaptation *self, struct str names)
@@ -166,7 +148,7 @@ bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
         (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(
             &self, forwarding_find(bridge->host, bridge->plan.vhost));
     if (changes->unwanted_headers.len > 0)
-        remove_headers(&self, changes->unwanted_headers);
+        self.has_changed |= rewrite_remove_headers(&bridge->rewrite, changes->unwanted_headers);
     if (changes->filter_properties.len > 0)
         restore_filter_value(&self, changes->filter_properties);
     is_whole = !is_outgoing || adapt_outgoing_fields(&self);

@@ -114,13 +114,14 @@ void mover_update_flow(struct mover *mover)
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
     if (mover->has_source && !mover->is_finishing)
-        end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
-                                     mover->unsent > 0 || mover->pending_bytes > PENDING_BYTES_MAX);
+        end_pause(mover->source,
+                  mover->window == 0 || mover->destination->is_full || mover->unsent > 0 ||
+                      mover->pending_bytes + mover->handed_over_bytes > PENDING_BYTES_MAX);
 }
 
 void mover_discard(struct mover *mover, uint64_t tag)
 {
-    if (mover->mode != ACK_NEVER)
+    if (mover->mode != ACK_NEVER && tag != MOVER_PART_TAG)
         mover->source->ops->settle(mover->source, tag, false, QUEUE_SETTLE_ACK);
 }
 
@@ -167,6 +168,47 @@ static void retry_later(struct mover *mover, uint64_t number)
     retry_in(mover, mover->rest_ms);
 }
 
+static void forget_finished(struct mover *mover)
+{
+    while (mover->transfers.count > 0 && !transfer_at(mover, mover->finished)->copy) {
+        ring_pop(&mover->transfers);
+        mover->finished++;
+    }
+}
+
+static void hand_over(struct mover *mover, struct transfer *transfer, bool is_confirmed)
+{
+    if (transfer->tag != MOVER_NO_TAG) {
+        mover->handed_over++;
+        mover->handed_over_bytes += draft_bytes(&transfer->copy->message);
+    }
+    mover->take_answer(mover, transfer->copy, transfer->tag, is_confirmed);
+    drop_copy(mover, transfer);
+    forget_finished(mover);
+}
+
+void mover_ack_handed_over(struct mover *mover, const struct message_draft *message, uint64_t tag)
+{
+    mover->handed_over--;
+    mover->handed_over_bytes -= draft_bytes(message);
+    mover->forwarded++;
+    mover_discard(mover, tag);
+    mover_update_flow(mover);
+}
+
+/* Gives the transfer's tag to an unconfirmed part of the same delivery. Returns false if there is none. */
+static bool pass_tag_back(struct mover *mover, uint64_t number)
+{
+    for (uint64_t n = number;
+         n-- > mover->finished && transfer_at(mover, n)->tag == MOVER_PART_TAG;) {
+        if (transfer_at(mover, n)->copy) {
+            transfer_at(mover, n)->tag = transfer_at(mover, number)->tag;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The ack of the oldest transfer is left in `*last_ack`, so that many become one. */
 static void finish_transfer(struct mover *mover, uint64_t number, enum queue_settle_how how,
                             uint64_t *last_ack)
@@ -176,17 +218,15 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     drop_copy(mover, transfer);
     mover->window++;
     mover->rest_ms = 0;
-    if (mover->has_source) { /* else it is the probe */
-        mover->forwarded += how == QUEUE_SETTLE_ACK;
-        if (how == QUEUE_SETTLE_ACK && number == mover->finished)
+    /* Without a source, it is the probe. */
+    mover->forwarded += mover->has_source && how == QUEUE_SETTLE_ACK;
+    if (mover->has_source && transfer->tag != MOVER_PART_TAG && !pass_tag_back(mover, number)) {
+        if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0)
             *last_ack = transfer->tag;
         else
             mover->source->ops->settle(mover->source, transfer->tag, false, how);
     }
-    while (mover->transfers.count > 0 && !transfer_at(mover, mover->finished)->copy) {
-        ring_pop(&mover->transfers);
-        mover->finished++;
-    }
+    forget_finished(mover);
 }
 
 static void answer_publishes(struct mover *mover, uint64_t from, uint64_t to,
@@ -196,9 +236,14 @@ static void answer_publishes(struct mover *mover, uint64_t from, uint64_t to,
 
     for (uint64_t i = from; i < to; i++) {
         uint64_t *transfer = RING_AT(&mover->publishes, uint64_t, i);
-        if (*transfer != ANSWERED && how == QUEUE_SETTLE_REQUEUE)
+        if (*transfer == ANSWERED)
+            continue;
+        if (mover->take_answer &&
+            (how == QUEUE_SETTLE_REQUEUE || transfer_at(mover, *transfer)->tag == MOVER_NO_TAG))
+            hand_over(mover, transfer_at(mover, *transfer), how == QUEUE_SETTLE_ACK);
+        else if (how == QUEUE_SETTLE_REQUEUE)
             retry_later(mover, *transfer);
-        else if (*transfer != ANSWERED)
+        else
             finish_transfer(mover, *transfer, how, &last_ack);
         *transfer = ANSWERED;
     }
@@ -276,6 +321,7 @@ void mover_close_ends(struct mover *mover)
     if (mover->has_source)
         end_close(mover->source);
     mover->has_source = false;
+    mover->handed_over = mover->handed_over_bytes = 0;
     mover_close_destination(mover);
     keep_oldest(mover, 1);
 }

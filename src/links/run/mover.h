@@ -5,6 +5,11 @@
 
 #include "links/endpoint/end.h"
 
+/* The tag of a message that has no delivery of its own to settle. */
+#define MOVER_NO_TAG 0U
+/* If one delivery becomes several messages, all but the last have this tag. It is settled when all are confirmed. */
+#define MOVER_PART_TAG UINT64_MAX
+
 enum ack_mode { ACK_ON_CONFIRM, ACK_ON_PUBLISH, ACK_NEVER };
 
 /* With ACK_ON_CONFIRM the source hears an ack only for what the destination has confirmed. Until then the mover has a
@@ -34,6 +39,13 @@ struct mover {
     uint32_t holds;    /* Nothing is published until whoever raised this has lowered it. */
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
+
+    /* If this is set, the mover does not retry a nacked delivery, but hands it over. The function also gets the answer to
+     * each message without a tag. It must not call the mover. */
+    void (*take_answer)(struct mover *mover, const struct parcel *parcel, uint64_t tag,
+                        bool is_confirmed);
+    uint64_t handed_over; /* such deliveries that are not settled yet */
+    uint64_t handed_over_bytes;
 };
 
 /* These take the end. */
@@ -53,9 +65,16 @@ void mover_start(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
 /* The message is not for the destination: the source may forget it. */
 void mover_discard(struct mover *mover, uint64_t tag);
+/* Settles a delivery that take_answer got. */
+void mover_ack_handed_over(struct mover *mover, const struct message_draft *message, uint64_t tag);
 
 /* Of those that are pending; there is one. */
 const struct parcel *mover_oldest(const struct mover *mover);
+
+static inline uint64_t mover_unsettled(const struct mover *mover)
+{
+    return mover->pending + mover->handed_over;
+}
 
 static inline uint64_t mover_in_flight(const struct mover *mover)
 {

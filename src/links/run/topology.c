@@ -2,6 +2,7 @@
 /* The listings come from another machine, so a name that AMQP cannot carry is ignored. */
 #include "links/run/topology.h"
 
+#include "auth/user/pattern.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "core/table.h"
@@ -96,7 +97,33 @@ static int compare_names(const void *a, const void *b)
     return str_compare(*(const struct str *)a, *(const struct str *)b);
 }
 
-static bool read_objects(struct arena *arena, struct str json, const char *private_key,
+static bool rejects(struct str overflow)
+{
+    return str_starts_with(overflow, STR("reject-publish"));
+}
+
+static struct topology_object read_queue(const json_t *row)
+{
+    const json_t *arguments = json_object_get(row, "arguments");
+
+    return (struct topology_object){
+        .is_private = json_is_true(json_object_get(row, "exclusive")),
+        .is_durable_classic = !json_is_false(json_object_get(row, "durable")) &&
+                              !str_has_word(STR("quorum stream"), text_in(row, "type")),
+        .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
+        .has_limit = json_object_get(arguments, "x-max-length") ||
+                     json_object_get(arguments, "x-max-length-bytes"),
+        .rejects_overflow = rejects(text_in(arguments, "x-overflow")),
+    };
+}
+
+static struct topology_object read_exchange(const json_t *row)
+{
+    return (struct topology_object){.is_private = json_is_true(json_object_get(row, "internal"))};
+}
+
+static bool read_objects(struct arena *arena, struct str json,
+                         struct topology_object (*read)(const json_t *row),
                          struct topology_objects *out)
 {
     json_t *rows = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
@@ -106,9 +133,10 @@ static bool read_objects(struct arena *arena, struct str json, const char *priva
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
         struct str name = text_in(row, "name");
-        if (name.len <= UINT8_MAX)
-            out->all[out->count++] = (struct topology_object){
-                arena_copy(arena, name), json_is_true(json_object_get(row, private_key))};
+        if (name.len <= UINT8_MAX) {
+            out->all[out->count] = read(row);
+            out->all[out->count++].name = arena_copy(arena, name);
+        }
     }
     qsort(out->all, out->count, sizeof *out->all, compare_names);
     json_decref(rows);
@@ -117,12 +145,46 @@ static bool read_objects(struct arena *arena, struct str json, const char *priva
 
 bool topology_read_queues(struct topology *topology, struct str json)
 {
-    return read_objects(&topology->arena, json, "exclusive", &topology->queues);
+    return read_objects(&topology->arena, json, read_queue, &topology->queues);
 }
 
 bool topology_read_exchanges(struct topology *topology, struct str json)
 {
-    return read_objects(&topology->arena, json, "internal", &topology->exchanges);
+    return read_objects(&topology->arena, json, read_exchange, &topology->exchanges);
+}
+
+static void apply_policy(struct topology_objects *queues, const json_t *policy)
+{
+    const json_t *keys = json_object_get(policy, "definition");
+    bool has_limit =
+        json_object_get(keys, "max-length") || json_object_get(keys, "max-length-bytes");
+    bool rejects_overflow = rejects(text_in(keys, "overflow"));
+    struct str source = text_in(policy, "pattern");
+    struct pattern pattern;
+    char error[128];
+    bool matches_all;
+
+    if (!has_limit && !rejects_overflow)
+        return;
+    matches_all = pattern_init(&pattern, source, error, sizeof error) != 0 || source.len == 0;
+    for (size_t i = 0; i < queues->count; i++) {
+        if (matches_all || pattern_matches(&pattern, queues->all[i].name)) {
+            queues->all[i].has_limit |= has_limit;
+            queues->all[i].rejects_overflow |= rejects_overflow;
+        }
+    }
+    pattern_fini(&pattern);
+}
+
+bool topology_read_policies(struct topology *topology, struct str json)
+{
+    json_t *rows = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
+    bool is_list = json_is_array(rows);
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        apply_policy(&topology->queues, json_array_get(rows, i));
+    json_decref(rows);
+    return is_list;
 }
 
 /* Any other value becomes void, which matches every value of a header. A binding that matches too
@@ -186,6 +248,8 @@ bool topology_read_bindings(struct topology *topology, struct str json)
 
 const struct topology_object *topology_find(const struct topology_objects *objects, struct str name)
 {
+    if (objects->count == 0)
+        return NULL;
     return bsearch(&name, objects->all, objects->count, sizeof *objects->all, compare_names);
 }
 

@@ -32,6 +32,11 @@ void binding_set_clear(struct binding_set *set);
 struct topology_object {
     struct str name;
     bool is_private; /* an exclusive queue, or an internal exchange */
+    /* The rest is about queues. */
+    bool is_durable_classic;
+    bool is_down;
+    bool has_limit; /* These two also hold if a matching policy says so but is overridden. */
+    bool rejects_overflow;
 };
 
 struct topology_objects {
@@ -45,12 +50,16 @@ struct topology {
     struct topology_objects queues;
     struct topology_objects exchanges;
     struct binding_set bindings; /* without those of the default exchange */
+    uint64_t began_ms;           /* It was read between these times of the shard's clock. */
+    uint64_t ended_ms;
 };
 
 /* These read a listing of the management API, and return false if `json` is no list. */
 MUST_CHECK bool topology_read_queues(struct topology *topology, struct str json);
 MUST_CHECK bool topology_read_exchanges(struct topology *topology, struct str json);
 MUST_CHECK bool topology_read_bindings(struct topology *topology, struct str json);
+/* This reads policies or operator policies, after the queues. */
+MUST_CHECK bool topology_read_policies(struct topology *topology, struct str json);
 
 const struct topology_object *topology_find(const struct topology_objects *objects,
                                             struct str name);

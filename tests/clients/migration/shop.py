@@ -107,8 +107,6 @@ class Worker(Application):
             queue = self.prepare(channel)
             channel.basic_consume(queue, self.handle, arguments=self.arguments)
             yield work
-            if self.is_subscriber:  # A busy RabbitMQ nacks what it routes to a queue that is being deleted.
-                channel.queue_unbind(queue, "orders", "#")
 
 
 class RetryingWorker(Worker):

@@ -89,9 +89,6 @@ static void check_subscribers(struct move *move, const json_t *queues)
             object_says(binding, "source", ""))
             continue;
         objects_put(bound, queue);
-        report_note(&move->report, PART_CLIENTS, NULL,
-                    "When a subscriber leaves a busy RabbitMQ, other queues may get a forwarded "
-                    "message twice");
         if (!is_forwarded(binding, objects_find(exchanges, binding, "source")))
             report_warn(&move->report, PART_CLIENTS, queue,
                         "The subscribers of exchange '%s' get only what is published at their own "
@@ -162,10 +159,12 @@ static void check_idle_copy(struct move *move, const json_t *queue)
 static void check_overflow(struct move *move, const json_t *queue)
 {
     if ((move->options.follows || move->options.is_dry_run) &&
+        (survey_queue_rule(queue, "max-length") || survey_queue_rule(queue, "max-length-bytes")) &&
         str_starts_with(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish")))
-        report_warn(&move->report, PART_CLIENTS, queue,
-                    "While one of these queues is full at RabbitMQ, a forwarded message for it is "
-                    "repeated, also to its other queues. Keep them below their limits");
+        report_warn(
+            &move->report, PART_CLIENTS, queue,
+            "A nack of RabbitMQ names no queue, so these queues may get a forwarded message "
+            "twice if another of its queues refuses it. Keep them below their limits");
 }
 
 void move_check_clients(struct move *move)

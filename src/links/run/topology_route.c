@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each binding is tried on its own. That is slow, but only refused messages need it. */
+#include "links/run/topology_route.h"
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "core/routing/explain.h"
+#include "core/table.h"
+
+struct walk {
+    const struct topology *topology;
+    const struct topology_question *question;
+    struct binding_tester *tester;
+    struct topology_targets exchanges; /* those that the message has reached */
+    struct topology_targets *queues;
+};
+
+static void append(struct topology_targets *targets, struct topology_target target)
+{
+    ARRAY_RESERVE(targets->all, targets->capacity, targets->count + 1, 8);
+    targets->all[targets->count++] = target;
+}
+
+static void reach_exchange(struct walk *walk, struct topology_target exchange)
+{
+    for (uint32_t i = 0; i < walk->exchanges.count; i++)
+        if (str_equals(walk->exchanges.all[i].name, exchange.name))
+            return;
+    append(&walk->exchanges, exchange);
+}
+
+/* A snapshot has a void in place of each value that it cannot read exactly. */
+static bool has_void(struct str arguments)
+{
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, arguments);
+    while (table_next(&iter, &name, &value))
+        if (value.tag == 'V')
+            return true;
+    return false;
+}
+
+static void route_through(struct walk *walk, struct topology_target source)
+{
+    const struct topology_question *question = walk->question;
+    const struct exchange *exchange = view_find_exchange(question->view, source.name);
+    bool is_predictable = exchange && exchange->type <= EXCHANGE_HEADERS;
+    bool may_have_matched = false;
+    bool has_matched = false;
+
+    for (uint32_t i = 0; i < walk->topology->bindings.count; i++) {
+        const struct topology_binding *binding = &walk->topology->bindings.all[i];
+        struct topology_target target = {.name = binding->destination};
+        bool is_exact;
+
+        if (!str_equals(binding->source, source.name) ||
+            (is_predictable &&
+             !binding_tester_matches(walk->tester, exchange, binding->key, binding->arguments)))
+            continue;
+        is_exact = is_predictable && !has_void(binding->arguments);
+        may_have_matched = true;
+        has_matched |= is_exact;
+        target.is_certain = source.is_certain && is_exact;
+        if (binding->is_to_exchange)
+            reach_exchange(walk, target);
+        else
+            append(walk->queues, target);
+    }
+    if (exchange && !has_matched) {
+        struct str alternate = exchange->has_alternate
+                                   ? exchange->alternate
+                                   : policy_alternate(question->policies, question->view, exchange);
+        if (alternate.len > 0)
+            reach_exchange(
+                walk, (struct topology_target){alternate, source.is_certain && !may_have_matched});
+    }
+}
+
+void topology_route(const struct topology *topology, const struct topology_question *question,
+                    struct topology_targets *out)
+{
+    struct walk walk = {.topology = topology,
+                        .question = question,
+                        .tester = binding_tester_new(question->view, &question->input),
+                        .queues = out};
+
+    reach_exchange(&walk, (struct topology_target){question->exchange, true});
+    for (uint32_t i = 0; i < walk.exchanges.count; i++)
+        route_through(&walk, walk.exchanges.all[i]);
+    binding_tester_free(walk.tester);
+    mem_free(walk.exchanges.all);
+}
