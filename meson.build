@@ -120,6 +120,9 @@ ssl = dependency('libssl')
 pcre2 = dependency('libpcre2-8')
 # Old log files.
 zlib = dependency('zlib')
+# A migration unpacks the compressed batches of streams.
+lz4 = dependency('liblz4')
+zstd = dependency('libzstd')
 # The tools' requests: HTTP with JSON.
 microhttpd = dependency('libmicrohttpd')
 jansson = dependency('jansson')
@@ -129,7 +132,7 @@ wslay = cc.find_library('wslay', has_headers: ['wslay/wslay.h'])
 proton = dependency('libqpid-proton')
 # The tool's side; the broker loads it when it needs it (io/http_client.c).
 curl = dependency('libcurl')
-deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, microhttpd, jansson, wslay, proton, cc.find_library('m', required: false)]
+deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, lz4, zstd, microhttpd, jansson, wslay, proton, cc.find_library('m', required: false)]
 
 # In layer order; tools/check-layers holds the rule that each includes only those before it.
 foreach folder : [

@@ -78,7 +78,7 @@ def answers_of_any_shape_give_a_report():
 def a_live_system_is_described():
     move = Move("import-from", ours, remote)
     old = move.old
-    old.fill(old.queue("work", x_overflow="reject-publish"), numbers(10))
+    old.fill(old.queue("work", x_overflow="reject-publish", x_max_length=99), numbers(10))
     old.ch.bind(old.ch.queue("own", exclusive=True), old.ch.exchange("spread", "x-consistent-hash"), "1")
     old.api.put(f"/vhost-limits/{old.vhost}/max-connections", {"value": 3})
     until(lambda: old.api.get(f"/queues/{old.vhost}/work").get("messages") == 10)
@@ -88,7 +88,7 @@ def a_live_system_is_described():
     eq((named(report, "moves", "classic"), named(report, "stays", "exclusive")), (["work"], ["own"]))
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
     eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
-    eq(named(report, "clients", "is full"), ["work"])
+    eq(named(report, "clients", "refuses it"), ["work"])
     eq((move.new.names("queues"), old.ch.count("work")), ([], 10))
 
     old.api.put("/users/watcher", {"password": "p", "tags": "monitoring"})

@@ -5,9 +5,12 @@ import gzip
 import os
 from concurrent.futures import ThreadPoolExecutor, wait
 
+import lz4.frame
+import snappy
+import zstandard
 from broker import free_port
 from certificates import Authority
-from harness import TARGET, TOKKI, check, eq, main, skip, until
+from harness import check, eq, main, skip, until
 from links import Site, ctl, numbers
 from moving import Move, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
@@ -81,6 +84,7 @@ def read_stream(site, count, **options):
         for sections in client.chunk().messages:
             messages.append(Message())
             messages[-1].decode(sections)
+        client.credit(1)
     return messages
 
 
@@ -102,8 +106,7 @@ def stream_keeps_its_fields(command):
     eq([message.body for message in read_stream(move.new, 1, **{"filter.0": "blue"})], [b"blue"])
     copied = read_stream(move.new, 3)
     eq([message.body for message in copied], [b"red", b"red", b"blue"])
-    if (TARGET, command) != ("rabbitmq3", "import-from"):
-        eq([(message.subject, message.id) for message in copied], [(None, None), ("first", 7), ("later", None)])
+    eq([(message.subject, message.id) for message in copied], [(None, None), ("first", 7), ("later", None)])
     eq([message.annotations["x-stream-offset"] for message in copied], [0, 1, 2])
     ctl(ours, command, "--stop")
 
@@ -118,19 +121,70 @@ def a_stream_moves_back_with_fields_and_filter_values():
     stream_keeps_its_fields("export-to")
 
 
+def framed_snappy(plain):
+    """Debian's module cannot compute the checksums of frames, so they are 0."""
+    frames = [(0xFF, b"sNaPpY"), (1, bytes(4) + plain[:50])]
+    frames += [(0, bytes(4) + snappy.compress(plain[at:at + 65536])) for at in range(50, len(plain), 65536)]
+    return b"".join(bytes([kind]) + len(data).to_bytes(3, "little") + data for kind, data in frames)
+
+
+zstd = zstandard.ZstdCompressor(write_content_size=False)
+COMPRESSIONS = [bytes, gzip.compress, framed_snappy, lz4.frame.compress, zstd.compress]
+
+
+def publish_batches(client):
+    """Publishes a batch of three messages in each compression, and returns their bodies."""
+    bodies = [os.urandom(100) + " ".join(numbers(999, n)).encode() * 25 for n in range(3 * len(COMPRESSIONS))]
+    for code, compress in enumerate(COMPRESSIONS):
+        client.send_entries([sub_batch(bodies[3 * code:3 * code + 3], code, compress)])
+        client.confirms(1)
+    return bodies
+
+
+def assert_copy(site, bodies):
+    assert [message.body for message in read_stream(site, len(bodies))] == bodies, "the copy has other messages"
+
+
 @check
-def compressed_batches_are_in_the_account():
-    if TOKKI:
-        skip("only RabbitMQ skips them")
+def compressed_batches_move_with_their_stored_offsets():
+    for command in "import-from", "export-to":
+        move = Move(command, ours, remote)
+        client = streams(move.old)
+        client.declare(client.create("events"))
+        bodies = publish_batches(client)
+        client.send_entries([sub_batch([b"a", b"b"], 7, lambda plain: b"private")])
+        client.confirms(1)
+        client.store("events", "within-lz4", 10)
+        until(lambda: client.stored("events", "within-lz4") == 10)
+        said = move.run()
+        assert "16 messages copied, 0 left" in said and "1 entries have an unknown format" in said, said
+        assert_copy(move.new, [*bodies, b"private"])
+        eq(streams(move.new).stored("events", "within-lz4"), 10)
+        ctl(ours, command, "--stop")
+
+
+@check
+def a_copy_over_the_stream_port_goes_on_within_a_batch():
+    def define(name, **more):
+        source = {"src_uri": move.old.uri, "src_queue": name, "src_consumer_args": {"x-stream-offset": "first"}}
+        more = {"dest_uri": move.new.local, "dest_protocol": "local", "src_stream_port": remote.stream_port, **more}
+        move.new.set("shovel", name, migration="queue", **source, **more)
+
     move = Move("import-from", ours, remote)
     client = streams(move.old)
-    client.declare(client.create("events"))
-    client.send_entries([sub_batch([b"a", b"b"], 1, gzip.compress)])
-    client.confirms(1)
-    client.publish([b"c"])
-    said = move.run()
-    assert "1 messages copied, 2 left; they are in compressed batches" in said, said
-    ctl(ours, "import-from", "--stop")
+    for name in "other", "events":
+        client.create(move.new.queue(name, x_queue_type="stream"))
+        define(name)
+    client.declare("events")
+    bodies = publish_batches(client)
+    move.new.status("events", forwarded=len(bodies))
+    define("events", src_stream_port=remote.port)
+    move.new.status("events", reason=f"stream port {remote.port}")
+    define("events")
+    move.old.ch.rpc("queue.delete", queue="other")
+    move.new.status("other", reason="NOT_FOUND")
+    move.old.fill("events", ["last"])
+    assert_copy(move.new, [*bodies, b"last"])
 
 
 @check

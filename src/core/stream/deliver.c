@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
 #include "core/stream/client_chunk.h"
+#include "core/stream/raw_entry.h"
 #include "core/stream/sharing.h"
 #include "core/stream/unpack.h"
 
@@ -131,23 +132,13 @@ static void deliver_shared(struct stream_reader *reader, struct shared_delivery 
 
 /* A compressed batch, or bytes that are no AMQP 1.0 sections, become the body as they are. */
 static struct message message_of_bytes(const struct queue *queue, const struct chunk_entry *entry,
-                                       struct writer *headers)
+                                       uint64_t offset)
 {
-    static const char *const encodings[8] = {NULL, "gzip", "snappy", "lz4", "zstd"};
-    struct content_props props = {.flags = CONTENT_HAS_HEADERS};
-    uint8_t properties[128];
-    struct writer w = writer_of(properties, sizeof properties);
+    uint8_t bytes[RAW_ENTRY_PROPERTIES_MAX];
+    struct str properties = raw_entry_properties(entry, offset, bytes);
 
-    if (entry->is_batch)
-        table_put_i32(headers, STR("x-stream-batch-size"), entry->records);
-    if (encodings[entry->compression]) {
-        props.flags |= CONTENT_HAS_CONTENT_ENCODING;
-        props.content_encoding = str_from_c(encodings[entry->compression]);
-    }
-    props.headers = writer_text(headers);
-    content_props_write(&w, &props);
     return image_new(queue->host->shard, &queue->host->descriptors,
-                     &(struct message_draft){STR(""), queue->name, writer_text(&w), entry->bytes});
+                     &(struct message_draft){STR(""), queue->name, properties, entry->bytes});
 }
 
 static struct message message_of_entry(const struct queue *queue, const struct chunk_entry *entry,
@@ -165,7 +156,7 @@ static struct message message_of_entry(const struct queue *queue, const struct c
     incoming.more_headers = writer_text(&headers);
     if (entry->is_batch || amqp10_message_from_stored(queue->host->shard, &queue->host->descriptors,
                                                       entry->bytes, &incoming, &message) != 0)
-        message = message_of_bytes(queue, entry, &headers);
+        message = message_of_bytes(queue, entry, offset);
     return message;
 }
 

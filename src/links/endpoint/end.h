@@ -31,6 +31,7 @@ struct parcel {
     bool is_redelivered;
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
+    bool is_raw_entry; /* Its body is a whole entry of a stream (core/stream/raw_entry.h). */
     bool is_mandatory; /* the destination fails if no queue takes it */
     struct str
         queue; /* not empty, for a local destination: only this queue gets it, whatever its address says */
@@ -83,6 +84,7 @@ struct end_site {
     struct workers *http_workers;   /* NULL until the first HTTP end */
     struct list local_connections;  /* those that further ends may share */
     struct list remote_connections; /* the same, to other brokers */
+    struct list stream_connections; /* the same, to their stream ports */
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };
 
@@ -126,6 +128,9 @@ MUST_CHECK struct end *end_open_remote(const struct end_owner *owner, const stru
 /* `definition` is a shovel's, and stays until end_close. */
 MUST_CHECK struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
                                        struct str title, struct str definition,
+                                       char why[END_ERROR_MAX]);
+/* This end can only be a source. */
+MUST_CHECK struct end *end_open_stream(const struct end_owner *owner, const struct address *address,
                                        char why[END_ERROR_MAX]);
 MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str vhost,
                                      struct str url, struct str definition,

@@ -3,41 +3,18 @@
 #include "links/endpoint/end_amqp10.h"
 
 #include "base/mem.h"
-#include "core/amqp10/convert.h"
-#include "core/amqp10/data_sections.h"
-#include "links/endpoint/amqp10_fields.h"
+#include "links/endpoint/amqp10_parcel.h"
 
-/* Our brokers and RabbitMQ say in annotations how a message was published. */
-static struct str annotated_name(const struct amqp10_sections *sections, struct str key)
+static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
 {
-    struct amqp10_value map = amqp10_decode(sections->annotations);
-    struct amqp10_value value = amqp10_find(&map, key);
+    struct amqp10_parcel made;
 
-    return amqp10_is_text(&value) && value.bytes.len <= UINT8_MAX ? value.bytes : STR("");
-}
-
-static void hand_over(struct amqp10_end *self, struct amqp10_sections *sections)
-{
-    const struct compatibility *level = node_compatibility(self->end.owner.site->broker->node);
-    void *joined = level->has_amqp10_plugin ? NULL : amqp10_join_data(sections);
-    size_t room = amqp10_properties_max(sections, STR(""));
-    struct writer w = writer_of(mem_alloc(room), room);
-    struct parcel parcel = {
-        .message.exchange = annotated_name(sections, STR("x-exchange")),
-        .message.routing_key = annotated_name(sections, STR("x-routing-key")),
-        .message.body = sections->body,
-        .needs_amqp10 = amqp10_fields_need_protocol(sections),
-    };
-
-    amqp10_write_properties(&w, sections, STR(""));
-    parcel.message.properties = writer_text(&w);
-    if (w.failed)
-        end_set_stuck(&self->end, "the properties of a message are too large");
-    else
-        self->end.owner.events->delivered(self->end.owner.context, &parcel,
+    if (amqp10_parcel_init(&made, &self->end, *sections, STR("")))
+        self->end.owner.events->delivered(self->end.owner.context, &made.parcel,
                                           self->settled + self->unsettled.count);
-    mem_free(w.start);
-    mem_free(joined);
+    else
+        end_set_stuck(&self->end, "the properties of a message are too large");
+    amqp10_parcel_fini(&made);
 }
 
 static void take_whole(struct amqp10_end *self, pn_delivery_t *delivery)

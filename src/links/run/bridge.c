@@ -364,6 +364,10 @@ static struct end *open_address(const struct bridge *bridge, const struct end_ow
         return end_open_local(owner, address, title, why);
     }
     address_add_defaults(address, &owner->site->settings->amqp091_tls);
+    if (is_source && bridge->stream_port != 0) {
+        address->uri.port = bridge->stream_port;
+        return end_open_stream(owner, address, why);
+    }
     address->has_command_channel = plan->kind == &exchange_link_kind &&
                                    !definition_says(plan->definition, "channel-use-mode", "single");
     return end_open_remote(owner, address, title, why);

@@ -116,9 +116,11 @@ struct bridge {
     bool has_drained;             /* While DRAINING, it only waits for its last requests. */
     bool is_reversed;             /* The definition's source is the destination. */
     struct str amqp10_definition; /* If the kind sets this, a remote end is opened with AMQP 1.0. */
-    bool owns_source_queue;       /* its messages go when the source is closed */
-    uint64_t since_s;             /* in this state; since 1970 */
-    uint64_t since_ms;            /* the same by the shard's clock */
+    uint16_t
+        stream_port; /* If the kind sets this, a remote source is read over the stream protocol. */
+    bool owns_source_queue; /* its messages go when the source is closed */
+    uint64_t since_s;       /* in this state; since 1970 */
+    uint64_t since_ms;      /* the same by the shard's clock */
     char error[ADDRESS_SHOWN_MAX + END_ERROR_MAX +
                20]; /* why it does not run; "": it does, or never has */
     char source_uri[ADDRESS_SHOWN_MAX];

@@ -79,6 +79,7 @@ static const struct definition_key migration_keys[] = {
     KEY("trust-user-id", FLAG),
     KEY("detect-amqp10", FLAG),
     KEY("filter-properties", NAME),
+    NUMBER("src-stream-port", 1, UINT16_MAX),
     NUMBER("reconnect-delay", 1, INT32_MAX),
     WORD("src-protocol", "amqp091 local"),
     KEY("src-queue", NAME),
@@ -227,6 +228,11 @@ static void check_migration(struct str definition, struct mistakes *mistakes)
     definition_check(definition, migration_keys, mistakes);
     if (is_import == definition_says(definition, "src-protocol", "local"))
         definition_complain(mistakes, "A migration needs the protocol local on exactly one side");
+    if (!is_import || !definition_says(definition, "migration", "queue") ||
+        !definition_says(definition_bytes(definition, "src-consumer-args"), "x-stream-offset",
+                         "first"))
+        forbid(definition, STR("src-stream-port"), "is only for the import of a whole stream",
+               mistakes);
     if (!shovel_is_forwarding(definition)) {
         if (queue.len == 0 || !str_equals(queue, definition_text(definition, "dest-queue", queue)))
             definition_complain(mistakes, "A migration needs a 'src-queue', and keeps its name");
@@ -251,10 +257,12 @@ void shovel_check(struct str definition, struct mistakes *mistakes)
 
 static void check_offset(struct str definition, struct mistakes *mistakes)
 {
-    static const struct definition_key keys[] = {
-        NUMBER("offset", 0, INT64_MAX),      NUMBER("source", 0, INT64_MAX),
-        NUMBER("stream", 0, INT64_MAX),      NUMBER("mark", 0, INT64_MAX),
-        NUMBER("fingerprint", 0, INT64_MAX), {0}};
+    static const struct definition_key keys[] = {NUMBER("offset", 0, INT64_MAX),
+                                                 NUMBER("source", 0, INT64_MAX),
+                                                 NUMBER("stream", 0, INT64_MAX),
+                                                 NUMBER("mark", 0, INT64_MAX),
+                                                 NUMBER("fingerprint", INT64_MIN, INT64_MAX),
+                                                 {0}};
 
     definition_check(definition, keys, mistakes);
 }

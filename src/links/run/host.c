@@ -126,6 +126,7 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     host->site.settings = settings;
     list_init(&host->site.local_connections);
     list_init(&host->site.remote_connections);
+    list_init(&host->site.stream_connections);
     for (uint32_t i = 0; i < HOST_BUCKETS; i++)
         list_init(&host->buckets[i]);
     timer_init(&host->timer, on_scan);

@@ -3,6 +3,8 @@
 #include "links/run/queue_move.h"
 
 #include "base/percent.h"
+#include "links/endpoint/amqp10_parcel.h"
+#include "links/endpoint/stream_batch.h"
 #include "links/run/forwarding.h"
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
@@ -46,6 +48,7 @@ struct queue_move {
     uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
     uint64_t active_ms;        /* of the last confirm */
     uint64_t forwarded_other_way;
+    uint64_t raw_entries; /* of a stream, which were copied as the body of a message */
     char exchange[sizeof MIGRATION_NAME + 17]; /* on the other broker, bound to this queue only */
     uint8_t amqp10_definition[2 * UINT8_MAX];
 };
@@ -133,7 +136,8 @@ static void prepare_choice(struct queue_move *self)
     choice->expects_amqp10 = definition_flag(self->bridge.plan.definition, "detect-amqp10");
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
-    choice->hides_amqp10 = !choice->is_source_local && (stores_amqp10 || choice->is_stream);
+    choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
+                           (stores_amqp10 || choice->is_stream);
     choice->may_switch = queue && stores_amqp10 && write_amqp10_definition(self).len > 0;
     if (choice->is_stream)
         choice->may_switch &= !choice->is_source_local;
@@ -164,13 +168,57 @@ static void set_address(const struct queue_move *self, struct parcel *parcel)
         message->exchange = str_from_c(self->exchange);
 }
 
-static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
+static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag)
 {
-    struct queue_move *self = move_of(bridge);
-    const struct stream_mark previous = self->offset.delivered;
     const struct migration_changes changes = {
         .unwanted_headers = self->choice.has_returned_head ? STR("x-delivery-count") : STR(""),
         .filter_properties = self->filter_properties};
+
+    set_address(self, parcel);
+    self->raw_entries += parcel->is_raw_entry;
+    self->choice.converted += !migrated_message_forward(&self->bridge, parcel, tag, &changes);
+}
+
+/* Each record becomes a message with its own old offset, by which stored offsets find it in the copy. */
+static void forward_batch(struct queue_move *self, const struct stream_batch *batch, uint64_t tag)
+{
+    const struct end *source = self->bridge.mover.source;
+    int64_t skipped = stream_offset_records_to_skip(&self->offset, batch->offset, batch->count);
+    struct cursor records = cursor_of_str(batch->records);
+
+    for (int64_t i = 0; i < batch->count && !source->is_closed && !source->is_stuck; i++) {
+        const struct chunk_entry record = {.records = 1, .bytes = cursor_longstr(&records)};
+        uint64_t part_tag = i + 1 < batch->count ? MOVER_PART_TAG : tag;
+        struct amqp10_parcel made;
+
+        if (i < skipped)
+            continue;
+        amqp10_parcel_of_entry(&made, source, &record, (uint64_t)(batch->offset + i));
+        if (stream_offset_note(&self->offset, &self->bridge, &made.parcel, part_tag))
+            pass_on(self, &made.parcel, part_tag);
+        amqp10_parcel_fini(&made);
+    }
+}
+
+static void forward_message(struct queue_move *self, struct parcel *parcel, uint64_t tag)
+{
+    const struct stream_mark previous = self->offset.delivered;
+
+    if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
+        return;
+    if (protocol_choice_accepts(&self->choice, parcel)) {
+        pass_on(self, parcel, tag);
+    } else {
+        self->offset.delivered = previous;
+        bridge_stop(&self->bridge, BRIDGE_SWITCHES);
+    }
+}
+
+static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
+{
+    struct queue_move *self = move_of(bridge);
+    struct stream_batch batch;
+    enum batch_result result;
 
     self->length = self->length == 0 ? -1 : self->length;
     if (protocol_choice_samples(&self->choice, parcel)) {
@@ -179,14 +227,13 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
             bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
     }
-    if (!stream_offset_note(&self->offset, bridge, parcel, tag))
-        return;
-    if (protocol_choice_accepts(&self->choice, parcel)) {
-        set_address(self, parcel);
-        self->choice.converted += !migrated_message_forward(bridge, parcel, tag, &changes);
+    result = self->choice.is_stream ? stream_batch_unpack(&parcel->message, &batch) : BATCH_NONE;
+    if (result == BATCH_UNPACKED) {
+        forward_batch(self, &batch, tag);
+        str_free(batch.records);
     } else {
-        self->offset.delivered = previous;
-        bridge_stop(bridge, BRIDGE_SWITCHES);
+        parcel->is_raw_entry |= result == BATCH_UNREADABLE;
+        forward_message(self, parcel, tag);
     }
 }
 
@@ -322,6 +369,7 @@ static void read_definition(struct queue_move *self, struct str definition)
 
     self->queue = definition_bytes(definition, "src-queue");
     self->filter_properties = definition_text(definition, "filter-properties", STR(""));
+    self->bridge.stream_port = (uint16_t)definition_number(definition, "src-stream-port", 0);
     self->is_followed = definition_says(definition, "migration", "followed-queue");
     self->choice.may_probe =
         !definition_find(definition, "detect-amqp10", &detects) || detects.boolean;
@@ -433,6 +481,7 @@ static void describe(const struct bridge *bridge, struct writer *row)
     table_put_bool(row, STR("reversed"), bridge->is_reversed);
     table_put_i64(row, STR("converted"), (int64_t)self->choice.converted);
     table_put_i64(row, STR("unchecked"), (int64_t)self->choice.unchecked);
+    table_put_i64(row, STR("raw_entries"), (int64_t)self->raw_entries);
     table_put_bool(row, STR("switching"), self->awaits_turn || self->choice.is_sampling);
     if (bridge->state == BRIDGE_RUNNING && self->length >= 0 && !self->offset.arguments.data)
         table_put_i64(row, STR("src_messages"), self->length);

@@ -172,7 +172,7 @@ static int64_t fingerprint_of(const struct bridge *bridge, struct str body,
 {
     int64_t hash = (int64_t)(str_hash(body, str_hash(props->message_id, props->timestamp)) >> 11);
 
-    return bridge->amqp10_definition.len > 0 ? -hash - 1 : hash;
+    return bridge->amqp10_definition.len > 0 || bridge->stream_port != 0 ? -hash - 1 : hash;
 }
 
 /* The sign tells the protocol of a fingerprint. The same message may look different in the other one. */
@@ -214,6 +214,15 @@ struct str stream_offset_begin(struct stream_offset *offset, const struct bridge
     return offset->arguments;
 }
 
+int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
+                                      int64_t count)
+{
+    int64_t wanted = first_wanted(offset);
+
+    return offset->delivered.offset < 0 && wanted > first && wanted - first < count ? wanted - first
+                                                                                    : 0;
+}
+
 bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, struct parcel *parcel,
                         uint64_t tag)
 {
@@ -234,7 +243,9 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         return false;
     }
     parcel->mark = offset->delivered = mark;
-    if (!is_first || offset->is_same_stream || mark.offset < 0 || mark.offset >= offset->next)
+    /* A consumer that begins within an unreadable batch gets that batch again. */
+    if (!is_first || (offset->is_same_stream && !parcel->is_raw_entry) || mark.offset < 0 ||
+        mark.offset >= offset->next)
         return true;
     offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);

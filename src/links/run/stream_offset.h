@@ -21,6 +21,9 @@ struct stream_offset {
 
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, const struct bridge *bridge);
+/* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
+int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
+                                      int64_t count);
 /* Before the mover gets the delivery. False: it is not to be forwarded. Either it was asked for only to know the stream
  * again, or the stream has been replaced. Then the source has failed, so that the next consumer begins at the first message. */
 MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge,

@@ -165,6 +165,10 @@ static void print_queue(const struct queue_account *each, const struct move *mov
     if (each->converted > 0)
         printf("  At least %lld of them were converted between AMQP 1.0 and AMQP 0-9-1\n",
                each->converted);
+    if (each->raw_entries > 0)
+        printf("  %lld entries have an unknown format or compression, so each became the body of "
+               "one message\n",
+               each->raw_entries);
     if (each->unchecked > 0 &&
         (is_stream || each->converted > 0 || move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH))
         printf(

@@ -19,9 +19,10 @@ struct queue_account {
     enum queue_outcome outcome;
     long long moved;
     long long left;
-    long long converted; /* messages that have moved in another protocol than their own */
-    long long unchecked; /* messages that may have */
-    const char *why;     /* It is NULL, or lasts as long as the move. */
+    long long converted;   /* messages that have moved in another protocol than their own */
+    long long unchecked;   /* messages that may have */
+    long long raw_entries; /* entries of a stream that could not be decoded */
+    const char *why;       /* It is NULL, or lasts as long as the move. */
 };
 
 /* Owner: the command. Freed by: account_fini. A zeroed struct is empty. */

@@ -3,6 +3,7 @@
 #include "tools/ctl/move/checks.h"
 
 #include "links/run/component.h"
+#include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
@@ -70,10 +71,14 @@ static void check_stream_entries(struct move *move, const json_t *stream)
 
     report_note(report, PART_STAYS, stream,
                 "The publishing ids of stream publishers are not copied");
-    report_warn(report, PART_STAYS, stream, "If stream publishers compress sub-entry batches, %s",
-                side_is_tokkimq(&move->source)
-                    ? "each batch is copied as one message"
-                    : "those messages are not copied. The last step counts them");
+    if (json_object_get(stream, STREAM_PORT_OBSTACLE))
+        report_warn(
+            report, PART_STAYS, stream,
+            "Compressed sub-entry batches are not copied, because they need the stream port: %s",
+            json_string_in(stream, STREAM_PORT_OBSTACLE));
+    else
+        report_note(report, PART_CHANGES, stream,
+                    "Sub-entry batches are copied as single messages, without compression");
     if (shovels_filter_properties(move, stream)[0])
         report_note(report, PART_MOVES, stream,
                     "Filter values, from the properties of --filter-by");
@@ -158,10 +163,13 @@ static const char *converted_messages(const struct move *move, const json_t *que
 
     if (move->options.is_export)
         return "if they lose their user_id, or have over 16 KiB of properties";
+    if (json_object_get(queue, STREAM_PORT))
+        return NULL;
     if (!side_stores_amqp10(&move->source))
-        return is_stream ? "in the streams of RabbitMQ 3" : NULL;
+        return is_stream ? "in a stream of RabbitMQ 3 that is read without the stream port" : NULL;
     if (is_stream)
-        return "in a stream whose first messages have none of them";
+        return "in a stream whose first messages have none of them, if it is read without the "
+               "stream port";
     if ((limit && (uint64_t)json_integer_value(limit) < MIGRATION_SWITCH_DELIVERY_LIMIT) ||
         (ttl && json_integer_value(ttl) == 0))
         return "in a queue with a low delivery limit or a TTL of 0";

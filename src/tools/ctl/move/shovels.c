@@ -2,6 +2,7 @@
 /* A shovel is named after the command and its queue, so a later run finds it again. */
 #include "tools/ctl/move/shovels.h"
 
+#include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 
 #include <stdlib.h>
@@ -28,6 +29,7 @@ json_t *shovels_find(struct move *move, const char *command)
                       json_string_in(value, "src-queue"), "is_followed",
                       object_says(value, "migration", FOLLOWED), FILTER_PROPERTIES,
                       json_string_in(value, FILTER_PROPERTIES));
+        json_object_set(queue, STREAM_PORT, json_object_get(value, STREAM_PORT));
         if (is_of_command(parameter, command))
             objects_put(found, queue);
         json_decref(queue);
@@ -100,6 +102,7 @@ static void add_stream_keys(const struct move *move, const json_t *stream, json_
 
     json_object_set_new(shovel, "src-consumer-args",
                         json_pack("{s:s}", "x-stream-offset", "first"));
+    json_object_set(shovel, STREAM_PORT, json_object_get(stream, STREAM_PORT));
     snprintf(names, sizeof names, "%s", shovels_filter_properties(move, stream));
     for (char *comma = strchr(names, ','); comma; comma = strchr(comma, ','))
         *comma = ' ';

@@ -3,38 +3,19 @@
 #include "tools/ctl/move/stream_session.h"
 
 #include "base/clock.h"
-#include "proto/stream/codec.h"
+#include "links/client/stream_requests.h"
 
 #include <unistd.h>
 
-#define REQUEST_MAX 1024U
 #define CORRELATION_ID 1U
 #define SUBSCRIPTION_ID 0U
-#define CREDIT 10U
 #define POLL_US 20000U
-
-static struct writer begin_frame(uint8_t bytes[REQUEST_MAX], enum rsp_key key)
-{
-    struct writer w = writer_of(bytes, REQUEST_MAX);
-
-    rsp_put_header(&w, key, 1, 0);
-    return w;
-}
-
-static struct writer begin_request(uint8_t bytes[REQUEST_MAX], enum rsp_key key)
-{
-    struct writer w = begin_frame(bytes, key);
-
-    writer_u32(&w, CORRELATION_ID);
-    return w;
-}
 
 static void send_frame(struct wire *wire, const struct writer *frame)
 {
     if (frame->failed)
         wire_fail(wire, "a name is too long");
-    store_u32(frame->start, (uint32_t)(writer_len(frame) - RSP_SIZE_BYTES));
-    wire_send(wire, writer_text(frame));
+    wire_send(wire, stream_frame_finish(frame));
 }
 
 /* Skips frames with other keys, and returns the fields of the first one with this key. */
@@ -63,79 +44,64 @@ static struct cursor call(struct wire *wire, const struct writer *request)
     return answer;
 }
 
-static void demand(struct wire *wire, const struct writer *request, const char *what)
+static void demand(struct wire *wire, struct writer request, const char *what)
 {
-    struct cursor answer = call(wire, request);
+    struct cursor answer = call(wire, &request);
     uint16_t code = cursor_u16(&answer);
 
-    if (code != RSP_OK)
+    if (code == RSP_STREAM_UNAVAILABLE)
+        wire_fail(wire, "this node has no running replica of the stream");
+    else if (code != RSP_OK)
         wire_fail(wire, "the stream port refuses %s with code %u", what, code);
 }
 
 void stream_session_open(struct wire *wire, const struct move *move, const struct side *side,
                          const char *vhost)
 {
-    uint8_t bytes[REQUEST_MAX];
-    char login[URI_PLAIN_MAX];
-    struct writer w = begin_request(bytes, RSP_PEER_PROPERTIES);
-    struct cursor tune;
+    uint8_t bytes[STREAM_FRAME_MAX];
+    struct uri uri = move->address.uri;
+    struct cursor offer;
+    struct writer tune;
 
+    snprintf(uri.vhost, sizeof uri.vhost, "%s", vhost);
     wire_open(wire, move, side, "stream");
-    writer_u32(&w, 1);
-    rsp_put_string(&w, STR("connection_name"));
-    rsp_put_string(&w, STR("TokkiMQ migration"));
-    demand(wire, &w, "the handshake");
-    w = begin_request(bytes, RSP_SASL_HANDSHAKE);
-    demand(wire, &w, "the handshake");
-    w = begin_request(bytes, RSP_SASL_AUTHENTICATE);
-    rsp_put_string(&w, STR("PLAIN"));
-    writer_longstr(&w, uri_plain_response(&move->address.uri, login));
-    demand(wire, &w, "the user of the URI");
-    tune = read_frame(wire, RSP_TUNE);
-    w = begin_frame(bytes, RSP_TUNE);
-    writer_u32(&w, cursor_u32(&tune));
-    writer_u32(&w, 0);
-    send_frame(wire, &w);
-    w = begin_request(bytes, RSP_OPEN);
-    rsp_put_string(&w, str_from_c(vhost));
-    demand(wire, &w, "the vhost");
+    demand(wire, stream_frame_of_handshake(bytes, RSP_PEER_PROPERTIES, &uri), "the handshake");
+    demand(wire, stream_frame_of_handshake(bytes, RSP_SASL_HANDSHAKE, &uri), "the handshake");
+    demand(wire, stream_frame_of_handshake(bytes, RSP_SASL_AUTHENTICATE, &uri),
+           "the user of the URI");
+    offer = read_frame(wire, RSP_TUNE);
+    tune = stream_frame_tune(bytes, cursor_u32(&offer), 0);
+    send_frame(wire, &tune);
+    demand(wire, stream_frame_of_handshake(bytes, RSP_OPEN, &uri), "the vhost");
 }
 
 void stream_session_close(struct wire *wire)
 {
-    uint8_t bytes[REQUEST_MAX];
-    struct writer w = begin_request(bytes, RSP_CLOSE);
+    uint8_t bytes[STREAM_FRAME_MAX];
+    struct writer w = stream_frame_close(bytes);
 
-    writer_u16(&w, RSP_OK);
-    rsp_put_string(&w, STR("done"));
     (void)call(wire, &w);
     wire_close(wire);
 }
 
 void stream_session_subscribe(struct wire *wire, const char *stream)
 {
-    uint8_t bytes[REQUEST_MAX];
-    struct writer w = begin_request(bytes, RSP_SUBSCRIBE);
+    uint8_t bytes[STREAM_FRAME_MAX];
 
-    writer_u8(&w, SUBSCRIPTION_ID);
-    rsp_put_string(&w, str_from_c(stream));
-    writer_u16(&w, RSP_FROM_FIRST);
-    writer_u16(&w, CREDIT);
-    writer_u32(&w, 0); /* no properties */
-    demand(wire, &w, "the subscription");
+    demand(wire, stream_frame_subscribe(bytes, SUBSCRIPTION_ID, str_from_c(stream), -1),
+           "the subscription");
 }
 
 struct str stream_session_read_chunk(struct wire *wire, int patience_ms)
 {
-    uint8_t bytes[REQUEST_MAX];
-    struct writer credit = begin_frame(bytes, RSP_CREDIT);
+    uint8_t bytes[STREAM_FRAME_MAX];
+    struct writer credit = stream_frame_credit(bytes, SUBSCRIPTION_ID);
     struct cursor fields;
 
     if (!wire_await(wire, patience_ms))
         return STR("");
     fields = read_frame(wire, RSP_DELIVER);
-    writer_u8(&credit, cursor_u8(&fields));
-    writer_u16(&credit, 1);
+    (void)cursor_u8(&fields); /* the subscription */
     send_frame(wire, &credit);
     return wire_works(wire) ? cursor_str(&fields, cursor_left(&fields)) : STR("");
 }
@@ -143,8 +109,8 @@ struct str stream_session_read_chunk(struct wire *wire, int patience_ms)
 bool stream_session_query_offset(struct wire *wire, const char *stream, const char *consumer,
                                  uint64_t *offset)
 {
-    uint8_t bytes[REQUEST_MAX];
-    struct writer w = begin_request(bytes, RSP_QUERY_OFFSET);
+    uint8_t bytes[STREAM_FRAME_MAX];
+    struct writer w = stream_frame_request(bytes, RSP_QUERY_OFFSET, CORRELATION_ID);
     struct cursor answer;
     uint16_t code;
 
@@ -162,8 +128,8 @@ void stream_session_store_offset(struct wire *wire, const char *stream, const ch
                                  uint64_t offset)
 {
     uint64_t until_ms = clock_mono_ms() + WIRE_PATIENCE_MS;
-    uint8_t bytes[REQUEST_MAX];
-    struct writer w = begin_frame(bytes, RSP_STORE_OFFSET);
+    uint8_t bytes[STREAM_FRAME_MAX];
+    struct writer w = stream_frame_begin(bytes, RSP_STORE_OFFSET);
     uint64_t stored;
 
     rsp_put_string(&w, str_from_c(consumer));

@@ -5,6 +5,7 @@
 #include "admin/definitions/definitions.h"
 #include "admin/definitions/definitions_reader.h"
 #include "links/run/component.h"
+#include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 #include "tools/ctl/move/shovels.h"
 
@@ -217,6 +218,7 @@ int survey_take(struct move *move)
         return side_complain(&move->target, "read the queues of");
     if (move_own_side(move)->overview)
         survey->shovels = shovels_find(move, move->options.command);
+    batches_try_stream_port(move);
     survey->user = side_get(move_remote_side(move), "users", move->address.uri.user, NULL);
     return EXIT_SUCCESS;
 }

@@ -30,9 +30,10 @@ struct watch {
     bool
         awaits_predecessor; /* The shovel of --follow is ending, and the status is still its own. */
     unsigned calm_polls;
-    long long forwarded; /* These three are the shovel's counters at the last poll. */
+    long long forwarded; /* These four are the shovel's counters at the last poll. */
     long long converted;
     long long unchecked;
+    long long raw_entries;
     long long
         backlog; /* what account->moved will be when the messages of the start have moved; -1 if not known */
     uint64_t moved_ms;    /* when it last moved a message */
@@ -76,6 +77,7 @@ static long long count_moved(struct transfer *transfer, struct watch *watch, con
         return 0;
     watch->account->converted += growth_of(status, "converted", &watch->converted);
     watch->account->unchecked += growth_of(status, "unchecked", &watch->unchecked);
+    watch->account->raw_entries += growth_of(status, "raw_entries", &watch->raw_entries);
     if (object_flag(status, "reversed"))
         return 0;
     more = growth_of(status, "forwarded", &watch->forwarded);

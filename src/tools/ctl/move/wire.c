@@ -138,6 +138,7 @@ struct str wire_read(struct wire *wire, size_t len)
     for (size_t got = 0, more = 0; got < len && wire_works(wire); got += more)
         if (!BIO_read_ex(wire->bio, wire->input + got, len - got, &more))
             fail_transfer(wire);
+    wire->has_received |= wire_works(wire);
     return wire_works(wire) ? str_of(wire->input, len) : STR("");
 }
 

@@ -16,6 +16,7 @@ struct wire {
     BIO *bio;
     struct tls_context *tls;
     uint8_t *input;
+    bool has_received;
     char error[2 * TLS_ERROR_MAX]; /* It is empty while all is well. */
 };
 
