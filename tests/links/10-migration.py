@@ -236,6 +236,48 @@ def each_protocol_keeps_its_fields_there_and_back():
 
 
 @check
+def a_classic_backlog_of_both_protocols_keeps_all_fields():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    here, there = sites()
+    here.queue("q"), there.queue("q")
+    nested = {"limits": [1, {"soft": 2}]}
+    own_fields = {"reply_to": "/exchanges/a/b"}, {"properties": {"x-a": 1}}, {"group_id": "g" * 300}
+    old, new = amqp10(there), amqp10(here)
+    sender = old.create_sender("/queues/q")
+    for count, fields in zip((1100, 2, 0), own_fields):
+        there.fill("q", numbers(count), headers=nested)
+        sender.send(Message(b"own", inferred=True, **fields))
+    move(there, here, "q", detect_amqp10=True)
+    here.status("q", forwarded=1105, converted=0, unchecked=0)
+    receiver = new.create_receiver("/queues/q", credit=0)
+    for count, fields in zip((1100, 2, 0), own_fields):
+        for body in numbers(count):
+            plain = here.ch.get("q")
+            eq((plain.body.decode(), plain.props["headers"]), (body, nested))
+        got = receiver.receive()
+        eq({name: getattr(got, name) for name in fields}, fields)
+    old.close(), new.close()
+
+
+@check
+def a_message_that_loses_its_user_keeps_its_other_fields():
+    here, there = sites()
+    here.queue("q"), there.queue("q")
+    there.api.put("/users/mover", {"password": "guest", "tags": ""})
+    there.api.put(f"/permissions/{there.vhost}/mover", dict.fromkeys(("configure", "write", "read"), ".*"))
+    old, new = amqp10(here), amqp10(there)
+    sender = old.create_sender("/queues/q")
+    sender.send(Message(b"a", inferred=True, user_id=b"guest", subject="kept", properties={"k": 1}))
+    sender.send(Message(b"b", inferred=True, group_id="g", properties={"k": 2}))
+    move(here, there, "q", dest_uri=there.uri.replace("guest:", "mover:"))
+    receiver = new.create_receiver("/amq/queue/q" if TARGET == "rabbitmq3" else "/queues/q")
+    got = [(m.user_id, m.subject, m.group_id, m.properties) for m in (receiver.receive(), receiver.receive())]
+    eq(got, [(b"", "kept", None, {"k": 1}), (b"", None, "g", {"k": 2})])
+    old.close(), new.close()
+
+
+@check
 def a_message_that_the_other_broker_routes_keeps_its_fields():
     here, there = sites()
     here.ch.bind(here.queue("late"), "amq.direct", "k")

@@ -14,7 +14,7 @@ from harness import check, eq, main, skip, until
 from links import Site, ctl, numbers
 from moving import Move, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
-from proton import Message, ulong
+from proton import Message, symbol, ulong
 from stream_client import pack, sub_batch
 
 ours, remote = start_with_plugins(), start_remote()
@@ -102,12 +102,13 @@ def stream_keeps_its_fields(command):
     move.run("--follow", "--filter-by", "region,colour")
     read_stream(move.new, 2)
     assert "--filter-by" not in move.run("--follow", "--no-definitions"), "a later run keeps the option"
-    publish("blue", {"subject": "later"})
+    publish("blue", {"subject": "later", "annotations": {symbol("x-kind"): symbol("a")}})
     eq([message.body for message in read_stream(move.new, 1, **{"filter.0": "blue"})], [b"blue"])
     copied = read_stream(move.new, 3)
     eq([message.body for message in copied], [b"red", b"red", b"blue"])
     eq([(message.subject, message.id) for message in copied], [(None, None), ("first", 7), ("later", None)])
     eq([message.annotations["x-stream-offset"] for message in copied], [0, 1, 2])
+    eq(type(copied[2].annotations["x-kind"]), symbol)
     ctl(ours, command, "--stop")
 
 

@@ -9,8 +9,11 @@
 /* Returns true if the message has a field or a type that AMQP 0-9-1 lacks. */
 bool amqp10_fields_need_protocol(const struct amqp10_sections *sections);
 
-/* The same for the origin of a queued message. */
+/* Returns true if the origin of a queued message must go along with it. */
 bool amqp10_fields_are_in_origin(const struct content_props *props);
+
+/* Returns a copy of the origin without its user-id. The caller frees it. */
+MUST_CHECK struct str amqp10_fields_without_user(const struct content_props *props);
 
 /* Adds the headers in which RabbitMQ 3 keeps the sections of the origin (core/amqp10/plugin_headers.h).
  * Returns false if they are too large. */

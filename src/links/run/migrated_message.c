@@ -12,6 +12,7 @@ struct adaptation {
     struct bridge *bridge;
     struct content_props *props;
     bool has_changed;
+    struct str origin; /* heap, if the message has got another one */
     char reply_to[UINT8_MAX];
 };
 
@@ -93,7 +94,8 @@ static void adapt_user_id(struct adaptation *self)
          str_equals(self->props->user_id, str_from_c(address.uri.user))))
         return;
     self->props->flags &= (uint16_t)~CONTENT_HAS_USER_ID;
-    self->props->origin = STR(""); /* It has the user id, too. */
+    if (self->props->origin.len > 0)
+        self->props->origin = self->origin = amqp10_fields_without_user(self->props);
     self->has_changed = true;
 }
 
@@ -125,11 +127,7 @@ static bool adapt_outgoing_fields(struct adaptation *self)
 
     if (self->props->flags & CONTENT_HAS_USER_ID)
         adapt_user_id(self);
-    if (!has_fields)
-        return true;
-    if (self->props->origin.len == 0)
-        return false;
-    if (self->bridge->amqp10_definition.len > 0)
+    if (!has_fields || self->bridge->amqp10_definition.len > 0)
         return true;
     self->has_changed = true;
     return amqp10_fields_save(self->props, &self->bridge->rewrite.headers);
@@ -154,6 +152,7 @@ bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
     is_whole = !is_outgoing || adapt_outgoing_fields(&self);
     if (self.has_changed)
         parcel->message.properties = rewrite_finish(&bridge->rewrite);
+    str_free(self.origin);
     parcel->keeps_deaths = true;
     mover_forward(&bridge->mover, parcel, tag);
     return is_whole;

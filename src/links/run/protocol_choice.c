@@ -9,6 +9,11 @@
 
 enum message_kind { KIND_PLAIN, KIND_AMQP10, KIND_UNKNOWN };
 
+static bool can_sample_queue(const struct protocol_choice *choice)
+{
+    return choice->is_classic && !choice->is_source_local && choice->may_switch;
+}
+
 static bool needs_care(const struct protocol_choice *choice)
 {
     if (!choice->may_switch)
@@ -16,15 +21,36 @@ static bool needs_care(const struct protocol_choice *choice)
     if (choice->is_stream) /* AMQP 0-9-1 then only waits for the next message. */
         return !choice->wants_amqp10 &&
                (choice->has_seen_amqp10 || (choice->may_probe && !choice->is_head_plain));
+    if (can_sample_queue(choice) &&
+        (choice->plain_ahead > 0 ||
+         (!choice->has_seen_amqp10 && (choice->wants_amqp10 || !choice->may_probe))))
+        return false;
     return choice->has_seen_amqp10 ? choice->run_length < LONG_RUN
                                    : choice->run_length == 0 && !choice->is_head_plain;
 }
 
 bool protocol_choice_begin(struct protocol_choice *choice)
 {
+    if (choice->wants_amqp10)
+        choice->plain_ahead = 0;
     choice->is_careful = needs_care(choice);
     choice->is_sampling = choice->is_stream && choice->wants_amqp10 && !choice->has_seen_amqp10;
     return choice->is_careful;
+}
+
+void protocol_choice_end_turn(struct protocol_choice *choice)
+{
+    if (choice->is_stream || choice->is_sampling)
+        choice->wants_amqp10 = false;
+    choice->is_sampling = false;
+}
+
+void protocol_choice_set_length(struct protocol_choice *choice, uint64_t length)
+{
+    if (!choice->has_length)
+        choice->backlog = length;
+    choice->has_length = true;
+    choice->length = length;
 }
 
 static enum message_kind kind_of(const struct protocol_choice *choice, const struct parcel *parcel)
@@ -39,7 +65,7 @@ static enum message_kind kind_of(const struct protocol_choice *choice, const str
         return KIND_PLAIN;
     if (str_equals(props.type, AMQP10_TYPE_ENCODED))
         return KIND_AMQP10;
-    return KIND_UNKNOWN;
+    return choice->plain_ahead > 0 && !choice->is_stream ? KIND_PLAIN : KIND_UNKNOWN;
 }
 
 static void note_kind(struct protocol_choice *choice, bool is_amqp10)
@@ -57,13 +83,23 @@ static bool return_would_reorder(const struct protocol_choice *choice, const str
            !choice->has_seen_amqp10 && !choice->expects_amqp10;
 }
 
+/* Is a message of unknown kind worth reading again over AMQP 1.0? */
+static bool wants_to_know(const struct protocol_choice *choice)
+{
+    if (!choice->may_probe && !choice->has_seen_amqp10)
+        return false;
+    if (choice->is_careful || !can_sample_queue(choice))
+        return choice->is_careful;
+    return choice->has_seen_amqp10 ? choice->backlog > 0 || choice->run_length < LONG_RUN
+                                   : choice->backlog > 0 && choice->expects_amqp10;
+}
+
 static bool accepts_from_queue(struct protocol_choice *choice, const struct parcel *parcel,
                                enum message_kind kind)
 {
     bool is_wrong;
 
-    if (kind == KIND_UNKNOWN &&
-        !(choice->is_careful && (choice->may_probe || choice->has_seen_amqp10)))
+    if (kind == KIND_UNKNOWN && !wants_to_know(choice))
         kind = KIND_PLAIN;
     is_wrong = (kind != KIND_PLAIN) != choice->wants_amqp10;
     if (kind != KIND_UNKNOWN)
@@ -79,16 +115,29 @@ static bool accepts_from_queue(struct protocol_choice *choice, const struct parc
         return false;
     }
     choice->run_length++;
+    choice->plain_ahead -= choice->plain_ahead > 0;
+    choice->backlog -= choice->backlog > 0;
+    choice->length -= choice->length > 0;
     return true;
 }
 
-bool protocol_choice_samples(struct protocol_choice *choice, const struct parcel *parcel)
+enum sample protocol_choice_sample(struct protocol_choice *choice, const struct parcel *parcel)
 {
+    choice->is_sampling |= can_sample_queue(choice) && choice->wants_amqp10 &&
+                           !choice->is_careful && !parcel->needs_amqp10;
     if (!choice->is_sampling)
-        return false;
+        return SAMPLE_NONE;
     choice->has_seen_amqp10 |= parcel->needs_amqp10;
-    choice->is_head_plain = !choice->has_seen_amqp10;
-    return true;
+    choice->is_head_plain = choice->is_stream && !choice->has_seen_amqp10;
+    if (parcel->needs_amqp10) {
+        choice->backlog = MAX(choice->backlog, choice->plain_ahead + 1);
+        return SAMPLE_LAST;
+    }
+    choice->plain_ahead++;
+    return choice->plain_ahead == SAMPLES_MAX ||
+                   (!choice->is_stream && choice->plain_ahead >= choice->length)
+               ? SAMPLE_LAST
+               : SAMPLE_MORE;
 }
 
 static bool accepts_from_stream(struct protocol_choice *choice, enum message_kind kind)

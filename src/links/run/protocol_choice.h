@@ -5,12 +5,18 @@
 
 #include "links/endpoint/end.h"
 
+/* This is the prefetch of a shovel, so no more come without an ack. */
+#define SAMPLES_MAX 1000U
+
 /* AMQP 0-9-1 loses fields of AMQP 1.0, and AMQP 1.0 loses nested headers of AMQP 0-9-1. So a message
  * that arrives in the wrong protocol goes back to its queue, and is read again in the other one.
  *
  * A quorum queue counts each such delivery, and RabbitMQ's may reorder returned messages. So the
  * shovel is careful at first: it takes one message at a time until the queue has shown a long run of
  * one kind. After that, it changes the protocol only for a classic queue.
+ *
+ * A remote classic queue keeps its order, so its messages are sampled over AMQP 1.0 up to the next one that needs it.
+ * That covers the first SAMPLES_MAX, and the whole backlog if such messages are expected or were seen.
  *
  * A remote stream can be read twice for free. Its first messages are sampled over AMQP 1.0, and if one
  * of them needs that protocol, the whole stream moves in it. */
@@ -31,6 +37,11 @@ struct protocol_choice {
     bool is_head_plain;     /* AMQP 1.0 has shown that the next delivery does not need it. */
     bool has_seen_amqp10;
     bool is_run_amqp10;
+    bool has_length;
+    uint64_t length; /* of the queue at its last count, less what has moved since */
+    uint64_t
+        backlog; /* what is left of the messages at the first count, and of those that were sampled */
+    uint64_t plain_ahead; /* Samples have shown that so many next messages do not need AMQP 1.0. */
     uint64_t run_length;
     uint64_t converted; /* messages that are known to have moved in the wrong protocol */
     uint64_t unchecked; /* messages that may have, because their kind was hidden */
@@ -39,9 +50,15 @@ struct protocol_choice {
 /* Call this for each new consumer. Returns true if its prefetch must be 1. */
 bool protocol_choice_begin(struct protocol_choice *choice);
 
-/* Returns true if the delivery is only a sample of a stream, and must be ignored. */
-MUST_CHECK bool protocol_choice_samples(struct protocol_choice *choice,
-                                        const struct parcel *parcel);
+/* Call this when a turn of AMQP 1.0 has ended. */
+void protocol_choice_end_turn(struct protocol_choice *choice);
+void protocol_choice_set_length(struct protocol_choice *choice, uint64_t length);
+
+enum sample { SAMPLE_NONE, SAMPLE_MORE, SAMPLE_LAST };
+
+/* Unless the result is SAMPLE_NONE, the delivery must be ignored. The turn must end after the last sample. */
+MUST_CHECK enum sample protocol_choice_sample(struct protocol_choice *choice,
+                                              const struct parcel *parcel);
 
 /* Returns false if the delivery must go back, and be read again as `wants_amqp10` says. */
 MUST_CHECK bool protocol_choice_accepts(struct protocol_choice *choice,

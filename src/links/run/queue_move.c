@@ -217,13 +217,14 @@ static void forward_message(struct queue_move *self, struct parcel *parcel, uint
 static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct queue_move *self = move_of(bridge);
+    enum sample sample = protocol_choice_sample(&self->choice, parcel);
     struct stream_batch batch;
     enum batch_result result;
 
     self->length = self->length == 0 ? -1 : self->length;
-    if (protocol_choice_samples(&self->choice, parcel)) {
+    if (sample != SAMPLE_NONE) {
         self->active_ms = now_ms(self);
-        if (self->choice.has_seen_amqp10 || tag == BRIDGE_PREFETCH)
+        if (sample == SAMPLE_LAST)
             bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
     }
@@ -333,6 +334,7 @@ static void on_source_counted(void *context, const struct end_reply *reply)
     }
     self->linger_ends_ms = 0;
     self->length = reply->message_count;
+    protocol_choice_set_length(&self->choice, reply->message_count);
     self->source_consumers =
         reply->consumer_count - (self->is_consuming && reply->consumer_count > 0);
     if (!self->is_followed)
@@ -444,8 +446,8 @@ static void on_stopping(struct bridge *bridge)
         self->is_consuming && bridge->stop == BRIDGE_SWITCHES && !self->choice.is_stream
             ? now_ms(self) + LINGER_MS
             : 0;
-    if (has_turn(self) && self->choice.is_stream)
-        self->choice.wants_amqp10 = false;
+    if (has_turn(self))
+        protocol_choice_end_turn(&self->choice);
     end_turn(self);
     if ((self->course == COURSE_BACK) != bridge->is_reversed) {
         reverse(self);

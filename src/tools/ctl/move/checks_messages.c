@@ -162,7 +162,7 @@ static const char *converted_messages(const struct move *move, const json_t *que
     bool is_stream = object_says(queue, "type", "stream");
 
     if (move->options.is_export)
-        return "if they lose their user_id, or have over 16 KiB of properties";
+        return "if they have over 16 KiB of properties";
     if (json_object_get(queue, STREAM_PORT))
         return NULL;
     if (!side_stores_amqp10(&move->source))
@@ -173,6 +173,11 @@ static const char *converted_messages(const struct move *move, const json_t *que
     if ((limit && (uint64_t)json_integer_value(limit) < MIGRATION_SWITCH_DELIVERY_LIMIT) ||
         (ttl && json_integer_value(ttl) == 0))
         return "in a queue with a low delivery limit or a TTL of 0";
+    if (object_says(queue, "type", "classic") && move->survey.amqp10_search != AMQP10_SEARCH_NONE)
+        return move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH
+                   ? "in a classic queue where they arrive during the move, behind messages that "
+                     "have none of them"
+                   : "in a classic queue whose first 1,000 messages have none of them";
     return "in a queue where they wait behind messages that have none of them";
 }
 
