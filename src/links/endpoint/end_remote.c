@@ -9,6 +9,10 @@
 #define COMMAND_CHANNEL 2
 /* Of output to a source: more acks than any prefetch allows. */
 #define UNREAD_ACKS_MAX_BYTES (16U * 1024U * 1024U)
+/* Hundreds of ends on one connection get their confirms for a message or two at a time, and each ack costs the server
+ * work. So they gather acks for this part of their prefetch, or for this time. */
+#define ACKS_PER_PREFETCH 4U
+#define ACK_DELAY_MS 100U
 
 /* A delivery whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
@@ -30,7 +34,11 @@ struct remote_end {
     struct arrival arrival;
     uint32_t awaited; /* the method that answers the request under way */
     uint16_t asked_channel;
-    uint32_t opening; /* channels without their open-ok */
+    uint32_t opening;   /* channels without their open-ok */
+    uint32_t ack_batch; /* 0: each ack is sent at once */
+    uint64_t acked;     /* The owner has acknowledged all up to this tag, ... */
+    uint64_t ack_sent;  /* ... and the server was told of all up to this one. */
+    struct timer ack_timer;
 };
 
 static struct remote_end *remote_of(struct remote_channel *channel)
@@ -234,6 +242,34 @@ static void on_left(struct remote_channel *channel)
     mem_free(self);
 }
 
+/* ---- gathered acks ---- */
+
+static void send_acks(struct remote_end *self)
+{
+    timer_stop(&end_shard(&self->end)->timers, &self->ack_timer);
+    if (self->acked > self->ack_sent && self->end.is_open &&
+        self->channel.client->state == CLIENT_OPEN)
+        amqp_client_send(self->channel.client, self->channel.number, AMQP_BASIC_ACK,
+                         &(struct amqp_basic_ack){self->acked, true});
+    self->ack_sent = self->acked;
+}
+
+static void on_ack_timer(struct timer *timer)
+{
+    send_acks(CONTAINER_OF(timer, struct remote_end, ack_timer));
+}
+
+static void gather_acks(struct remote_end *self, uint64_t tag)
+{
+    struct shard *shard = end_shard(&self->end);
+
+    self->acked = tag;
+    if (tag - self->ack_sent >= self->ack_batch)
+        send_acks(self);
+    else if (!timer_is_running(&self->ack_timer))
+        timer_start(&shard->timers, &self->ack_timer, shard->now_ms + ACK_DELAY_MS);
+}
+
 /* ---- what the owner asks for ---- */
 
 static void remote_request(struct end *end, uint32_t method, const union amqp_args *args)
@@ -242,6 +278,9 @@ static void remote_request(struct end *end, uint32_t method, const union amqp_ar
     bool is_command =
         self->channel.client->address.has_command_channel && method >> 16 == AMQP_CLASS_EXCHANGE;
 
+    send_acks(self);
+    if (method == AMQP_BASIC_QOS && self->channel.client->address.sharing_key != 0)
+        self->ack_batch = args->basic_qos.prefetch_count / ACKS_PER_PREFETCH;
     self->asked_channel = is_command ? COMMAND_CHANNEL : self->channel.number;
     /* With this one exception the id of a reply is that of its request plus 1. */
     self->awaited = method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
@@ -272,7 +311,9 @@ static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum que
 
     if (end->is_closed)
         return;
-    if (how == QUEUE_SETTLE_ACK)
+    if (how == QUEUE_SETTLE_ACK && multiple && remote_of(channel)->ack_batch > 0)
+        gather_acks(remote_of(channel), tag);
+    else if (how == QUEUE_SETTLE_ACK)
         amqp_client_send(channel->client, channel->number, AMQP_BASIC_ACK,
                          &(struct amqp_basic_ack){tag, multiple});
     else
@@ -292,6 +333,7 @@ static void remote_pause(struct end *end)
 
 static void remote_close(struct end *end)
 {
+    send_acks(remote_of(channel_of(end)));
     remote_channel_leave(channel_of(end));
 }
 
@@ -311,6 +353,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
     struct remote_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);
+    timer_init(&self->ack_timer, on_ack_timer);
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     self->arrival.expects = AMQP_FRAME_METHOD;
     self->channel = (struct remote_channel){.end = &self->end, .events = &events};

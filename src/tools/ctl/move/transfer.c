@@ -8,8 +8,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A shovel with a backlog holds up to 16 MiB, so only some run at a time. Empty queues cost little. */
+/* A shovel with a backlog holds up to 16 MiB, so only some run at a time. Small queues cost little, and
+ * count only for their first poll. Their starts then overlap, so the old broker never waits for the next ones. */
 #define BUSY_MAX 64U
+#define SMALL_QUEUE_BYTES (4 << 20)
 #define WATCHED_MAX 256U
 /* This is longer than a shovel takes to count its source again. */
 #define POLL_US 300000U
@@ -115,12 +117,19 @@ static void begin(struct transfer *transfer, struct queue_account *account)
                                                : shovels_start(move, account->queue);
 }
 
+static bool is_small(const json_t *queue)
+{
+    return object_number(queue, "message_bytes") > 0 &&
+           object_number(queue, "message_bytes") <= SMALL_QUEUE_BYTES;
+}
+
 static void begin_more(struct transfer *transfer)
 {
     size_t busy = 0;
 
     for (size_t i = 0; i < transfer->count; i++)
-        busy += transfer->watches[i].calm_polls == 0;
+        busy +=
+            transfer->watches[i].calm_polls == 0 && !is_small(transfer->watches[i].account->queue);
     while (transfer->code == EXIT_SUCCESS && transfer->next < transfer->account->count &&
            transfer->count < WATCHED_MAX && busy < BUSY_MAX) {
         struct queue_account *account = &transfer->account->queues[transfer->next++];
