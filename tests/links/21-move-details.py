@@ -21,7 +21,8 @@ ours, remote = start_with_plugins(), start_remote()
 
 
 def topics_file(text):
-    with open(os.path.join(ours.directory, "topics"), "w") as file:
+    """The file is saved as PowerShell does it."""
+    with open(os.path.join(ours.directory, "topics"), "w", encoding="utf-16", newline="\r\n") as file:
         file.write(text)
     return file.name
 

@@ -3,8 +3,11 @@
 #include "tools/ctl/move/retained.h"
 
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/escape.h"
 #include "base/mem.h"
+#include "base/saved_text.h"
+#include "base/text.h"
 #include "proto/mqtt/codec/codec.h"
 #include "proto/mqtt/codec/topic.h"
 #include "tools/ctl/client/ask.h"
@@ -15,6 +18,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define TOPICS_BYTES_MAX (256U << 20)
 /* MQTT does not say when the last retained message has come, so the client waits this long for another. */
 #define QUIET_MS 2000
 /* A session may have only so many subscriptions. */
@@ -48,33 +52,38 @@ static const char *fault_of_topic(const struct move *move, struct str topic)
     return NULL;
 }
 
-json_t *retained_read_topics(const struct move *move)
+static json_t *parse_topics(const struct move *move, struct str text)
 {
-    const char *path = move->options.retained_file;
-    FILE *file = fopen(path, "re");
     json_t *topics = json_array();
-    const char *fault = NULL;
-    char *line = NULL;
-    size_t room = 0;
 
-    for (size_t number = 1; file && !fault && getline(&line, &room, file) > 0; number++) {
-        struct str topic = str_of(line, strcspn(line, "\r\n"));
-        fault = topic.len > 0 ? fault_of_topic(move, topic) : NULL;
-        if (fault)
-            print_errorf("line %zu of '%s' %s", number, path, fault);
-        else if (topic.len > 0)
+    for (size_t number = 1; text.len > 0; number++) {
+        struct str topic = text_cut(&text, '\n');
+        const char *fault = topic.len > 0 ? fault_of_topic(move, topic) : NULL;
+        if (fault) {
+            print_errorf("line %zu of '%s' %s", number, move->options.retained_file, fault);
+            json_decref(topics);
+            return NULL;
+        }
+        if (topic.len > 0)
             json_array_append_new(topics, json_of_text(topic));
     }
-    if (!file || ferror(file)) {
-        fault = strerror(errno);
-        print_errorf("cannot read the topics in '%s': %s", path, fault);
-    }
-    free(line);
+    return topics;
+}
+
+json_t *retained_read_topics(const struct move *move)
+{
+    FILE *file = fopen(move->options.retained_file, "re");
+    struct saved_text text = {0};
+    int rc = file ? saved_text_read(file, TOPICS_BYTES_MAX, &text) : -errno;
+    const char *fault = rc == 0 ? saved_text_normalize(&text) : err_text(rc);
+    json_t *topics = fault ? NULL : parse_topics(move, str_of(text.data, text.len));
+
+    if (fault)
+        print_errorf("cannot read the topics in '%s': %s", move->options.retained_file, fault);
+    saved_text_fini(&text);
     if (file)
         (void)fclose(file);
-    if (fault)
-        json_decref(topics);
-    return fault ? NULL : topics;
+    return topics;
 }
 
 /* ---- the client ---- */
