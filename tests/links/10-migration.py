@@ -5,7 +5,7 @@ import os
 import time
 import uuid
 
-from harness import TARGET, check, eq, main, skip, until
+from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Cable, Site, keys, numbers, start_other, start_ours
 from moving import amqp10
 from proton import Message, symbol, ulong
@@ -154,6 +154,39 @@ def a_refusing_queue_that_is_deleted_causes_no_duplicate():
     there.ch.rpc("queue.delete", queue="leaves")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
     subscriber.quiet()
+
+
+@check
+def subscribers_that_leave_rabbitmq_cause_no_duplicate():
+    if TOKKI:
+        skip("only RabbitMQ nacks for a queue that is being deleted")
+    here, there = sites()
+    there.ch.bind(there.queue("work"), "amq.fanout")
+    leaving = [subscribe(there, "amq.fanout", "") for _ in range(10)]
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    for turn, channel in enumerate(leaving):
+        here.fill("", numbers(100, 100 * turn), "amq.fanout")
+        channel.deliveries(100 * turn + 1)
+        channel.c.close()
+    here.status(FORWARDING + ".out", forwarded=1000, pending=0)
+    eq(there.bodies("work", 1000), numbers(1000))
+
+
+@check
+def a_retry_for_the_tap_keeps_its_address():
+    here, there = sites()
+    limit = {"max-length": 100, "overflow": "reject-publish"}
+    there.api.put(f"/operator-policies/{there.vhost}/limit", {"pattern": "tap", "definition": limit})
+    there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), "amq.direct", "k")
+    subscriber = subscribe(here, "amq.direct", "k")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.fill("k", ["either queue may have refused it"], "amq.direct")
+    got = [(m.exchange, m.routing_key, m.props.get("headers") or {}) for m in subscriber.deliveries(2)]
+    eq(got, [("amq.direct", "k", {})] * 2)
+    there.ch.rpc("queue.delete", queue="full")
+    here.status(FORWARDING + ".out", pending=0)
 
 
 @check

@@ -12,6 +12,7 @@
 /* A list that is written anew may get a longer size and count. */
 #define LIST_GROWTH 16U
 #define SAVED_ANNOTATIONS STR("x-amqp-1.0-message-annotations")
+#define FILTER_VALUE STR("x-stream-filter-value")
 #define STREAM_OFFSET STR("x-stream-offset")
 
 /* ---- types ---- */
@@ -161,13 +162,16 @@ static void put_section(struct writer *headers, struct str name, struct str sect
         table_put_longstr(headers, name, section);
 }
 
-/* Saved annotations replace those made of headers. So they need the offset, by which consumers find their place in a copy. */
+/* Saved annotations replace those made of headers. So they need the offset, by which consumers find their place in
+ * a copy, and a filter value that was added to `headers`. */
 static void put_stream_annotations(struct writer *headers, struct str annotations, int64_t offset)
 {
     struct amqp10_value value = amqp10_decode(annotations);
     struct amqp10_items items = amqp10_items_of(&value);
     struct amqp10_value key;
-    uint32_t count = 2;
+    struct str filter_value;
+    bool adds_filter = table_find_longstr(writer_text(headers), FILTER_VALUE, &filter_value);
+    uint32_t count = adds_filter ? 4 : 2;
     size_t header;
     size_t map;
 
@@ -178,6 +182,10 @@ static void put_stream_annotations(struct writer *headers, struct str annotation
     map = amqp10_begin(headers, AMQP10_MAP);
     amqp10_put_symbol(headers, STREAM_OFFSET);
     amqp10_put_number(headers, AMQP10_LONG, (uint64_t)offset);
+    if (adds_filter) {
+        amqp10_put_symbol(headers, FILTER_VALUE);
+        amqp10_put_string(headers, filter_value);
+    }
     while (amqp10_next_pair(&items, &key, &value)) {
         struct str name = amqp10_text(&key);
         if (is_broker_annotation(name) || str_equals(name, STREAM_OFFSET) ||

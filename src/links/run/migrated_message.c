@@ -140,7 +140,7 @@ bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
     bool is_outgoing = bridge->mover.source->is_local;
     bool is_whole;
 
-    if (!bridge_begin_rewrite(bridge, parcel, parcel->message.properties.len))
+    if (!bridge_begin_rewrite(bridge, parcel, 2 * parcel->message.properties.len))
         return true;
     if (self.props->reply_to.len > 0 && str_is_utf8(self.props->reply_to))
         (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(

@@ -97,7 +97,7 @@ def show_warnings(nodes):
 
 def run(version):
     os.environ["ORACLE_PLUGINS"] = "rabbitmq_amqp1_0"
-    rabbitmq = Oracle(f"rabbitmq{version}", ["HTTP", "MQTT"])
+    rabbitmq = Oracle(f"rabbitmq{version}", ["HTTP", "MQTT", "STREAM"])
     atexit.register(rabbitmq.stop)
     queue_prefix = "/amq/queue/" if version == "3" else "/queues/"
     old = shop.Endpoint(rabbitmq.port, int(os.environ["ORACLE_MQTT_PORT"]), queue_prefix)
