@@ -129,6 +129,7 @@ struct str amqp10_fields_without_user(const struct content_props *props)
     struct str properties = sections_of_origin(props).properties;
     struct amqp10_value field = amqp10_decode(properties);
     struct amqp10_items fields = amqp10_items_of(&field);
+    struct cursor rest = cursor_of_str(origin.before_body);
     size_t room = props->origin.len + LIST_GROWTH;
     struct writer w = writer_of(mem_alloc(room), room);
     uint32_t count = 0;
@@ -146,8 +147,8 @@ struct str amqp10_fields_without_user(const struct content_props *props)
             writer_str(&w, field.encoded);
     }
     amqp10_end(&w, list, count);
-    writer_bytes(&w, origin.before_body.data + properties.len,
-                 origin.before_body.len - properties.len);
+    (void)cursor_bytes(&rest, properties.len);
+    writer_str(&w, cursor_str(&rest, cursor_left(&rest)));
     table_end(&w, before_body);
     writer_str(&w, origin.footer);
     BUG_ON(w.failed, "an origin outgrew %zu bytes", room);

@@ -26,8 +26,8 @@ extern const struct bridge_kind outbound_kind;
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
 
 #define FORWARDING_RECENT_CALLERS 4096U
-/* These are enough to have one from before a nack, and two from after it. */
-#define FORWARDING_SNAPSHOTS 4U
+/* A nack is explained by the snapshots from before and after it (forwarding_retries.c). */
+#define FORWARDING_SNAPSHOTS 8U
 
 enum forwarding_stage {
     FORWARDING_STARTS,

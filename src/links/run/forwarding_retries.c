@@ -17,8 +17,10 @@
 #define REST_MAX_MS 5000U
 /* If the next snapshot takes longer, a node of the other broker may have restarted unseen. */
 #define RESTART_MS 5000U
-/* A queue that is being deleted may still be in the first snapshot after its nack. */
-#define SNAPSHOTS_FOR_DOUBT 2U
+/* Of the snapshots that began before a nack, the last may have ended after it. */
+#define SNAPSHOTS_BEFORE 2U
+/* A busy RabbitMQ may list a queue for seconds while it deletes that queue. */
+#define SNAPSHOTS_FOR_DOUBT (FORWARDING_SNAPSHOTS - SNAPSHOTS_BEFORE)
 
 struct retry_target {
     struct str queue; /* heap */
@@ -73,9 +75,9 @@ static int compare_targets(const void *left, const void *right)
     return order != 0 ? order : b->is_certain - a->is_certain;
 }
 
-/* Returns each queue that the message reaches in some snapshot, once. */
+/* Returns each queue that the message reaches in one of the newest snapshots, once. */
 static struct topology_targets find_queues(const struct forwarding *forwarding,
-                                           const struct message_draft *draft)
+                                           const struct message_draft *draft, unsigned snapshots)
 {
     struct publication publication = {.exchange = draft->exchange,
                                       .routing_key = draft->routing_key};
@@ -91,7 +93,7 @@ static struct topology_targets find_queues(const struct forwarding *forwarding,
     publication_read_address(&publication, true);
     if (publication_input(&publication, &question.input, &refusal) != 0)
         return queues;
-    for (unsigned age = 0; age < FORWARDING_SNAPSHOTS; age++)
+    for (unsigned age = 0; age < snapshots; age++)
         topology_route(forwarding_snapshot(forwarding, age), &question, &queues);
     mem_free((void *)(uintptr_t)question.input.more_keys);
     if (queues.count > 0)
@@ -184,7 +186,8 @@ static bool find_targets(const struct forwarding *forwarding, struct nacked_mess
         newer++;
     if (newer == 0)
         return false;
-    queues = find_queues(forwarding, &message->draft);
+    queues = find_queues(forwarding, &message->draft,
+                         MIN(newer + SNAPSHOTS_BEFORE, FORWARDING_SNAPSHOTS));
     is_explained = explains_nack(forwarding, &queues);
     is_late =
         forwarding_snapshot(forwarding, newer - 1)->ended_ms > message->nacked_ms + RESTART_MS;

@@ -14,7 +14,7 @@ from proton.utils import BlockingConnection
 PACE_S = 0.1
 REPLY_S = 20
 RETRIES = 2
-Endpoint = collections.namedtuple("Endpoint", "amqp_port mqtt_port queue_prefix")
+Endpoint = collections.namedtuple("Endpoint", "amqp_port mqtt_port queue_prefix is_rabbitmq", defaults=[False])
 
 
 def connect(endpoint):
@@ -77,7 +77,13 @@ class Publisher(Application):
 
     def session(self, endpoint):
         def publish():
-            channel.basic_publish(self.exchange, self.key, str(self.sent), pika.BasicProperties(delivery_mode=2), True)
+            persistent = pika.BasicProperties(delivery_mode=2)
+            try:
+                channel.basic_publish(self.exchange, self.key, str(self.sent), persistent, mandatory=True)
+            except pika.exceptions.NackError:
+                # RabbitMQ nacks while a subscriber's queue is being deleted. The other queues must have the message.
+                if not endpoint.is_rabbitmq:
+                    raise
             self.count_sent()
 
         with connect(endpoint) as connection:

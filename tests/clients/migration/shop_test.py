@@ -100,7 +100,7 @@ def run(version):
     rabbitmq = Oracle(f"rabbitmq{version}", ["HTTP", "MQTT", "STREAM"])
     atexit.register(rabbitmq.stop)
     queue_prefix = "/amq/queue/" if version == "3" else "/queues/"
-    old = shop.Endpoint(rabbitmq.port, int(os.environ["ORACLE_MQTT_PORT"]), queue_prefix)
+    old = shop.Endpoint(rabbitmq.port, int(os.environ["ORACLE_MQTT_PORT"]), queue_prefix, is_rabbitmq=True)
     nodes = [MqttNode(f"tokkimq.compatibility = {LEVELS[version]}", name, ["--shards=2"]) for name in "abc"]
     for node in nodes[1:]:
         node.join(nodes[0])
