@@ -200,6 +200,24 @@ static void repeats_are_counted(void **state)
     logger_stop();
 }
 
+/* Nothing follows these lines that would wake the logger's thread. */
+static void gathered_lines_are_written(void **state)
+{
+    struct logger_setup setup = {.count = 1, .outputs = {file_output("gathered", LOG_INFO)}};
+    char expected[LOG_REPEATS_MAX * 32];
+    size_t len = 0;
+
+    start(&setup);
+    for (int i = 1; i <= LOG_REPEATS_MAX; i++) {
+        log_to(LOG_CONNECTION, LOG_INFO, "accepted %d", i);
+        len += (size_t)snprintf(expected + len, sizeof expected - len, "[info] accepted %d\n", i);
+        for (int tries = 0; i % 50 == 0 && tries < 10; tries++)
+            log_flush();
+    }
+    assert_file("gathered", expected);
+    logger_stop();
+}
+
 static void strangers_write_little(void **state)
 {
     struct logger_setup setup = {.count = 1, .outputs = {file_output("strangers", LOG_INFO)}};
@@ -414,6 +432,7 @@ int main(void)
         cmocka_unit_test(changes_and_rotations),
         cmocka_unit_test(a_burst_into_small_files),
         cmocka_unit_test(repeats_are_counted),
+        cmocka_unit_test(gathered_lines_are_written),
         cmocka_unit_test(strangers_write_little),
         cmocka_unit_test(audit_records_outlast_an_output_that_stalls),
         cmocka_unit_test(a_full_disk),

@@ -10,6 +10,10 @@
 #include <stdatomic.h>
 
 #define FLUSH_MS 1000
+/* Waking the logger's thread costs more than a line does. So when more routine lines than this come in a second, each may wait
+ * GATHER_MS for the next ones. */
+#define ROUTINE_PER_SECOND 200U
+#define GATHER_MS 10U
 
 static struct {
     pthread_mutex_t mutex;
@@ -18,6 +22,9 @@ static struct {
     /* Under the mutex. */
     bool is_open;
     bool is_woken;
+    uint64_t second;        /* of the last routine line */
+    uint32_t routine_lines; /* in that second */
+    bool was_crowded;       /* the second before had more than ROUTINE_PER_SECOND */
     size_t filled;
     uint64_t lost;
     uint64_t taken; /* what `pushed` was at the last take */
@@ -80,22 +87,42 @@ static bool make_room(const struct log_entry *entry, size_t bytes)
     return true;
 }
 
+/* Under the mutex. Routine lines tell of connections that open and close in good order. */
+static bool may_wait(const struct log_entry *entry)
+{
+    uint64_t second = entry->time_us / 1000000U;
+
+    if (entry->category != LOG_CONNECTION || entry->level != LOG_INFO)
+        return false;
+    if (second != queue.second) {
+        queue.was_crowded = second == queue.second + 1 && queue.routine_lines > ROUTINE_PER_SECOND;
+        queue.second = second;
+        queue.routine_lines = 0;
+    }
+    return (++queue.routine_lines > ROUTINE_PER_SECOND || queue.was_crowded) &&
+           queue.filled < LOG_QUEUE_BYTES / 16;
+}
+
 bool log_queue_push(const struct log_entry *entry)
 {
     size_t bytes = LOG_ENTRY_HEAD + entry->len;
+    bool signals = false;
     bool is_open;
 
     pthread_mutex_lock(&queue.mutex);
     is_open = queue.is_open;
     if (is_open && make_room(entry, padded(bytes))) {
+        queue.is_woken |= !may_wait(entry);
+        signals = queue.is_woken || queue.filled == 0;
         memcpy(queue.filling + queue.filled, entry, bytes);
         queue.filled += padded(bytes);
         atomic_fetch_add(&queue.pushed, 1);
-        pthread_cond_signal(&queue.changed);
     } else if (is_open) {
         queue.lost++;
     }
     pthread_mutex_unlock(&queue.mutex);
+    if (signals)
+        pthread_cond_signal(&queue.changed);
     return is_open;
 }
 
@@ -112,6 +139,15 @@ static void wait_for_entries(unsigned ms)
     }
 }
 
+static void gather_routine_lines(void)
+{
+    uint64_t until_ns = clock_mono_ns() + GATHER_MS * 1000000ULL;
+    bool has_time = queue.filled > 0;
+
+    while (queue.is_open && !queue.is_woken && has_time)
+        has_time = thread_wait_until(&queue.changed, &queue.mutex, until_ns);
+}
+
 bool log_queue_take(struct log_batch *batch, unsigned ms)
 {
     char *bytes;
@@ -121,6 +157,7 @@ bool log_queue_take(struct log_batch *batch, unsigned ms)
     pthread_mutex_lock(&queue.mutex);
     atomic_store(&queue.written, queue.taken);
     wait_for_entries(ms);
+    gather_routine_lines();
     bytes = queue.filling;
     *batch = (struct log_batch){bytes, queue.filled, queue.lost};
     queue.filling = mem_resize(queue.writing, LOG_QUEUE_BYTES); /* it may have grown */
