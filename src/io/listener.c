@@ -10,6 +10,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -123,13 +124,19 @@ static void on_resume(struct timer *timer)
     watch(acceptor);
 }
 
+/* An accept in vain costs four system calls, and the kernel makes a socket for it. */
+static bool has_waiting_client(const struct listener *listener)
+{
+    return poll(&(struct pollfd){.fd = listener->fd, .events = POLLIN}, 1, 0) == 1;
+}
+
 static void on_acceptable(struct io_handler *handler, struct shard *shard, uint32_t events)
 {
     struct acceptor *acceptor = CONTAINER_OF(handler, struct acceptor, handler);
     struct listener *listener = acceptor->listener;
 
     (void)events;
-    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+    for (int i = 0; i < ACCEPTS_PER_TURN && (i == 0 || has_waiting_client(listener)); i++) {
         struct sockaddr_storage peer;
         int fd = descriptor_accept(listener->fd, DESCRIPTOR_CLIENT, SOCK_NONBLOCK, &peer);
         if (fd < 0) {

@@ -92,10 +92,11 @@ static struct transport *take_transport(struct stream *stream)
 
 /* ---- flow control ---- */
 
+/* Most pauses end before the client sends more, so epoll is told only when input does come (on_ready). */
 void stream_pause(struct stream *stream)
 {
     stream->is_paused = true;
-    update_watch(stream, stream->watched & ~(uint32_t)(EPOLLIN | EPOLLRDHUP));
+    update_watch(stream, stream->watched & ~(uint32_t)EPOLLRDHUP);
 }
 
 void stream_watch_end(struct stream *stream)
@@ -147,6 +148,8 @@ static void on_ready(struct io_handler *handler, struct shard *shard, uint32_t e
         return;
     if (stream->fd == -1)
         return;
+    if (UNLIKELY(stream->is_paused))
+        update_watch(stream, stream->watched & ~(uint32_t)EPOLLIN);
     if (!stream->is_paused || (events & EPOLLRDHUP))
         stream->events->readable(stream);
     else if (stream->peer_has_left && (events & (EPOLLHUP | EPOLLERR)))

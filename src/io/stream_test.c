@@ -287,6 +287,7 @@ static void a_paused_stream_is_not_read(void **state)
 
     pair_open(&pair);
     stream_pause(&pair.stream);
+    assert_int_equal(pair.stream.watched, EPOLLIN); /* A pause alone costs no system call. */
     assert_int_equal(send(pair.peer, "abc", 3, 0), 3);
     turn(&pair);
     assert_int_equal(readable_calls, 0);

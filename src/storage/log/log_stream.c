@@ -191,9 +191,11 @@ static void wake_writer(struct log *log)
 {
     if (!atomic_load_explicit(&log->is_sleeping, memory_order_seq_cst))
         return;
+    /* Once the mutex was free, the writer either waits or will see the part. A signal under the mutex would wake it only to
+     * block there, since its short time slices let it preempt this thread. */
     pthread_mutex_lock(&log->wake_mutex);
-    pthread_cond_signal(&log->wake);
     pthread_mutex_unlock(&log->wake_mutex);
+    pthread_cond_signal(&log->wake);
 }
 
 /* The log has parts in the order of these pushes. An effect of this part is shown only after its
