@@ -31,8 +31,8 @@ static void look_at_chunk(const struct sim *sim, const struct entries *entries,
             continue;
         out++;
         out_bytes += queue_out_bytes(message);
-        CHECK(sim, chunk->bodies && chunk->bodies[i] != 0, "%llu is out, and nobody knows where",
-              (unsigned long long)base + i);
+        CHECK(sim, chunk->bodies && *chunk_body(chunk, i) != 0,
+              "%llu is out, and nobody knows where", (unsigned long long)base + i);
     }
     CHECK(sim, live == chunk->live && live > 0, "chunk of %u, counted %u", live, chunk->live);
     CHECK(sim, out == chunk->out, "%u of a chunk are out, counted %u", out, chunk->out);

@@ -285,5 +285,5 @@ bool spill_write_some(struct sim *sim)
 bool spill_has(const struct queue *queue, uint64_t position)
 {
     const struct entry_chunk *chunk = chunk_at(queue, position);
-    return chunk && chunk->bodies && (chunk->bodies[position % ENTRIES_PER_CHUNK] & SPILLED);
+    return chunk && chunk->bodies && (*chunk_body(chunk, (uint32_t)position) & SPILLED);
 }

@@ -275,13 +275,13 @@ static bool matches(const struct route_cache *cache, const struct publication *p
 
 /* A route that is not cached counts so much in broker->work: it may cost as much as that many publishes. */
 #define ROUTE_WORK 15U
-/* The first message of an empty queue needs a chunk, and one of fresh memory costs a page fault. */
+/* A queue with more than a few messages needs a whole chunk, and one of fresh memory costs a page fault. */
 #define FRESH_CHUNK_WORK 80U
 
-/* Only a change of the route leads to another empty queue, so the path of a cached route need not look. */
+/* Only a change of the route leads to another such queue, so the path of a cached route need not look. */
 static void count_route(struct broker_shard *broker)
 {
-    size_t chunks = broker->queues.store.chunks.capacity;
+    size_t chunks = broker->queues.store.rests.capacity;
 
     broker->work += ROUTE_WORK;
     if (UNLIKELY(chunks > broker->chunks_in_work)) {

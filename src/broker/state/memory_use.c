@@ -129,13 +129,13 @@ static void count_spare(struct broker_shard *broker)
 {
     const struct shard *shard = broker->shard;
     const struct queue_host *queues = &broker->queues;
-    uint64_t spare = (uint64_t)shard->blocks.free_receive_count * BLOCK_RECEIVE_BYTES +
-                     shard->blocks.free_large_bytes + pool_spare_bytes(&shard->carries) +
-                     pool_spare_bytes(&shard->stream_pools.chunks) +
-                     pool_spare_bytes(&shard->stream_pools.rings) +
-                     pool_spare_bytes(&queues->store.chunks) +
-                     pool_spare_bytes(&queues->store.pages) +
-                     pool_spare_bytes(&queues->descriptors) + pool_spare_bytes(&queues->consumers);
+    uint64_t spare =
+        (uint64_t)shard->blocks.free_receive_count * BLOCK_RECEIVE_BYTES +
+        shard->blocks.free_large_bytes + pool_spare_bytes(&shard->carries) +
+        pool_spare_bytes(&shard->stream_pools.chunks) +
+        pool_spare_bytes(&shard->stream_pools.rings) + pool_spare_bytes(&queues->store.chunks) +
+        pool_spare_bytes(&queues->store.rests) + pool_spare_bytes(&queues->store.pages) +
+        pool_spare_bytes(&queues->descriptors) + pool_spare_bytes(&queues->consumers);
 
     if (shard->id == CATALOG_SHARD)
         spare += reclaim_spare_bytes(broker->node->reclaim);

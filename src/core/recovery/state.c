@@ -311,8 +311,8 @@ static struct entry_bits redelivered_in(const struct lane *lane, uint64_t first)
 
     if (page)
         return page->redelivered;
-    for (uint32_t i = chunk->first; i < ENTRIES_PER_CHUNK; i++)
-        if (chunk->messages[i].flags & MESSAGE_REDELIVERED)
+    for (uint32_t i = chunk->first; i < ENTRIES_PER_CHUNK && first + i < lane->entries.tail; i++)
+        if (chunk_message(chunk, i)->flags & MESSAGE_REDELIVERED)
             bits_set(&redelivered, i);
     return redelivered;
 }

@@ -85,7 +85,7 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk)
     bool goes_on = true;
 
     for (uint64_t p = base + chunk->first; p < end && goes_on; p++) {
-        struct message *message = &chunk->messages[p - base];
+        struct message *message = chunk_message(chunk, (uint32_t)(p - base));
         if (message->state != MESSAGE_READY || message->expires_ms == 0)
             continue;
         if (is_expired(lane, message))

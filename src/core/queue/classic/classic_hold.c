@@ -142,7 +142,7 @@ static void release_in_chunk(struct lane *lane, struct entry_chunk *chunk,
     uint64_t base = chunk->number * ENTRIES_PER_CHUNK;
 
     for (uint32_t i = bits_next(entries, 0); i < ENTRIES_PER_CHUNK; i = bits_next(entries, i + 1)) {
-        struct message *message = &chunk->messages[i];
+        struct message *message = chunk_message(chunk, i);
         message->state = MESSAGE_READY;
         lane->ready_bytes += message->body_bytes;
         if (message->expires_ms != 0)

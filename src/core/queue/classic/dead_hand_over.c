@@ -61,7 +61,7 @@ static struct entry_bits missing_bytes(const struct entry_chunk *chunk, uint64_t
     uint64_t bytes = 0;
 
     for (; i < end && bytes < LOAD_AHEAD_BYTES; i++) {
-        const struct message *message = &chunk->messages[i];
+        const struct message *message = chunk_message(chunk, i);
         if (message->state != MESSAGE_UNACKED)
             continue;
         bytes += queue_out_bytes(message);

@@ -44,7 +44,7 @@ struct storing {
 static void store_message(struct lane *lane, uint64_t position, struct message *message)
 {
     struct queue_host *host = lane->host;
-    struct entry_chunk *chunk = entry_chunk_of(message, position);
+    struct entry_chunk *chunk = entry_chunk_of(&lane->entries, position);
     struct queue_identity identity = identity_of(lane);
 
     if (lane->sequence == 0) /* A checkpoint leaves out a lane that never had a command. */

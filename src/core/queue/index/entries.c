@@ -15,11 +15,14 @@
  * places for each of its chunks. A place in the table takes three times as much as one in the
  * ring. */
 #define RING_SPARSE 8U
+#define REST_BYTES (ENTRIES_PER_CHUNK * sizeof(struct message))
+#define BODIES_BYTES (ENTRIES_PER_CHUNK * sizeof(uint64_t))
 
 void entry_store_init(struct entry_store *store, struct timer_wheel *timers)
 {
     *store = (struct entry_store){.timers = timers};
-    pool_init(&store->chunks, sizeof(struct entry_chunk), 16);
+    pool_init(&store->chunks, sizeof(struct entry_chunk), 64);
+    pool_init(&store->rests, REST_BYTES, 16);
     pool_init(&store->pages, sizeof(struct entry_page), 256);
     list_init(&store->resident);
 }
@@ -27,6 +30,7 @@ void entry_store_init(struct entry_store *store, struct timer_wheel *timers)
 void entry_store_fini(struct entry_store *store)
 {
     pool_fini(&store->chunks);
+    pool_fini(&store->rests);
     pool_fini(&store->pages);
 }
 
@@ -221,7 +225,7 @@ static void remove_chunk(struct entries *entries, struct entry_store *store, uin
 /* ---- chunks in memory ---- */
 
 static struct entry_chunk *new_chunk(struct entries *entries, struct entry_store *store,
-                                     uint64_t number)
+                                     uint64_t number, uint32_t first)
 {
     struct entry_chunk *chunk = pool_take(&store->chunks);
 
@@ -237,11 +241,26 @@ static struct entry_chunk *new_chunk(struct entries *entries, struct entry_store
     chunk->bytes = 0;
     chunk->expected = (struct entry_bits){0};
     chunk->live = 0;
-    chunk->first = 0;
+    chunk->first = first;
+    chunk->rest_from = first + CHUNK_INLINE_ENTRIES;
+    chunk->rest = NULL;
     chunk->bodies = NULL;
     chunk->holds = NULL;
     put_chunk(entries, number, chunk, NULL);
     return chunk;
+}
+
+uint64_t chunk_memory_bytes(const struct entry_chunk *chunk)
+{
+    if (!chunk->rest)
+        return sizeof *chunk;
+    return sizeof *chunk + REST_BYTES + (chunk->bodies ? BODIES_BYTES : 0);
+}
+
+static void forget_room(struct entries *entries)
+{
+    entries->room = entries->room_end = NULL;
+    entries->filling = NULL;
 }
 
 static void free_chunk(struct entry_store *store, struct entry_chunk *chunk)
@@ -250,30 +269,68 @@ static void free_chunk(struct entry_store *store, struct entry_chunk *chunk)
     list_remove(&chunk->resident);
     timer_stop(store->timers, &chunk->expiry);
     holds_free(chunk->holds, store);
-    if (chunk->bodies)
-        store->bodies_bytes -= ENTRIES_PER_CHUNK * sizeof *chunk->bodies;
-    mem_free(chunk->bodies);
+    if (chunk == chunk->owner->filling)
+        forget_room(chunk->owner);
+    if (chunk->rest) {
+        store->bodies_bytes -= chunk->bodies ? BODIES_BYTES : 0;
+        mem_free(chunk->bodies);
+        pool_give(&store->rests, chunk->rest);
+    }
     pool_give(&store->chunks, chunk);
 }
 
-COLD struct entry_chunk *entries_add_chunk(struct entries *entries, struct entry_store *store)
+static struct entry_chunk *add_chunk(struct entries *entries, struct entry_store *store)
 {
     uint64_t number = chunk_number(entries->tail);
-    struct entry_chunk *chunk;
 
     if (entries->head == entries->tail)
         entries->head = number * ENTRIES_PER_CHUNK;
     make_room(entries, store, number);
-    chunk = new_chunk(entries, store, number);
-    chunk->first = (uint32_t)(entries->tail % ENTRIES_PER_CHUNK);
-    return chunk;
+    return new_chunk(entries, store, number, (uint32_t)(entries->tail % ENTRIES_PER_CHUNK));
 }
 
-COLD uint64_t *entries_add_bodies(struct entry_store *store, struct entry_chunk *chunk)
+void entries_add_bodies(struct entry_store *store, struct entry_chunk *chunk)
 {
-    chunk->bodies = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *chunk->bodies);
-    store->bodies_bytes += ENTRIES_PER_CHUNK * sizeof *chunk->bodies;
-    return chunk->bodies;
+    if (!chunk->rest) {
+        chunk->bodies = memset(chunk->inline_bodies, 0, sizeof chunk->inline_bodies);
+        chunk->body_mask = CHUNK_INLINE_ENTRIES - 1;
+        return;
+    }
+    chunk->bodies = mem_alloc_zero(BODIES_BYTES);
+    chunk->body_mask = ENTRIES_PER_CHUNK - 1;
+    store->bodies_bytes += BODIES_BYTES;
+}
+
+/* Returns the place for the entry at `index`, and adds the chunk's `rest` if the place is there. */
+static struct message *reserve_entry(struct entry_store *store, struct entry_chunk *chunk,
+                                     uint32_t index)
+{
+    if (index < chunk->rest_from || chunk->rest)
+        return chunk_message(chunk, index);
+    chunk->rest = pool_take(&store->rests);
+    if (chunk->bodies) {
+        entries_add_bodies(store, chunk);
+        for (uint32_t i = chunk->first; i < chunk->rest_from; i++)
+            *chunk_body(chunk, i) = chunk->inline_bodies[i % CHUNK_INLINE_ENTRIES];
+    }
+    return chunk_message(chunk, index);
+}
+
+void entries_find_room(struct entries *entries, struct entry_store *store)
+{
+    uint32_t index = (uint32_t)(entries->tail % ENTRIES_PER_CHUNK);
+    struct entry_chunk *chunk = NULL;
+    uint32_t end = ENTRIES_PER_CHUNK;
+
+    if (entries->ring_capacity && index != 0)
+        chunk = *entries_slot(entries, entries->tail);
+    if (!chunk)
+        chunk = add_chunk(entries, store);
+    if (index < chunk->rest_from)
+        end = MIN(end, chunk->rest_from);
+    entries->filling = chunk;
+    entries->room = reserve_entry(store, chunk, index);
+    entries->room_end = entries->room + (end - index);
 }
 
 /* Even the chunk that is being filled is freed. There are many idle queues, so an empty one should
@@ -290,6 +347,7 @@ void entries_skip_to(struct entries *entries, struct entry_store *store, uint64_
     struct entry_chunk *chunk = NULL;
 
     BUG_ON(position < entries->tail, "entries go back");
+    forget_room(entries);
     if (entries->head == entries->tail) {
         entries->head = position;
         entries->tail = position;
@@ -299,7 +357,8 @@ void entries_skip_to(struct entries *entries, struct entry_store *store, uint64_
         chunk = entries_chunk(entries, entries->tail - 1);
     while (entries->tail < position && entries->tail % ENTRIES_PER_CHUNK != 0) {
         if (chunk)
-            chunk->messages[entries->tail % ENTRIES_PER_CHUNK].state = MESSAGE_GONE;
+            reserve_entry(store, chunk, (uint32_t)(entries->tail % ENTRIES_PER_CHUNK))->state =
+                MESSAGE_GONE;
         entries->tail++;
     }
     /* The ring always spans up to the chunk of the tail, so that no two chunks share a place. */
@@ -319,7 +378,7 @@ static uint32_t next_in_chunk(const struct old_chunk *at, uint32_t index, uint64
     if (!at->chunk)
         return at->page ? bits_next(&at->page->live, index) : ENTRIES_PER_CHUNK;
     for (index = MAX(index, at->chunk->first); index < end; index++)
-        if (at->chunk->messages[index].state != MESSAGE_GONE)
+        if (chunk_message(at->chunk, index)->state != MESSAGE_GONE)
             break;
     return index;
 }
@@ -406,13 +465,13 @@ struct entry_chunk *entries_unset_page(struct entries *entries, struct entry_sto
                                        uint64_t number)
 {
     struct entry_page *page = entries_page(entries, number * ENTRIES_PER_CHUNK);
-    struct entry_chunk *chunk = new_chunk(entries, store, number);
+    struct entry_chunk *chunk = new_chunk(entries, store, number, 0);
 
     chunk->holds = page->holds;
     page->holds = NULL;
     free_page(entries, store, page);
     for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
-        chunk->messages[i].state = MESSAGE_GONE;
+        reserve_entry(store, chunk, i)->state = MESSAGE_GONE;
     return chunk;
 }
 

@@ -15,7 +15,10 @@
 #include "core/queue/index/return_counts.h"
 #include "io/timer.h"
 
-/* A chunk in memory. */
+/* Many queues have very few messages, so a chunk has room for only so many in itself. It must be a power of two. */
+#define CHUNK_INLINE_ENTRIES 4U
+
+/* A chunk in memory. Entries never move: the first ones stay inline when the array for the rest is added. */
 struct entry_chunk {
     struct list resident;       /* in entry_store.resident */
     struct timer expiry;        /* when to look for what has expired (expiry.h) */
@@ -29,11 +32,36 @@ struct entry_chunk {
     struct entry_bits expected; /* entries whose bytes were requested (load.h) */
     uint32_t live;              /* entries that are not MESSAGE_GONE */
     uint32_t first; /* entries before this index never were: the chunk was begun in the middle */
-    /* Heap: the records of the bodies, 0 for a body that is only in memory. NULL: all are. */
+    uint32_t rest_from; /* first + CHUNK_INLINE_ENTRIES */
+    uint32_t body_mask; /* the length of `bodies`, minus 1 */
+    /* It has ENTRIES_PER_CHUNK places, and is NULL while the tail has not passed `rest_from`. */
+    struct message *rest;
+    /* The records of the bodies, 0 for a body that is only in memory. NULL: all are. It is on the heap if the chunk has `rest`,
+     * and otherwise points at `inline_bodies`. */
     uint64_t *bodies;
     struct holds *holds; /* until when some of them are held back; NULL: none is */
-    struct message messages[ENTRIES_PER_CHUNK];
+    struct message inline_entries[CHUNK_INLINE_ENTRIES];
+    uint64_t inline_bodies[CHUNK_INLINE_ENTRIES];
 };
+
+/* The entry at `index`, which is at least chunk->first and lies before the tail. */
+static inline struct message *chunk_message(const struct entry_chunk *chunk, uint32_t index)
+{
+    DEBUG_BUG_ON(index < chunk->first || (index >= chunk->rest_from && !chunk->rest),
+                 "a chunk has no entry %u", index);
+    if (LIKELY(index >= chunk->rest_from))
+        return &chunk->rest[index];
+    return (struct message *)(uintptr_t)&chunk->inline_entries[index - chunk->first];
+}
+
+/* The record with the body of that entry. The chunk must have `bodies`. */
+static inline uint64_t *chunk_body(const struct entry_chunk *chunk, uint32_t index)
+{
+    return &chunk->bodies[index & chunk->body_mask];
+}
+
+/* The memory of the chunk and its arrays. */
+uint64_t chunk_memory_bytes(const struct entry_chunk *chunk);
 
 /* The entries of one queue. Position p is in chunk p / ENTRIES_PER_CHUNK, which is in memory or is
  * a page in the log with a small descriptor here. A chunk is freed as soon as none of its entries
@@ -54,6 +82,10 @@ struct entry_chunk {
 struct entries {
     uint64_t head;
     uint64_t tail;
+    /* The next entries go to [room, room_end) of the chunk `filling`. If the two are equal, entries_push looks for room. */
+    struct message *room;
+    struct message *room_end;
+    struct entry_chunk *filling;
     struct entry_chunk **ring;
     struct entry_page **pages;     /* of the same capacity; NULL while there was never a page */
     uint32_t ring_capacity;        /* power of two, 0 when never used */
@@ -68,6 +100,7 @@ struct entries {
 /* Memory for the chunks and pages of all queues of a shard. Owner: the host. */
 struct entry_store {
     struct pool chunks;   /* struct entry_chunk */
+    struct pool rests;    /* entry_chunk.rest */
     struct pool pages;    /* struct entry_page */
     struct list resident; /* chunks in memory, oldest first */
     struct timer_wheel *timers;
@@ -77,7 +110,7 @@ struct entry_store {
     uint64_t holds_bytes;   /* memory of all holds */
     uint64_t expiry_bytes;  /* memory of all page_expiry */
     uint64_t index_bytes;   /* memory of all rings and tables of old chunks */
-    uint64_t bodies_bytes;  /* memory of all entry_chunk.bodies */
+    uint64_t bodies_bytes;  /* memory of all entry_chunk.bodies on the heap */
     uint64_t returns_bytes; /* memory of all entries.returns, entries.keys, and keys of exchanges */
 };
 
@@ -85,8 +118,8 @@ struct entry_store {
 void entry_store_init(struct entry_store *store, struct timer_wheel *timers);
 void entry_store_fini(struct entry_store *store);
 
-/* For entries_push: begin the chunk of the tail. */
-struct entry_chunk *entries_add_chunk(struct entries *entries, struct entry_store *store);
+/* For entries_push: sets `room`, and begins or extends the chunk of the tail if that is needed. */
+void entries_find_room(struct entries *entries, struct entry_store *store);
 /* For entries_drop: the chunk of `position` has no live entry left. */
 void entries_free_chunk(struct entries *entries, struct entry_store *store, uint64_t position);
 
@@ -129,10 +162,12 @@ static inline struct entry_chunk *entries_chunk(const struct entries *entries, u
     return *entries_slot(entries, position);
 }
 
-/* The chunk of an entry in memory, without a search. */
-static inline struct entry_chunk *entry_chunk_of(const struct message *entry, uint64_t position)
+/* The chunk of a live entry in memory. */
+static inline struct entry_chunk *entry_chunk_of(const struct entries *entries, uint64_t position)
 {
-    return CONTAINER_OF(entry - position % ENTRIES_PER_CHUNK, struct entry_chunk, messages);
+    if (UNLIKELY(position < entries->head))
+        return entries_old_chunk(entries, position);
+    return *entries_slot(entries, position);
 }
 
 /* Append an entry (copied). Returns its position. This and entries_drop are inline, since they run
@@ -140,17 +175,12 @@ static inline struct entry_chunk *entry_chunk_of(const struct message *entry, ui
 static inline uint64_t entries_push(struct entries *entries, struct entry_store *store,
                                     const struct message *message)
 {
-    struct entry_chunk *chunk = NULL;
-    uint32_t index = (uint32_t)(entries->tail % ENTRIES_PER_CHUNK);
-
-    if (entries->ring_capacity && index != 0)
-        chunk = *entries_slot(entries, entries->tail);
-    if (UNLIKELY(!chunk))
-        chunk = entries_add_chunk(entries, store);
-    chunk->messages[index] = *message;
-    chunk->live++;
+    if (UNLIKELY(entries->room == entries->room_end))
+        entries_find_room(entries, store);
+    *entries->room++ = *message;
+    entries->filling->live++;
     if (UNLIKELY(entries->gauge != NULL))
-        entries_count_in(chunk, message);
+        entries_count_in(entries->filling, message);
     return entries->tail++;
 }
 
@@ -159,24 +189,27 @@ static inline uint64_t entries_push(struct entries *entries, struct entry_store 
 static inline struct message *entries_at(const struct entries *entries, uint64_t position)
 {
     struct entry_chunk *chunk = entries_chunk(entries, position);
+    uint32_t index = (uint32_t)(position % ENTRIES_PER_CHUNK);
     struct message *message;
-    if (!chunk || position % ENTRIES_PER_CHUNK < chunk->first)
+
+    /* The test of `rest_from` is the one that chunk_message makes, so most entries need only one. */
+    if (!chunk || (UNLIKELY(index < chunk->rest_from) && index < chunk->first))
         return NULL;
-    message = &chunk->messages[position % ENTRIES_PER_CHUNK];
+    message = chunk_message(chunk, index);
     return message->state == MESSAGE_GONE ? NULL : message;
 }
 
 /* Remove the live `entry` at `position`. The caller has released its bytes. */
 static inline void entries_drop(struct entries *entries, struct entry_store *store,
-                                uint64_t position, const struct message *entry)
+                                uint64_t position, struct message *entry)
 {
-    struct entry_chunk *chunk = entry_chunk_of(entry, position);
+    struct entry_chunk *chunk = entry_chunk_of(entries, position);
 
-    DEBUG_BUG_ON(chunk != entries_chunk(entries, position) || chunk->live == 0,
+    DEBUG_BUG_ON(entry != entries_at(entries, position) || chunk->live == 0,
                  "entry %llu dropped twice", (unsigned long long)position);
     if (UNLIKELY(entries->gauge != NULL))
         entries_count_out(chunk, entry);
-    chunk->messages[position % ENTRIES_PER_CHUNK].state = MESSAGE_GONE;
+    entry->state = MESSAGE_GONE;
     if (UNLIKELY(--chunk->live == 0))
         entries_free_chunk(entries, store, position);
 }
@@ -186,18 +219,20 @@ static inline void entries_drop(struct entries *entries, struct entry_store *sto
 static inline uint64_t entries_body(const struct entries *entries, uint64_t position)
 {
     const struct entry_chunk *chunk = entries_chunk(entries, position);
-    return chunk->bodies ? chunk->bodies[position % ENTRIES_PER_CHUNK] : 0;
+    return chunk->bodies ? *chunk_body(chunk, (uint32_t)position) : 0;
 }
 
 /* For entries_set_body: the first body of a chunk. */
-uint64_t *entries_add_bodies(struct entry_store *store, struct entry_chunk *chunk);
+void entries_add_bodies(struct entry_store *store, struct entry_chunk *chunk);
 
 static inline void entries_set_body(const struct entries *entries, struct entry_store *store,
                                     uint64_t position, uint64_t id)
 {
-    struct entry_chunk *chunk = entries_chunk(entries, position);
-    uint64_t *bodies = LIKELY(chunk->bodies) ? chunk->bodies : entries_add_bodies(store, chunk);
-    bodies[position % ENTRIES_PER_CHUNK] = id;
+    struct entry_chunk *chunk = entry_chunk_of(entries, position);
+
+    if (UNLIKELY(!chunk->bodies))
+        entries_add_bodies(store, chunk);
+    *chunk_body(chunk, (uint32_t)position) = id;
 }
 
 /* Note how often the live entry at `position` came back. It is forgotten with the chunk. */

@@ -36,8 +36,8 @@ uint64_t entries_sum_chunk(struct entry_chunk *chunk)
 
     chunk->bytes = 0;
     for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
-        if (chunk->messages[i].state != MESSAGE_GONE)
-            chunk->bytes += entry_bytes(&chunk->messages[i]);
+        if (chunk_message(chunk, i)->state != MESSAGE_GONE)
+            chunk->bytes += entry_bytes(chunk_message(chunk, i));
     return chunk->bytes;
 }
 

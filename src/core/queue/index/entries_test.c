@@ -36,6 +36,7 @@ static void end(struct fixture *f)
 {
     (void)entries_fini(&f->entries, &f->store);
     assert_int_equal(in_use(f), 0);
+    assert_int_equal(f->store.rests.in_use + f->store.bodies_bytes, 0);
     assert_int_equal(f->store.index_bytes, 0);
     assert_true(list_is_empty(&f->store.resident));
     entry_store_fini(&f->store);
@@ -88,7 +89,7 @@ static void turn(struct fixture *f, uint64_t position)
     chunk = entries_unset_page(&f->entries, &f->store, base / ENTRIES_PER_CHUNK);
     for (uint32_t i = bits_next(&page.live, 0); i < ENTRIES_PER_CHUNK;
          i = bits_next(&page.live, i + 1)) {
-        chunk->messages[i] =
+        *chunk_message(chunk, i) =
             (struct message){.offset = (uint32_t)(base + i), .state = MESSAGE_READY};
         chunk->live++;
     }
@@ -397,6 +398,33 @@ static void bytes_of_a_page_add_up(void **state)
     assert_int_equal(page.body_bytes, 0);
 }
 
+/* Wherever a chunk begins, its first entries take little memory, and keep their places and records when more follow. */
+static void few_entries_need_no_whole_chunk(void **state)
+{
+    for (uint64_t first = 0; first < ENTRIES_PER_CHUNK; first++) {
+        const struct message *places[3 * CHUNK_INLINE_ENTRIES];
+        struct fixture f;
+
+        begin(&f);
+        entries_skip_to(&f.entries, &f.store, first);
+        f.tail = first;
+        for (uint32_t i = 0; i < ARRAY_LEN(places); i++) {
+            push(&f);
+            places[i] = entries_at(&f.entries, first + i);
+            if (i % 3 != 0)
+                entries_set_body(&f.entries, &f.store, first + i, i);
+            if (i < CHUNK_INLINE_ENTRIES)
+                assert_true(chunk_memory_bytes(entries_chunk(&f.entries, first + i)) <= 384);
+            for (uint32_t k = 0; k <= i; k++) {
+                assert_entry(&f, first + k);
+                assert_ptr_equal(entries_at(&f.entries, first + k), places[k]);
+                assert_int_equal(entries_body(&f.entries, first + k), k % 3 != 0 ? k : 0);
+            }
+        }
+        end(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -409,6 +437,7 @@ int main(void)
         cmocka_unit_test(random_use_agrees_with_an_array),
         cmocka_unit_test(passing_over_positions_leaves_no_stale_chunk),
         cmocka_unit_test(returned_positions_come_lowest_first),
+        cmocka_unit_test(few_entries_need_no_whole_chunk),
         cmocka_unit_test(bits_of_ranges),
         cmocka_unit_test(bytes_of_a_page_add_up),
     };

@@ -9,8 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* 4 KiB of entries: 10,000 queues with one message each take 40 MB, and a chunk is allocated only
- * once per 128 messages. */
+/* These entries take 4 KiB, which a busy queue allocates only once per 128 messages. */
 #define ENTRIES_PER_CHUNK 128U
 
 /* The place behind all that a page or chunk has. */

@@ -153,8 +153,8 @@ static struct entry_bits counted_in_chunk(const struct lane *lane, uint64_t firs
             bits_set(&counted, i);
     for (uint32_t i = chunk ? chunk->first : ENTRIES_PER_CHUNK;
          i < ENTRIES_PER_CHUNK && first + i < MIN(lane->entries.tail, lane->deferred_from); i++)
-        if (chunk->messages[i].state == MESSAGE_UNACKED &&
-            is_entry_counted(lane, &chunk->messages[i]))
+        if (chunk_message(chunk, i)->state == MESSAGE_UNACKED &&
+            is_entry_counted(lane, chunk_message(chunk, i)))
             bits_set(&counted, i);
     counted = bits_without(&counted, &held);
     return bits_without(&counted, &retired);

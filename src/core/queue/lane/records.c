@@ -28,9 +28,9 @@ void flush_gone(struct lane *lane, struct gone_run *run)
     run->count = 0;
 }
 
-void note_out_gone(uint64_t position, const struct message *message)
+void note_out_gone(const struct lane *lane, uint64_t position, const struct message *message)
 {
-    struct entry_chunk *chunk = entry_chunk_of(message, position);
+    struct entry_chunk *chunk = entry_chunk_of(&lane->entries, position);
 
     chunk->out--;
     chunk->out_bytes -= MIN(chunk->out_bytes, queue_out_bytes(message));

@@ -116,16 +116,16 @@ void lane_set_returns(struct lane *lane, uint64_t position, uint32_t returns);
 /* ---- entries ---- */
 
 /* A message without bytes is dropped: correct the sums of its chunk. */
-void note_out_gone(uint64_t position, const struct message *message);
+void note_out_gone(const struct lane *lane, uint64_t position, const struct message *message);
 
 /* A message is dropped. If the spill has its body, tell the spill's cleaner. */
 void note_spilled_gone(struct lane *lane, uint64_t position);
 
 /* Remove an entry and release its bytes. */
-static inline void drop_entry(struct lane *lane, uint64_t position, const struct message *message)
+static inline void drop_entry(struct lane *lane, uint64_t position, struct message *message)
 {
     if (UNLIKELY(message->flags & MESSAGE_OUT))
-        note_out_gone(position, message);
+        note_out_gone(lane, position, message);
     if (UNLIKELY(lane->host->spill != NULL) && !is_kept(lane, message))
         note_spilled_gone(lane, position);
     message_unref(lane->host->shard, &lane->host->descriptors, message);

@@ -72,6 +72,7 @@ uint64_t queue_host_page_bytes(const struct queue_host *host)
 uint64_t queue_host_bytes(const struct queue_host *host)
 {
     return host->store.chunks.in_use * host->store.chunks.object_bytes + host->store.bodies_bytes +
-           queue_host_page_bytes(host) + host->descriptors.in_use * host->descriptors.object_bytes +
+           host->store.rests.in_use * host->store.rests.object_bytes + queue_host_page_bytes(host) +
+           host->descriptors.in_use * host->descriptors.object_bytes +
            host->consumers.in_use * host->consumers.object_bytes;
 }

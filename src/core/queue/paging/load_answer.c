@@ -135,11 +135,11 @@ static void install_page(struct lane *lane, const struct load_request *load)
     struct entry_chunk *chunk =
         entries_unset_page(&lane->entries, &lane->host->store, load->number);
 
-    (void)entries_add_bodies(&lane->host->store, chunk);
+    entries_add_bodies(&lane->host->store, chunk);
     lane->ready_bytes -= page_ready_bytes(&page);
     for (uint32_t i = bits_next(&page.live, 0); i < ENTRIES_PER_CHUNK;
          i = bits_next(&page.live, i + 1)) {
-        struct message *message = &chunk->messages[i];
+        struct message *message = chunk_message(chunk, i);
         *message = (struct message){
             .flags = MESSAGE_OUT,
             .length = entries[i].image_len,
@@ -157,7 +157,7 @@ static void install_page(struct lane *lane, const struct load_request *load)
             if (message->expires_ms != 0)
                 start_entry_expiry(lane, base + i, message->expires_ms);
         }
-        chunk->bodies[i] = entries[i].body;
+        *chunk_body(chunk, i) = entries[i].body;
         chunk->out_bytes += queue_out_bytes(message);
         chunk->live++;
     }
@@ -206,10 +206,11 @@ static void page_arrived(struct lane *lane, const struct load_request *load)
  * answer will do. */
 static inline struct message *entry_expecting_bytes(struct entry_chunk *chunk, uint32_t index)
 {
-    struct message *message = &chunk->messages[index];
+    struct message *message;
 
     if (!bits_has(&chunk->expected, index))
         return NULL;
+    message = chunk_message(chunk, index);
     return message->state != MESSAGE_GONE && (message->flags & MESSAGE_OUT) ? message : NULL;
 }
 

@@ -81,7 +81,7 @@ void load_page(struct lane *lane, struct entry_page *page, uint64_t number, uint
 
 static bool is_wanted(const struct entry_chunk *chunk, uint32_t i)
 {
-    return (chunk->messages[i].flags & MESSAGE_OUT) && !bits_has(&chunk->expected, i);
+    return (chunk_message(chunk, i)->flags & MESSAGE_OUT) && !bits_has(&chunk->expected, i);
 }
 
 /* The entries [*from, *to) of the chunk were written; others were not. */
@@ -124,9 +124,9 @@ static struct load_request *new_bodies(struct lane *lane, uint64_t number, bool 
 static void request_body(struct lane *lane, struct entry_chunk *chunk, uint32_t i,
                          struct open_requests *open)
 {
-    int home = (chunk->bodies[i] & SPILLED) != 0;
+    int home = (*chunk_body(chunk, i) & SPILLED) != 0;
     struct load_request *load = open->loads[home];
-    uint32_t length = chunk->messages[i].length;
+    uint32_t length = chunk_message(chunk, i)->length;
 
     if (load && open->bytes[home] >= LOAD_BYTES) {
         submit_bodies(lane, load);
@@ -144,9 +144,9 @@ static void request_body(struct lane *lane, struct entry_chunk *chunk, uint32_t 
         .index = (uint8_t)i,
     };
     load->block_bytes += length;
-    load_add(load, chunk->bodies[i]);
+    load_add(load, *chunk_body(chunk, i));
     bits_set(&chunk->expected, i);
-    open->bytes[home] += queue_out_bytes(&chunk->messages[i]);
+    open->bytes[home] += queue_out_bytes(chunk_message(chunk, i));
 }
 
 static void submit_open(struct lane *lane, const struct open_requests *open)
@@ -182,9 +182,9 @@ uint64_t load_bodies(struct lane *lane, struct entry_chunk *chunk, uint64_t budg
     uint32_t to;
 
     for (used_range(lane, chunk, &i, &to); i < to && ahead < budget; i++) {
-        if (chunk->messages[i].state != MESSAGE_READY)
+        if (chunk_message(chunk, i)->state != MESSAGE_READY)
             continue;
-        ahead += queue_out_bytes(&chunk->messages[i]);
+        ahead += queue_out_bytes(chunk_message(chunk, i));
         if (is_wanted(chunk, i))
             request_body(lane, chunk, i, &open);
     }

@@ -60,12 +60,10 @@ static void add_chunk(struct queue_measure *measure, const struct queue *queue,
 {
     uint64_t filled = chunk->owner->tail - chunk->number * ENTRIES_PER_CHUNK;
 
-    measure->memory += sizeof *chunk;
-    if (chunk->bodies)
-        measure->memory += ENTRIES_PER_CHUNK * sizeof *chunk->bodies;
+    measure->memory += chunk_memory_bytes(chunk);
     for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
-        if (chunk->messages[i].state != MESSAGE_GONE && !bits_has(retired, i))
-            add_entry(measure, queue, &chunk->messages[i]);
+        if (chunk_message(chunk, i)->state != MESSAGE_GONE && !bits_has(retired, i))
+            add_entry(measure, queue, chunk_message(chunk, i));
 }
 
 static void add_page(struct queue_measure *measure, const struct entry_page *page)
@@ -98,10 +96,10 @@ static struct entry_bits ready_bits(const struct entries *entries, uint64_t posi
         return bits_without(&page->live, &page->unacked);
     chunk = entries_chunk(entries, position);
     for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++) {
-        if (chunk->messages[i].state != MESSAGE_READY)
+        if (chunk_message(chunk, i)->state != MESSAGE_READY)
             continue;
         bits_set(&ready, i);
-        if (chunk->messages[i].flags & MESSAGE_REDELIVERED)
+        if (chunk_message(chunk, i)->flags & MESSAGE_REDELIVERED)
             bits_set(marked, i);
     }
     return ready;

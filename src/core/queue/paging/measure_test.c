@@ -36,7 +36,7 @@ static void test_sums(void **state)
     assert_int_equal(all.bytes_in_memory, 300 * 50);
     assert_int_equal(all.persistent, 300);
     assert_int_equal(all.persistent_bytes, 300 * 50);
-    assert_true(all.memory > 300 * 50 + 3 * sizeof(struct entry_chunk));
+    assert_true(all.memory > 300 * 50 + 3 * sizeof(struct message[ENTRIES_PER_CHUNK]));
     consumer_cancel(fake.consumer);
     page_out(&p); /* two pages, and the chunk that is still being filled */
     assert_counts(&p, 170, 130, 2);
@@ -46,7 +46,7 @@ static void test_sums(void **state)
     assert_int_equal(all.persistent, 300);
     assert_int_equal(all.persistent_bytes, 300 * 50);
     assert_int_equal(all.ready_in_memory + all.unacked_in_memory + all.bytes_in_memory, 0);
-    assert_true(all.memory < 2 * sizeof(struct entry_chunk));
+    assert_true(all.memory < 2 * sizeof(struct message[ENTRIES_PER_CHUNK]));
     (void)settle_all(&p, &fake, 0, 130, QUEUE_SETTLE_ACK);
     end(&p);
 }

@@ -34,7 +34,7 @@ static uint32_t used_entries(const struct entry_chunk *chunk)
 
 static bool is_live(const struct entry_chunk *chunk, uint32_t i)
 {
-    return i >= chunk->first && chunk->messages[i].state != MESSAGE_GONE;
+    return i >= chunk->first && chunk_message(chunk, i)->state != MESSAGE_GONE;
 }
 
 /* Make sure that the log or the spill has the body of entry `i`. `*span` as in record.h. False: it
@@ -42,16 +42,16 @@ static bool is_live(const struct entry_chunk *chunk, uint32_t i)
 static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint32_t i,
                         uint32_t *span)
 {
-    if (chunk->bodies && chunk->bodies[i] != 0) {
-        *span = record_span(&chunk->messages[i], chunk->bodies[i] & ~SPILLED);
+    if (chunk->bodies && *chunk_body(chunk, i) != 0) {
+        *span = record_span(chunk_message(chunk, i), *chunk_body(chunk, i) & ~SPILLED);
         return true;
     }
     if (!host->spill)
         return false;
     if (!chunk->bodies)
-        (void)entries_add_bodies(&host->store, chunk);
+        entries_add_bodies(&host->store, chunk);
     lane_of(chunk->owner)->queue->stats.disk_writes++;
-    chunk->bodies[i] = stage_spill(host->spill, &chunk->messages[i], span);
+    *chunk_body(chunk, i) = stage_spill(host->spill, chunk_message(chunk, i), span);
     return true;
 }
 
@@ -77,7 +77,7 @@ static uint64_t drop_bytes(struct queue_host *host, struct entry_chunk *chunk,
     uint64_t kept[2] = {0};
 
     for (uint32_t i = chunk->first; i < used; i++) {
-        struct message *message = &chunk->messages[i];
+        struct message *message = chunk_message(chunk, i);
         bool is_ready = message->state == MESSAGE_READY;
         uint32_t span;
         if (needed->transient && !(message->flags & MESSAGE_PERSISTENT))
@@ -124,7 +124,7 @@ static void set_expiry(struct lane *lane, const struct entry_chunk *chunk, struc
     if (page->expires_ms == 0)
         return;
     for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
-        times[i] = bits_has(&page->live, i) ? chunk->messages[i].expires_ms : 0;
+        times[i] = bits_has(&page->live, i) ? chunk_message(chunk, i)->expires_ms : 0;
     page->expiry =
         page_expiry_new(&lane->host->store, &lane->entries, chunk->number, &page->live, times);
     start_page_expiry(lane, page);
@@ -136,11 +136,12 @@ static void describe_chunk(const struct lane *lane, const struct entry_chunk *ch
 {
     *page = (struct entry_page){.kept_in.first = UINT64_MAX, .spilled_in.first = UINT64_MAX};
     for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
-        const struct message *message = &chunk->messages[i];
+        const struct message *message;
         entries[i] = (struct record_page_entry){0};
         if (!is_live(chunk, i))
             continue;
-        entries[i].body = chunk->bodies[i];
+        message = chunk_message(chunk, i);
+        entries[i].body = *chunk_body(chunk, i);
         entries[i].expires_ms = stage_wall_ms(lane->host->stage, message->expires_ms);
         entries[i].image_len = message->length;
         entries[i].body_bytes = message->body_bytes;
@@ -153,7 +154,7 @@ static void describe_chunk(const struct lane *lane, const struct entry_chunk *ch
         page->body_bytes += message->body_bytes;
         page->head_bytes += (uint32_t)MIN(entry_bytes(message) - message->body_bytes,
                                           (uint64_t)UINT32_MAX / ENTRIES_PER_CHUNK);
-        add_body_to_page(page, i, chunk->bodies[i], message->offset);
+        add_body_to_page(page, i, *chunk_body(chunk, i), message->offset);
         if (message->expires_ms != 0 &&
             (page->expires_ms == 0 || message->expires_ms < page->expires_ms))
             page->expires_ms = message->expires_ms;
@@ -164,8 +165,8 @@ static uint64_t ready_bytes(const struct entry_chunk *chunk)
 {
     uint64_t sum = 0;
     for (uint32_t i = chunk->first; i < ENTRIES_PER_CHUNK; i++)
-        if (chunk->messages[i].state == MESSAGE_READY)
-            sum += chunk->messages[i].body_bytes;
+        if (chunk_message(chunk, i)->state == MESSAGE_READY)
+            sum += chunk_message(chunk, i)->body_bytes;
     return sum;
 }
 
@@ -242,8 +243,9 @@ static uint64_t page_out(struct queue_host *host, struct entry_chunk *chunk)
     chunk->expected = (struct entry_bits){0}; /* answers to earlier requests are ignored */
     if (!may_become_page(chunk))
         return freed;
+    freed += chunk_memory_bytes(chunk);
     make_page(lane, chunk);
-    return freed + sizeof *chunk + ENTRIES_PER_CHUNK * sizeof *chunk->bodies;
+    return freed;
 }
 
 void queue_host_page_out(struct queue_host *host, uint64_t bytes)

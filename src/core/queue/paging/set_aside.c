@@ -9,7 +9,7 @@ static struct entry_bits take_in_chunk(struct lane *lane, struct entry_chunk *ch
     struct entry_bits taken = {0};
 
     for (uint32_t i = bits_next(entries, 0); i < ENTRIES_PER_CHUNK; i = bits_next(entries, i + 1)) {
-        struct message *message = &chunk->messages[i];
+        struct message *message = chunk_message(chunk, i);
         bits_clear(&chunk->expected, i);
         if (message->state != MESSAGE_READY)
             continue; /* a dead letter: dead_hand_over.c looks after it */
