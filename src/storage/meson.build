@@ -8,6 +8,7 @@ sources += files(
   'disk/disk_posix.c',
   'disk/disk_shortage.c',
   'disk/disk_unsynced.c',
+  'disk/parallel_read.c',
   'fetch/fetch.c',
   'fetch/fetch_buffer.c',
   'fetch/fetch_file.c',

@@ -46,11 +46,25 @@ enum disk_open_flag {
 /* Longest file name, with its NUL. */
 #define DISK_NAME_MAX 64U
 
+/* The most reads of one disk_read_many. A sync may have to wait behind all of them. */
+#define DISK_EXTENTS_MAX 64U
+
+/* Some bytes of a file that are to be read. They need not be aligned, but `data` must lie in its DISK_ALIGN block of memory as
+ * `offset` does in its block of the file. The rest of the first and the last block of memory may be overwritten. */
+struct disk_extent {
+    uint8_t *data;
+    uint64_t offset;
+    size_t bytes;
+    bool is_read; /* The caller clears this, and the disk sets it when all bytes are there. */
+};
+
 struct disk_ops {
     int (*open)(struct disk *disk, const char *name, unsigned flags, struct disk_file **out);
     /* Closes the file; what was not synced may be lost. */
     void (*close)(struct disk_file *file);
     int (*read)(struct disk_file *file, void *data, size_t n, uint64_t offset, size_t *got);
+    /* NULL: does nothing. */
+    void (*read_many)(struct disk_file *file, struct disk_extent *extents, size_t count);
     int (*write)(struct disk_file *file, const void *data, size_t n, uint64_t offset);
     int (*sync)(struct disk_file *file);
     void (*start_sync)(struct disk_file *file, size_t n, uint64_t offset); /* NULL: does nothing */
@@ -129,6 +143,14 @@ MUST_CHECK static inline int disk_read(struct disk_file *file, void *data, size_
                                        uint64_t offset, size_t *got)
 {
     return DISK_RETRYING(file->disk, file->disk->ops->read(file, data, n, offset, got));
+}
+
+/* Tries to read the extents of a DISK_DIRECT file in parallel, and with as few sectors as the drive allows. The caller uses
+ * disk_read for each one that is left, and learns of errors there. */
+static inline void disk_read_many(struct disk_file *file, struct disk_extent *extents, size_t count)
+{
+    if (file->disk->ops->read_many)
+        file->disk->ops->read_many(file, extents, count);
 }
 
 /* All of it, or an error, after which nothing is known about that extent. */

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "storage/disk/parallel_read.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -26,6 +27,7 @@ struct posix_disk {
     pthread_mutex_t mutex; /* of the locks */
     int *lock_fds;
     size_t lock_count;
+    struct parallel_reader reader;
 };
 
 struct posix_file {
@@ -130,6 +132,12 @@ static int posix_read(struct disk_file *file, void *data, size_t n, uint64_t off
         *got += (size_t)rc;
     }
     return 0;
+}
+
+static void posix_read_many(struct disk_file *file, struct disk_extent *extents, size_t count)
+{
+    if (posix_file(file)->is_direct)
+        parallel_read(&posix_disk(file->disk)->reader, posix_file(file)->fd, extents, count);
 }
 
 static int posix_write(struct disk_file *file, const void *data, size_t n, uint64_t offset)
@@ -334,6 +342,7 @@ static void posix_free(struct disk *disk)
         close(d->lock_fds[i]);
     mem_free(d->lock_fds);
     close(d->dir_fd);
+    parallel_reader_fini(&d->reader);
     pthread_mutex_destroy(&d->mutex);
     mem_free(d);
 }
@@ -342,6 +351,7 @@ static const struct disk_ops posix_ops = {
     .open = posix_open,
     .close = posix_close,
     .read = posix_read,
+    .read_many = posix_read_many,
     .write = posix_write,
     .sync = posix_sync,
     .start_sync = posix_start_sync,
@@ -368,6 +378,7 @@ int disk_open_directory(const char *path, struct disk **out)
     d->disk.ops = &posix_ops;
     d->dir_fd = fd;
     pthread_mutex_init(&d->mutex, NULL);
+    parallel_reader_init(&d->reader);
     *out = &d->disk;
     return 0;
 }

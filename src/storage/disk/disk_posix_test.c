@@ -345,6 +345,37 @@ static void a_lock_is_exclusive_until_its_disk_ends(void **state)
     disk_free(NULL);
 }
 
+/* The last extent lies across the end of the file. */
+static void many_extents_are_read_at_once(void **state)
+{
+    static _Alignas(DISK_ALIGN) uint8_t content[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
+    static _Alignas(DISK_ALIGN) uint8_t copy[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
+    struct parallel_reader *reader = &posix_disk(disk_of(state))->reader;
+    struct disk_extent extents[DISK_EXTENTS_MAX];
+    struct disk_file *file;
+
+    for (size_t i = 0; i < sizeof content; i++)
+        content[i / sizeof *content][i % sizeof *content] = (uint8_t)(i % 251);
+    assert_int_equal(disk_open(disk_of(state), "many", DISK_CREATE | DISK_DIRECT, &file), 0);
+    assert_int_equal(disk_write(file, content, sizeof content - DISK_ALIGN, 0), 0);
+    for (uint32_t unit = DISK_SECTOR; unit <= DISK_ALIGN; unit *= 8) {
+        reader->unit = unit;
+        memset(copy, 0, sizeof copy);
+        for (size_t i = 0; i < DISK_EXTENTS_MAX; i++)
+            extents[i] =
+                (struct disk_extent){&copy[i][i * 61], i * sizeof *copy + i * 61, 1100, false};
+        disk_read_many(file, extents, DISK_EXTENTS_MAX);
+        assert_false(extents[DISK_EXTENTS_MAX - 1].is_read);
+        if (!posix_file(file)->is_direct || reader->is_unavailable || reader->unit != unit)
+            continue; /* This machine cannot read in that way. */
+        for (size_t i = 0; i < DISK_EXTENTS_MAX - 1; i++) {
+            assert_true(extents[i].is_read);
+            assert_memory_equal(extents[i].data, &content[i][i * 61], 1100);
+        }
+    }
+    disk_close(file);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -355,6 +386,7 @@ int main(void)
         TEST(a_plain_file_tells_einval),
         TEST(signals_and_short_writes_go_on),
         TEST(errors_are_told),
+        TEST(many_extents_are_read_at_once),
         TEST(reserve_grows_and_keeps),
         TEST(a_full_disk_is_told_by_reserve),
         TEST(the_directory_changes),

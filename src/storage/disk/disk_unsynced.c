@@ -62,6 +62,11 @@ static int unsynced_read(struct disk_file *file, void *data, size_t n, uint64_t 
     return disk_read(file_of(file)->below, data, n, offset, got);
 }
 
+static void unsynced_read_many(struct disk_file *file, struct disk_extent *extents, size_t count)
+{
+    disk_read_many(file_of(file)->below, extents, count);
+}
+
 static bool is_zero(const uint8_t *data, size_t n)
 {
     return data[0] == 0 && memcmp(data, data + 1, n - 1) == 0;
@@ -152,6 +157,7 @@ static const struct disk_ops unsynced_ops = {
     .open = unsynced_open,
     .close = unsynced_close,
     .read = unsynced_read,
+    .read_many = unsynced_read_many,
     .write = unsynced_write,
     .sync = unsynced_sync,
     .size = unsynced_size,

@@ -312,7 +312,7 @@ struct fetcher *fetcher_new(struct log *log)
 {
     struct fetcher *fetcher = mem_alloc_aligned(_Alignof(struct fetcher), sizeof *fetcher);
 
-    *fetcher = (struct fetcher){.round_number = 1, .round.guess = FETCH_GAP_BYTES};
+    *fetcher = (struct fetcher){.round_number = 1, .round.guess = FETCH_GUESS_MAX};
     fetcher->files_max = MIN(MAX(descriptor_share() / 4, 1U), FETCH_FILES);
     pthread_mutex_init(&fetcher->mutex, NULL);
     pthread_cond_init(&fetcher->wake, NULL);

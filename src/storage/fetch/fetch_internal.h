@@ -7,15 +7,17 @@
 
 #include <pthread.h>
 
-/* The most bytes that one read takes, and the gap that is read over rather than begin another. On
- * an SSD a read of 64 KiB takes about twice as long as one of 4 KiB. */
+/* The most bytes that one read takes, and the gap that is read over rather than begin another. Small
+ * reads run in parallel, but cloud volumes allow only one for each 16 to 40 KiB of their throughput. */
 #define FETCH_READ_BYTES (1024U * 1024U)
 /* The same for segments in the page cache. There large reads gain nothing, and what was read
  * should still be in the core's own cache when the records are looked at; a call costs as
  * much as copying some KiB. */
 #define FETCH_CACHED_BYTES (256U * 1024U)
 #define FETCH_CACHED_GAP_BYTES (8U * 1024U)
-#define FETCH_GAP_BYTES (64U * 1024U)
+#define FETCH_GAP_BYTES (16U * 1024U)
+/* The most bytes that are read for a record whose length is not known yet. */
+#define FETCH_GUESS_MAX (64U * 1024U)
 /* From the first to the last record of a want. */
 #define FETCH_WANT_BYTES (256U * 1024U)
 /* The most fetches in a round; fewer when they have many records. */

@@ -6,9 +6,8 @@
 
 #include <stdlib.h>
 
-/* Bounds of the guess how long a record is; one that is longer costs a second read. */
+/* The least guess how long a record is; one that is longer costs a second read. */
 #define GUESS_MIN 512U
-#define GUESS_MAX FETCH_GAP_BYTES
 
 /* ---- from places to reads ---- */
 
@@ -35,6 +34,13 @@ static void sort_wants(struct fetch_round *round)
     }
 }
 
+static uint32_t guess_record_size(const struct fetch_round *round, const struct log_fetch *fetch)
+{
+    if (fetch->expected_bytes == 0)
+        return round->guess;
+    return RECORD_HEADER_BYTES + MIN(fetch->expected_bytes, FETCH_GUESS_MAX);
+}
+
 /* Guess where each read has to end: the header that says how long a record is has not been read
  * yet. It surely ends before the next one begins. */
 static void guess_ends(struct fetch_round *round)
@@ -42,7 +48,7 @@ static void guess_ends(struct fetch_round *round)
     for (size_t i = 0; i < round->count; i++) {
         struct fetch_want *want = &round->wants[i];
         const struct fetch_want *next = i + 1 < round->count ? want + 1 : NULL;
-        want->end = MIN(want->limit, want->last + round->guess);
+        want->end = MIN(want->limit, want->last + guess_record_size(round, want->fetch));
         if (want->is_whole) {
             want->end = want->limit;
             continue;
@@ -56,7 +62,7 @@ static void guess_ends(struct fetch_round *round)
  * shorter ones lower it slowly. */
 static void learn_record_size(struct fetch_round *round, uint32_t bytes)
 {
-    uint32_t whole = MIN(MAX(bytes, GUESS_MIN), GUESS_MAX);
+    uint32_t whole = MIN(MAX(bytes, GUESS_MIN), FETCH_GUESS_MAX);
 
     if (whole > round->guess)
         round->guess = whole;
@@ -69,11 +75,13 @@ struct run {
     struct fetch_bytes *bytes;
     size_t first;
     size_t last;
+    uint8_t *data;  /* the byte at `begin`, within `bytes` */
     uint64_t begin; /* in the segment */
     uint64_t end;
     uint64_t checked; /* part whose checksum was looked at last */
     int checked_rc;
     bool is_checked_moved;
+    bool is_read;
 };
 
 /* Where at least half of a part is wanted all of it is read: one checksum of a part costs less
@@ -111,22 +119,75 @@ static struct run plan_run(const struct fetch_round *round, size_t first)
         run.end = end;
     }
     take_whole_parts(round, &run);
-    run.begin = run.begin / FORMAT_BLOCK * FORMAT_BLOCK;
-    run.end = (run.end + FORMAT_BLOCK - 1) / FORMAT_BLOCK * FORMAT_BLOCK;
+    run.begin = run.begin / DISK_SECTOR * DISK_SECTOR;
+    run.end = (run.end + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR;
     return run;
+}
+
+/* The size of the whole blocks in which the run lies. */
+static size_t block_bytes(const struct run *run)
+{
+    uint64_t blocks = (run->end + FORMAT_BLOCK - 1) / FORMAT_BLOCK - run->begin / FORMAT_BLOCK;
+
+    return (size_t)blocks * FORMAT_BLOCK;
+}
+
+/* Plans the runs from wants[first] on that are read together, and gives them memory. Returns their number. */
+static size_t plan_runs(struct fetcher *fetcher, size_t first, struct run runs[DISK_EXTENTS_MAX])
+{
+    const struct fetch_round *round = &fetcher->round;
+    const struct segment *segment = round->wants[first].segment;
+    size_t most = segment->is_cached || round->wants[first].is_alone ? 1 : DISK_EXTENTS_MAX;
+    size_t count = 0;
+    size_t bytes = 0;
+
+    while (count < most && bytes < FETCH_READ_BYTES / 2 && first < round->count &&
+           round->wants[first].segment == segment) {
+        struct run *run = &runs[count++];
+
+        *run = plan_run(round, first);
+        run->bytes = fetch_bytes_new(&fetcher->pool, block_bytes(run));
+        run->data = run->bytes->data + run->begin % FORMAT_BLOCK;
+        bytes += block_bytes(run);
+        first = run->last;
+    }
+    return count;
+}
+
+/* What this cannot read is left to read_run, which also finds out why. */
+static void read_in_parallel(struct log *log, struct run *runs, size_t count)
+{
+    struct disk_extent extents[DISK_EXTENTS_MAX];
+    struct disk_file *file;
+    uint64_t bytes = 0;
+
+    if (count < 2 || !log->disk->ops->read_many ||
+        fetch_file(log, log->fetcher->round.wants[runs->first].segment, &file) != 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        extents[i] = (struct disk_extent){.data = runs[i].data,
+                                          .offset = runs[i].begin,
+                                          .bytes = (size_t)(runs[i].end - runs[i].begin)};
+    disk_read_many(file, extents, count);
+    for (size_t i = 0; i < count; i++) {
+        runs[i].is_read = extents[i].is_read;
+        bytes += extents[i].is_read ? extents[i].bytes : 0;
+    }
+    atomic_fetch_add_explicit(&log->fetcher->bytes_read, bytes, memory_order_relaxed);
 }
 
 static int read_run(struct log *log, struct run *run)
 {
     struct fetcher *fetcher = log->fetcher;
-    size_t bytes = (size_t)(run->end - run->begin);
+    size_t bytes = block_bytes(run);
     struct disk_file *file;
     size_t got = 0;
     int rc = fetch_file(log, fetcher->round.wants[run->first].segment, &file);
 
-    run->bytes = fetch_bytes_new(&fetcher->pool, bytes);
+    run->begin -= run->begin % FORMAT_BLOCK;
+    run->data = run->bytes->data;
     if (rc == 0)
-        rc = disk_read(file, run->bytes->data, bytes, run->begin, &got);
+        rc = disk_read(file, run->data, bytes, run->begin, &got);
     run->end = run->begin + got;
     atomic_fetch_add_explicit(&fetcher->bytes_read, got, memory_order_relaxed);
     return rc;
@@ -159,8 +220,8 @@ static int check_part(struct run *run, const struct fetch_want *want, bool *is_c
         return run->checked_rc;
     run->checked = number;
     run->checked_rc =
-        part_header_read(run->bytes->data + (want->part - run->begin),
-                         (size_t)(want->limit - want->part), want->segment->seed, &header);
+        part_header_read(run->data + (want->part - run->begin), (size_t)(want->limit - want->part),
+                         want->segment->seed, &header);
     if (run->checked_rc == 0 &&
         (header.number != number || want->is_packed != ((header.flags & PART_PACKED) != 0)))
         run->checked_rc = ERR_CORRUPT;
@@ -172,7 +233,7 @@ static int check_part(struct run *run, const struct fetch_want *want, bool *is_c
 static int find_packed(const struct run *run, const struct fetch_want *want,
                        struct log_fetched *record)
 {
-    const uint8_t *records = run->bytes->data + (want->part - run->begin) + PART_HEADER_BYTES;
+    const uint8_t *records = run->data + (want->part - run->begin) + PART_HEADER_BYTES;
     return moved_part_find(records, (uint32_t)(want->limit - want->part - PART_HEADER_BYTES),
                            record_id_offset(record->id), &record->header, &record->payload);
 }
@@ -182,7 +243,7 @@ static bool has_findable_records(const struct run *run, const struct fetch_want 
 {
     return !want->is_packed ||
            (want->part >= run->begin && want->limit <= run->end &&
-            moved_part_is_ordered(run->bytes->data + (want->part - run->begin) + PART_HEADER_BYTES,
+            moved_part_is_ordered(run->data + (want->part - run->begin) + PART_HEADER_BYTES,
                                   (uint32_t)(want->limit - want->part - PART_HEADER_BYTES)));
 }
 
@@ -192,7 +253,7 @@ static int find_in_place(const struct run *run, struct fetch_want *want, struct 
 {
     struct record_header *header = &record->header;
     uint64_t start = want->part + PART_HEADER_BYTES + record_id_offset(record->id);
-    const uint8_t *at = run->bytes->data + (start - run->begin);
+    const uint8_t *at = run->data + (start - run->begin);
     uint64_t end;
 
     if (start + RECORD_HEADER_BYTES > run->end)
@@ -323,13 +384,18 @@ void fetch_read(struct log *log)
     while (round->count > 0) {
         size_t left = 0;
         for (size_t at = 0; at < round->count;) {
-            struct run run = plan_run(round, at);
-            int rc = read_run(log, &run);
-            if (rc != 0 && !round->wants[at].is_alone)
-                split_run(log, &run);
-            else
-                left = answer_run(log, &run, rc, left);
-            at = run.last;
+            struct run runs[DISK_EXTENTS_MAX];
+            size_t count = plan_runs(log->fetcher, at, runs);
+
+            read_in_parallel(log, runs, count);
+            for (struct run *run = runs; run < runs + count; run++) {
+                int rc = run->is_read ? 0 : read_run(log, run);
+                if (rc != 0 && !round->wants[at].is_alone)
+                    split_run(log, run);
+                else
+                    left = answer_run(log, run, rc, left);
+                at = run->last;
+            }
         }
         round->count = left;
     }

@@ -108,7 +108,7 @@ static void neighbours_are_read_at_once(void **state)
     assert_int_equal(rig_fetch(rig, 0, 1000), 0);
     log_fetch_counts(rig->log, &read, &asked);
     assert_int_equal(asked, 1000 * 168);
-    assert_true(read < asked + asked / 4 + FETCH_GAP_BYTES);
+    assert_true(read < asked + asked / 4 + FETCH_GUESS_MAX);
     calls = disk_memory_calls(rig->disk, DISK_CALL_READ);
     for (uint32_t i = 0; i < 32; i++) {
         fetches[i] = fetch_new(rig, 0, 128);
@@ -122,7 +122,7 @@ static void neighbours_are_read_at_once(void **state)
     assert_true(disk_memory_calls(rig->disk, DISK_CALL_READ) - calls <= 2);
     log_fetch_counts(rig->log, &read, &asked);
     assert_int_equal(asked, (1000 + 32 * 128) * 168);
-    assert_true(read < asked + asked / 4 + 2 * (uint64_t)FETCH_GAP_BYTES);
+    assert_true(read < asked + asked / 4 + 2 * (uint64_t)FETCH_GUESS_MAX);
     rig_free(rig);
 }
 

@@ -239,6 +239,7 @@ struct log_fetch {
     struct log_stream *stream;   /* who is told */
     struct log_fetched *records; /* the asker's memory */
     uint32_t count;
+    uint32_t expected_bytes; /* of its longest payload; 0 leaves it to the log to guess */
     /* NULL: payloads stay until log_fetch_release. Else it takes what it needs of records[i], which
      * was read without an error, may set its rc, and the payload is gone when it returns: what was
      * just read is still in the reader's cache, and in no other core's. Thread: the reader's. */

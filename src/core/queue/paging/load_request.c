@@ -12,6 +12,8 @@
 #define LOAD_BYTES (1024U * 1024U)
 /* What an image has beside its body, about. */
 #define IMAGE_OVERHEAD 64U
+/* What an ENQUEUE record has beside the image: the command, the position, the expiry and the head of the body. */
+#define RECORD_OVERHEAD (RECORD_COMMAND_BYTES + 16U + RECORD_BODY_FIXED)
 
 static const struct stage *log_of(const struct queue_host *host, bool is_spilled)
 {
@@ -144,6 +146,7 @@ static void request_body(struct lane *lane, struct entry_chunk *chunk, uint32_t 
         .index = (uint8_t)i,
     };
     load->block_bytes += length;
+    load->fetch.expected_bytes = MAX(load->fetch.expected_bytes, RECORD_OVERHEAD + length);
     load_add(load, *chunk_body(chunk, i));
     bits_set(&chunk->expected, i);
     open->bytes[home] += queue_out_bytes(chunk_message(chunk, i));
