@@ -143,6 +143,7 @@ sources += files(
   'remote/senders.c',
   'remote/zones.c',
   'session/access.c',
+  'session/broadcast.c',
   'session/client_ack.c',
   'session/commit_waits.c',
   'session/confirms.c',

@@ -102,7 +102,7 @@ static bool may_parse(const struct client *client)
 static struct str parse_frames(struct client *client, struct str input)
 {
     struct broker_shard *broker = client->broker;
-    uint64_t work_limit = broker->work + CONN_WORK_MAX;
+    uint64_t work_limit = flow_work_limit(&client->flow, broker);
 
     while (input.len > 0 && may_parse(client) && broker->work < work_limit) {
         size_t used = client->ops->parse(client, input);

@@ -76,6 +76,12 @@ static inline bool flow_may_hold(const struct flow *flow)
     return (flow->stops & STOP_ALARM) || flow_alarms(flow) != 0;
 }
 
+/* A parse that begins now ends when broker->work reaches this. During a broadcast it handles nothing, and rests again. */
+static inline uint64_t flow_work_limit(const struct flow *flow, const struct broker_shard *broker)
+{
+    return UNLIKELY(flow->connection->is_broadcasting) ? 0 : broker->work + CONN_WORK_MAX;
+}
+
 /* The slow part of flow_holds_publish. */
 bool flow_block_for_alarm(struct flow *flow, uint32_t passes);
 

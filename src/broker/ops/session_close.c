@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A session closes in three steps:
  *
- * 1. cancel every consumer, and wait until their shards have answered: no delivery comes after that
+ * 1. cancel every consumer, and wait until their shards have answered: no delivery comes after that;
+ *    also wait for the end of a broadcast
  * 2. requeue what is unacknowledged
  * 3. a barrier over all shards that this session has sent work to: after it, what the session did is
  *    true for whoever is told of its end */
@@ -15,6 +16,7 @@
 
 struct closing {
     struct session *session;
+    struct deferred next_turn;
     uint32_t waiting; /* operations under way */
     bool stays_open;  /* session_stop_consuming */
     void (*done)(struct broker_shard *, void *context);
@@ -63,6 +65,17 @@ static void cancel_one(struct closing *closing, struct subscription *subscriptio
     cancel_start(closing->session->broker, &cancel);
 }
 
+static void await_broadcast(struct deferred *work, struct shard *shard)
+{
+    struct closing *closing = CONTAINER_OF(work, struct closing, next_turn);
+    const struct connection *connection = closing->session->connection;
+
+    if (connection && connection->is_broadcasting)
+        shard_defer(shard, work, await_broadcast);
+    else if (--closing->waiting == 0)
+        requeue_and_wait(closing);
+}
+
 static void begin(const struct closing *how)
 {
     struct closing *closing = mem_alloc(sizeof *closing);
@@ -73,8 +86,7 @@ static void begin(const struct closing *how)
     session->gate |= GATE_CLOSING;
     LIST_FOR_EACH_SAFE (link, &session->subscriptions)
         cancel_one(closing, CONTAINER_OF(link, struct subscription, link));
-    if (--closing->waiting == 0)
-        requeue_and_wait(closing);
+    await_broadcast(&closing->next_turn, session->broker->shard);
 }
 
 void session_close(struct session *session, void (*done)(struct broker_shard *, void *context),

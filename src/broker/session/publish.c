@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Publishing: a message goes to the queues of its route, here and elsewhere, and is confirmed when all have it. */
 #include "broker/ops/publish_branches.h"
+#include "broker/session/broadcast.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
@@ -186,6 +187,9 @@ static void publish_many(struct session *session, const struct route_cache *cach
                      offers_tickets(session) ? TICKET_OFFERED : TICKET_NONE);
         return;
     }
+    if (UNLIKELY(cache->count >= BROADCAST_QUEUES_MIN) &&
+        broadcast_begin(session, message, is_kept))
+        return;
     part = part_of(session, count_confirm(session, cache->count - counts.here + (counts.here > 0)));
     if (counts.here > 1 || (is_kept && counts.keeping > 1))
         message_share(message, &broker->queues.descriptors);

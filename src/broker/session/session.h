@@ -36,6 +36,8 @@ struct session_events {
     void (*overflowed)(struct session *session, uint64_t tag, struct str queue);
     /* No queue takes a mandatory message. `message` is borrowed. May be NULL. */
     void (*unroutable)(struct session *session, struct message *message);
+    /* Is the publish at hand the session's last action until the next parse (broadcast.h)? NULL means never. */
+    bool (*can_pause)(const struct session *session);
     /* The queue went away and took the consumer with it. The subscription is freed after this. */
     void (*cancelled)(struct subscription *subscription);
     /* A delivery was not acknowledged in time (ack_timeout.h): close the channel. NULL: nothing is ever delivered. */

@@ -55,7 +55,8 @@ struct connection {
     struct list sessions;
     struct list active_sessions; /* session_note_activity */
     struct connection_safety safety;
-    bool has_departed; /* its client has left, and its publishes wait (limits/departed.h) */
+    bool has_departed;    /* its client has left, and its publishes wait (limits/departed.h) */
+    bool is_broadcasting; /* its input waits for its last publish (session/broadcast.h) */
     uint32_t session_count;
     uint32_t channel_count; /* the sessions that users see as channels */
     uint32_t

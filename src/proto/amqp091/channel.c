@@ -80,6 +80,14 @@ static void on_timed_out(struct session *session, uint64_t timeout_ms)
                      channel->number, (unsigned long long)timeout_ms);
 }
 
+/* Parked frames and the rest of a commit would follow the publish without asking the parser. */
+static bool can_pause(const struct session *session)
+{
+    const struct amqp_channel *channel = CONTAINER_OF(session, const struct amqp_channel, session);
+
+    return channel->conn->is_parsing && channel->parked_len == 0 && channel->mode != CHANNEL_TX;
+}
+
 static void deliver_stamped(struct subscription *subscription, struct message *message,
                             uint64_t tag)
 {
@@ -90,7 +98,7 @@ static void deliver_stamped(struct subscription *subscription, struct message *m
     {                                                                                              \
         .deliver = (delivery), .confirm = on_confirm, .unroutable = publish_return,                \
         .cancelled = on_cancelled, .timed_out = on_timed_out, .overdue = channel_on_overdue,       \
-        .describe = channel_describe                                                               \
+        .describe = channel_describe, .can_pause = can_pause                                       \
     }
 
 /* There are two tables, so that a delivery needs no test for the interceptor. */

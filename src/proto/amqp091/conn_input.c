@@ -248,7 +248,7 @@ static bool is_held(struct amqp_conn *conn, const uint8_t *p, size_t n)
 static HOT void parse(struct amqp_conn *conn)
 {
     struct input *input = &conn->input;
-    uint64_t work_limit = conn->broker->work + CONN_WORK_MAX;
+    uint64_t work_limit = flow_work_limit(&conn->flow, conn->broker);
     bool may_be_held = flow_may_hold(&conn->flow);
 
     conn->is_parsing = true;

@@ -231,10 +231,17 @@ static void describe_channel(const struct session *channel, struct session_descr
     *out = (struct session_description){.number = 1};
 }
 
+/* A message of QoS 2 is followed by the record of its packet identifier. */
+static bool can_pause(const struct session *session)
+{
+    return !session->needs_disk;
+}
+
 static const struct session_events channel_events = {
     .deliver = mqtt_outbox_deliver,
     .confirm = mqtt_acks_on_confirm,
     .overflowed = mqtt_acks_on_overflow,
+    .can_pause = can_pause,
     .cancelled = on_cancelled,
     .timed_out = on_timed_out,
     .timed_as = TIMED_MQTT,
