@@ -167,6 +167,9 @@ bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEE
 	$(if $(ARGS),,$(BUILD)/release/bench-stream-floor $(BUILD))
 	$(if $(ARGS),,bench/amqp10 $(PEER_OPTIONS))
 	$(if $(ARGS),,bench/mqtt $(PEER_OPTIONS))
+	$(if $(ARGS),,bench/tls $(PEER_OPTIONS))
+	$(if $(ARGS),,bench/backlog read-runs read-short-runs read-in-turn)
+	$(if $(ARGS),,bench/broadcast $(PEER_OPTIONS))
 	$(if $(ARGS),,bench/growth)
 
 bench-cluster: build ## only the rows with three nodes; ARGS='--list'

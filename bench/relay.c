@@ -2,12 +2,16 @@
 /* The least that a broker must do for clients that send one message at a time: it receives and sends the same packets as a
  * broker, and keeps nothing. bench/everyday measures it as the floor of the kernel's cost. It trusts its clients.
  *
- * usage: bench-relay PORT [poll]    With "poll" it never sleeps, which gives the highest rate for a single client. */
+ * usage: bench-relay PORT [poll | sync]
+ *
+ * With "poll" it never sleeps, which gives the highest rate for a single client. With "sync" it delivers nothing, and confirms
+ * each message when it has written and synced a block in the current directory. */
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/ring.h"
 #include "io/listener.h"
 
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +21,7 @@
 #define METHOD(class, method) ((uint32_t)(class) << 16 | (method))
 #define BUFFER_BYTES 8192U
 #define FRAME_OVERHEAD 8U
+#define BLOCK_BYTES 4096U
 
 /* A publisher with one unconfirmed message, or a consumer with a prefetch of 1. */
 struct peer {
@@ -33,6 +38,7 @@ struct peer {
 struct relay {
     struct ring messages;  /* of publishers whose message waits */
     struct ring consumers; /* that have room */
+    int file;              /* for "sync"; otherwise -1 */
 };
 
 static void send_method(const struct peer *peer, uint16_t channel, uint32_t id,
@@ -79,6 +85,17 @@ static void confirm(const struct peer *publisher)
     send_method(publisher, 1, METHOD(60, 80), str_of(arguments, sizeof arguments), STR(""));
 }
 
+/* The block has been written before, so the file system has nothing of its own to sync. */
+static void store_and_confirm(const struct relay *relay, const struct peer *publisher)
+{
+    _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
+
+    memcpy(block, publisher->content, sizeof block);
+    if (pwrite(relay->file, block, sizeof block, 0) != sizeof block || fdatasync(relay->file) != 0)
+        abort();
+    confirm(publisher);
+}
+
 /* The answer to most requests is the next method of their class. */
 static void answer(const struct peer *peer, uint16_t channel, uint32_t id)
 {
@@ -108,7 +125,9 @@ static void on_frame(struct relay *relay, struct peer *peer, const uint8_t *fram
     if (frame[0] == 2 || frame[0] == 3) {
         memcpy(peer->content + peer->content_len, frame, size);
         peer->content_len += size;
-        if (frame[0] == 3)
+        if (frame[0] == 3 && relay->file != -1)
+            store_and_confirm(relay, peer);
+        else if (frame[0] == 3)
             *RING_PUSH(&relay->messages, struct peer *) = peer;
     } else if (id == METHOD(60, 40)) {
         peer->number++;
@@ -122,7 +141,7 @@ static void on_frame(struct relay *relay, struct peer *peer, const uint8_t *fram
         *RING_PUSH(&relay->consumers, struct peer *) = peer;
 }
 
-/* A peer that has gone is never freed, since the rings may name it. */
+/* A peer that has gone is not freed if the rings may name it. */
 static void on_readable(struct relay *relay, struct peer *peer)
 {
     ssize_t n = recv(peer->fd, peer->input + peer->input_len, BUFFER_BYTES - peer->input_len, 0);
@@ -131,6 +150,8 @@ static void on_readable(struct relay *relay, struct peer *peer)
     if (n <= 0) {
         (void)close(peer->fd);
         peer->fd = -1;
+        if (relay->file != -1)
+            mem_free(peer);
         return;
     }
     peer->input_len += (size_t)n;
@@ -175,7 +196,7 @@ static void on_acceptable(int epoll_fd, int listener)
 
 int main(int count, char **words)
 {
-    struct relay relay = {0};
+    struct relay relay = {.file = -1};
     struct epoll_event events[256];
     int epoll_fd = epoll_create1(0);
     uint16_t port = count >= 2 ? (uint16_t)strtoul(words[1], NULL, 10) : 0;
@@ -184,8 +205,15 @@ int main(int count, char **words)
 
     if (port == 0 || listener_open_socket("127.0.0.1", port, &listener, &port) != 0 ||
         listen(listener, 1024) != 0) {
-        (void)fprintf(stderr, "usage: bench-relay PORT [poll], with a port that is free\n");
+        (void)fprintf(stderr, "usage: bench-relay PORT [poll | sync], with a port that is free\n");
         return 2;
+    }
+    if (count == 3 && strcmp(words[2], "sync") == 0) {
+        relay.file = open(".", O_TMPFILE | O_WRONLY | O_DIRECT | O_CLOEXEC, 0600);
+        if (relay.file == -1) {
+            perror("bench-relay: cannot make a file in the current directory");
+            return 1;
+        }
     }
     watch(epoll_fd, listener, NULL);
     for (;;) {

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rows of bench/backlog about long queues: what they take, how fast they come and go, and what one of many reads."""
-from filled import Load, Node, Perf
+from functools import partial
+
+import wire
+from filled import Load, Node, Perf, RabbitNode
 from limits import disk_limits
 from rendered import Rendered
 
@@ -38,13 +41,19 @@ def long_queue(load, bench):
     return result
 
 
+def delete_queues(port: int, count: int) -> None:
+    channel = wire.connect("127.0.0.1", port).channel()
+    for i in range(1, count + 1):
+        channel.rpc("queue.delete", queue=f"backlog-{i}")
+    channel.c.end()
+
+
 def rabbitmq(load, bench):
     """A million messages of the load, in and out, without a restart between."""
     load = load.of(min(int(M * bench.share), load.messages))
     perf = Perf(bench.build, bench.oracle.port)
     result = {"in": perf.publish(load), "out": perf.drain(load)}
-    for i in range(1, load.queues + 1):
-        bench.oracle.call("ctl", "-q", "delete_queue", f"backlog-{i}", quiet=True)
+    delete_queues(bench.oracle.port, load.queues)
     return result
 
 
@@ -82,9 +91,9 @@ def rates(load, bench):
 QUEUES, SIZE, MESSAGES, DRAINED = 100, 1024, 2 * M, "backlog-50"
 
 
-def fill_runs(node, each):
-    """100 publishers, each with its queue and 100 messages unconfirmed: runs of a queue's messages lie together."""
-    node.perf.publish(Load("", "", each * QUEUES, SIZE, QUEUES, PERSISTENT + ["-c", "100"]))
+def fill_runs(node, each, window=100):
+    """100 publishers, each with its queue and `window` messages unconfirmed: runs of a queue's messages lie together."""
+    node.perf.publish(Load("", "", each * QUEUES, SIZE, QUEUES, PERSISTENT + ["-c", window]))
 
 
 def fill_in_turn(node, each):
@@ -96,22 +105,33 @@ def fill_in_turn(node, each):
     publisher.close()
 
 
-FILLS = {"read-runs": ("runs of up to 100", fill_runs), "read-in-turn": ("each message to the next queue", fill_in_turn)}
+FILLS = {"read-runs": ("runs of up to 100", fill_runs), "read-short-runs": ("runs of up to 10", partial(fill_runs, window=10)),
+         "read-in-turn": ("each message to the next queue", fill_in_turn)}
 
 
-def read_one(name, bench):
+def drain_one(node, name, bench):
     """Fill 100 queues, kill -9, forget the files, start, forget what the start has read, drain one queue."""
     title, fill = FILLS[name]
     each = max(int(MESSAGES * bench.share) // QUEUES // 10, 1) * 10
-    with Node(bench.build, bench.data) as node:
-        fill(node, each)
-        disk = node.on_disk()
-        node.kill()
-        node.forget_cached()
-        start = node.restart()
-        node.forget_cached()
-        before = node.octets_read()
-        rate = node.perf.run("-u", DRAINED, "-p", "-x", 0, "-y", 1, "-D", each, "-a")["consumed_per_s"]
-        read = {name: count - before[name] for name, count in node.octets_read().items()}
+    fill(node, each)
+    disk = node.on_disk()
+    node.kill()
+    node.forget_cached()
+    start = node.restart()
+    node.forget_cached()
+    before = node.octets_read()
+    rate = node.perf.run("-u", DRAINED, "-p", "-x", 0, "-y", 1, "-D", each, "-a")["consumed_per_s"]
+    read = {name: count - before[name] for name, count in node.octets_read().items()}
     return {"title": title, "messages": each * QUEUES, "disk": disk, "start": start, "drained": each, "rate": rate,
-            "asked": read["rchar"], "read": read["read_bytes"], "amplification": read["read_bytes"] / (each * SIZE)}
+            "read": read["read_bytes"], "amplification": read["read_bytes"] / (each * SIZE)}
+
+
+def read_one(name, bench):
+    with Node(bench.build, bench.data) as node:
+        return drain_one(node, name, bench)
+
+
+def read_one_of_rabbitmq(name, bench):
+    result = drain_one(RabbitNode(bench.build, bench.oracle), name, bench)
+    delete_queues(bench.oracle.port, QUEUES)
+    return result

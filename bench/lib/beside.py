@@ -14,7 +14,7 @@ from broker import Oracle, has_rabbitmq
 
 Result = tuple[float, float]  # a rate, and the broker's CPU ns for each message
 # The scheme of a peer's URI says which bench measures it, so that `make bench` can give all peers to each bench.
-SCHEMES = {"amqp": 5672, "amqp10": 5672, "stream": 5552, "mqtt": 1883, "cluster": 5672}
+SCHEMES = {"amqp": 5672, "amqps": 5671, "amqp10": 5672, "stream": 5552, "mqtt": 1883, "cluster": 5672}
 
 
 @dataclass

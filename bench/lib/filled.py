@@ -9,7 +9,7 @@ import sys
 import time
 from dataclasses import dataclass, field, replace
 
-from broker import TokkiMQ
+from broker import Oracle, TokkiMQ
 
 
 PATIENCE_S = 900  # for one call of tokki-perf
@@ -82,7 +82,48 @@ def octets_of(path):
         return 0
 
 
-class Node(TokkiMQ):
+class DataFiles:
+    """For a broker with the process `pid` and the directory `data`."""
+
+    def forget_cached(self):
+        """Drops its files from the page cache."""
+        for path in filter(os.path.isfile, self.files()):
+            fd = os.open(path, os.O_RDONLY)
+            os.fsync(fd)
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.close(fd)
+
+    def files(self):
+        return [os.path.join(where, name) for where, _, names in os.walk(self.data) for name in names]
+
+    def on_disk(self):
+        return sum(map(octets_of, self.files()))
+
+    def octets_read(self):
+        """{"rchar": by calls, page cache included, sockets not, "read_bytes": from the disk}."""
+        with open(f"/proc/{self.pid}/io") as counters:
+            return {name: int(value) for name, value in (line.split(":") for line in counters)}
+
+
+class RabbitNode(DataFiles):
+    """A running Oracle, with what backlogs.drain_one needs of a Node."""
+
+    def __init__(self, build: str, oracle: Oracle) -> None:
+        self.oracle, self.data, self.port, self.pid = oracle, os.environ["ORACLE_DIR"], oracle.port, oracle.node_pid()
+        self.perf = Perf(build, self.port)
+
+    def kill(self) -> None:
+        """It stops in good order, because after a crash it would first scan all its files."""
+        self.oracle.halt()
+
+    def restart(self) -> float:
+        began = time.monotonic()
+        self.oracle.start()
+        self.pid = self.oracle.node_pid()
+        return time.monotonic() - began
+
+
+class Node(DataFiles, TokkiMQ):
     """A TokkiMQ on an empty directory below `data`, killed and removed at the end of the `with`."""
 
     def __init__(self, build, data, *options):
@@ -116,22 +157,3 @@ class Node(TokkiMQ):
     def peak(self):
         """MiB above the idle node, at most since the start."""
         return memory(self.pid)["VmHWM"] - self.idle
-
-    def forget_cached(self):
-        """Drops its files from the page cache."""
-        for path in self.files():
-            fd = os.open(path, os.O_RDONLY)
-            os.fsync(fd)
-            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-            os.close(fd)
-
-    def files(self):
-        return [os.path.join(where, name) for where, _, names in os.walk(self.data) for name in names]
-
-    def on_disk(self):
-        return sum(map(octets_of, self.files()))
-
-    def octets_read(self):
-        """{"rchar": by calls, page cache included, sockets not, "read_bytes": from the disk}."""
-        with open(f"/proc/{self.pid}/io") as counters:
-            return {name: int(value) for name, value in (line.split(":") for line in counters)}

@@ -65,11 +65,11 @@ def publish(exchange: str, key: str, channel: int = 1, **properties: Any) -> byt
 class Amqp:
     """A connection of AMQP 0-9-1 with channel 1 open. It decodes no more than it must, so that it keeps up."""
 
-    def __init__(self, port: int, vhost: str) -> None:
+    def __init__(self, port: int, vhost: str, channel_max: int = 65535) -> None:
         self.sock = wire.Socket(port=port).sock
         self.input = self.sock.makefile("rb")
         login = method("connection.start-ok", 0, mechanism="PLAIN", response="\0guest\0guest", locale="en_US")
-        limits = method("connection.tune-ok", 0, channel_max=65535, frame_max=131072)
+        limits = method("connection.tune-ok", 0, channel_max=channel_max, frame_max=131072)
         self.ask([codec.PROTOCOL_HEADER], "connection.start")
         self.ask([login], "connection.tune")
         self.ask([limits, method("connection.open", 0, virtual_host=vhost)], "connection.open-ok")
