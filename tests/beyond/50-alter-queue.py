@@ -52,7 +52,7 @@ def with_priority(priority):
 @check
 def declarations_during_and_after_a_rollout():
     first, target = {"x-message-ttl": 3_600_000}, declare()
-    second = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+    second = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target, "x-dead-letter-on-delete": True}
     third, queue = {**second, **QUORUM}, declare(first)
     fill(node, queue, [b"rejected", b"kept"])
     node.ctl("alter_queue", queue, json.dumps({**second, "x-message-ttl": None}))
@@ -71,11 +71,12 @@ def declarations_during_and_after_a_rollout():
     crash()
     eq([takes_declaration(queue, each) for each in (first, second, third)], [False, False, True])
     eq(bodies(empty(node, queue)), [b"kept"])
+    eq(bodies(empty(node, target)), [b"rejected"])
 
 
 @check
 def a_change_that_can_lose_messages_needs_force():
-    queue = declare({"x-dead-letter-exchange": "amq.direct", "x-history": "1h"})
+    queue = declare({"x-dead-letter-exchange": "amq.direct", "x-history": "1h", "x-dead-letter-on-delete": True})
     fill(node, queue, numbers(0, 5))
     for name, value, words in [
         ("x-max-length", 2, "length limit"),
@@ -86,6 +87,7 @@ def a_change_that_can_lose_messages_needs_force():
         ("x-message-deduplication", True, "duplicates"),
         ("x-dead-letter-exchange", None, "dead letters"),
         ("x-dead-letter-exchange", "missing", "dead letters"),
+        ("x-dead-letter-on-delete", None, "dead letters"),
         ("x-history", "1m", "history"),
     ]:
         assert words in alter(queue, {name: value}, 400)["reason"], name

@@ -184,6 +184,7 @@ static bool loses_dead_letters(const struct alteration_request *request,
     if (!old->dead_letter_exchange.data)
         return false;
     return !next->dead_letter_exchange.data ||
+           (old->dead_letters_on_delete && !next->dead_letters_on_delete) ||
            next->dead_letter_strategy < old->dead_letter_strategy ||
            (view_find_exchange(request->view, old->dead_letter_exchange) &&
             !view_find_exchange(request->view, next->dead_letter_exchange));
