@@ -49,6 +49,7 @@ sources += files(
   'exchange/exchange_turn.c',
   'exchange/intake.c',
   'exchange/interceptors.c',
+  'exchange/last_values.c',
   'exchange/letter_form.c',
   'exchange/overdue.c',
   'exchange/shared_history.c',

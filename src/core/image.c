@@ -13,6 +13,7 @@
 /* This takes the place of the frame end behind the names, which no client can change and no reader checks. The byte
  * before it is a number of deaths then (FORMAT.md). */
 #define DEAD_LETTER_MARK 0xDE
+#define MOVED_MARK 0xDD
 /* A longer body is chained, in parts of this size. */
 #define BODY_PART_BYTES IMAGE_AROUND_BODY_MAX
 
@@ -100,7 +101,7 @@ uint32_t image_own_deaths(const struct message *message)
 {
     const uint8_t *tail = message_image(message) + message->names_len;
 
-    if (tail[1] != DEAD_LETTER_MARK)
+    if (tail[1] != DEAD_LETTER_MARK && tail[1] != MOVED_MARK)
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
 }
@@ -111,6 +112,19 @@ void image_set_own_deaths(struct message *message, uint32_t count)
 
     tail[0] = (uint8_t)MIN(count, (uint32_t)UINT8_MAX);
     tail[1] = DEAD_LETTER_MARK;
+}
+
+void image_mark_moved(struct message *message)
+{
+    uint8_t *tail = (uint8_t *)(uintptr_t)message_image(message) + message->names_len;
+
+    image_set_own_deaths(message, image_own_deaths(message));
+    tail[1] = MOVED_MARK;
+}
+
+bool image_is_moved(const struct message *message)
+{
+    return message_image(message)[message->names_len + 1] == MOVED_MARK;
 }
 
 /* An entry, without a block, for an image that ends with its header frame. */

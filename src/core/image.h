@@ -26,6 +26,10 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
 uint32_t image_own_deaths(const struct message *message);
 /* `message` must come straight from image_readdress or image_new. */
 void image_set_own_deaths(struct message *message, uint32_t count);
+/* A job, a restore or a migration marks the messages that it moves, so that no queue takes them for new publishes. Clients
+ * cannot set the mark. Nobody else may use the image yet, and image_set_own_deaths must not follow. */
+void image_mark_moved(struct message *message);
+bool image_is_moved(const struct message *message);
 
 /* A new message with these names and properties (flags and values), and without its body: `message->block` has one
  * reference, the body of `body_bytes` is to be chained to it. Names are at most 255 bytes long. Thread: the shard's. */

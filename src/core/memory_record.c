@@ -21,7 +21,7 @@ static void write_header(struct writer *headers, const struct memory_record *rec
     writer_u8(&w, (uint8_t)record->kind);
     writer_u32(&w, record->node);
     writer_u64(&w, record->limit);
-    if (record->kind == MEMORY_PAST) {
+    if (memory_kind_has_message(record->kind)) {
         writer_u64(&w, record->routed_by.era);
         writer_u64(&w, record->routed_by.number);
         writer_u64(&w, record->ttl_ms);
@@ -53,7 +53,7 @@ static bool read_header(const struct message *message, struct memory_record *out
     *out = (struct memory_record){.kind = (enum memory_record_kind)cursor_u8(&in)};
     out->node = cursor_u32(&in);
     out->limit = cursor_u64(&in);
-    if (out->kind == MEMORY_PAST) {
+    if (memory_kind_has_message(out->kind)) {
         out->routed_by.era = cursor_u64(&in);
         out->routed_by.number = cursor_u64(&in);
         out->ttl_ms = cursor_u64(&in);
@@ -61,7 +61,7 @@ static bool read_header(const struct message *message, struct memory_record *out
         if (cursor_u8(&in) == 0)
             original->flags &= (uint16_t)~CONTENT_HAS_HEADERS;
     }
-    return !in.failed && out->kind >= MEMORY_CLAIM && out->kind <= MEMORY_BARRIER;
+    return !in.failed && out->kind >= MEMORY_CLAIM && out->kind <= MEMORY_VALUE;
 }
 
 bool memory_record_read(const struct message *message, struct memory_record *out)
@@ -69,6 +69,11 @@ bool memory_record_read(const struct message *message, struct memory_record *out
     struct content_props original;
 
     return read_header(message, out, &original);
+}
+
+struct message_key memory_value_key(struct str routing_key)
+{
+    return message_key_of(&(struct table_value){.tag = 'S', .bytes = routing_key}, STR(""));
 }
 
 /* The key stands where publishers put theirs, so every replica indexes it as any deduplicating queue would. */
@@ -96,18 +101,19 @@ struct message memory_record_new(struct shard *shard, struct pool *descriptors,
 }
 
 static void replace_properties(struct shard *shard, struct pool *descriptors,
-                               struct message *message, const struct content_props *props)
+                               struct message *message, struct str routing_key,
+                               const struct content_props *props)
 {
     uint32_t own_deaths = image_own_deaths(message);
 
-    image_readdress(shard, descriptors, message, message_exchange(message),
-                    message_routing_key(message), props);
+    image_readdress(shard, descriptors, message, message_exchange(message), routing_key, props);
     if (own_deaths > 0)
         image_set_own_deaths(message, own_deaths);
 }
 
 void memory_record_wrap(struct shard *shard, struct pool *descriptors,
-                        const struct memory_record *record, struct message *message)
+                        const struct memory_record *record, struct str routing_key,
+                        struct message *message)
 {
     struct content_props props;
     struct writer headers;
@@ -120,7 +126,7 @@ void memory_record_wrap(struct shard *shard, struct pool *descriptors,
     writer_str(&headers, props.headers);
     props.flags |= CONTENT_HAS_HEADERS;
     props.headers = writer_text(&headers);
-    replace_properties(shard, descriptors, message, &props);
+    replace_properties(shard, descriptors, message, routing_key, &props);
     mem_free(headers.start);
     message->flags &= (uint8_t)~MESSAGE_DELAYED;
     message->expires_ms = 0;
@@ -132,7 +138,7 @@ void memory_record_unwrap(struct shard *shard, struct pool *descriptors, struct 
     struct memory_record record;
 
     BUG_ON(!read_header(message, &record, &original), "a message to unwrap is no record");
-    replace_properties(shard, descriptors, message, &original);
+    replace_properties(shard, descriptors, message, message_routing_key(message), &original);
     message->state = MESSAGE_READY;
     message->flags &= (uint8_t) ~(MESSAGE_PERSISTENT | MESSAGE_REDELIVERED);
     message->flags |= record.flags;

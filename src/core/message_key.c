@@ -12,8 +12,9 @@
 
 /* Values are the same when they are the same Erlang term: whole numbers of any size, but not 1 and
  * 1.0, nor 1 and "1". */
-static struct message_key key_of(const struct table_value *value)
+struct message_key message_key_of(const struct table_value *value, struct str scope)
 {
+    const uint64_t second_seed = scope.len > 0 ? str_hash(scope, SECOND_SEED) : SECOND_SEED;
     uint8_t number[1 + 8 + 1];
     struct writer w = writer_of(number, sizeof number);
     struct str bytes;
@@ -37,7 +38,7 @@ static struct message_key key_of(const struct table_value *value)
         bytes = str_of(number, writer_len(&w));
     }
     return (struct message_key){{str_hash(bytes, FIRST_SEED ^ (bytes.data == (char *)number)) | 1,
-                                 str_hash(bytes, SECOND_SEED)},
+                                 str_hash(bytes, second_seed)},
                                 0};
 }
 
@@ -50,6 +51,6 @@ bool message_key_read(const struct message *message, struct message_key *out)
     if (content_props_parse(message_properties(message), &props) != 0 ||
         !table_find(props.headers, STR("x-deduplication-header"), &value))
         return false;
-    *out = key_of(&value);
+    *out = message_key_of(&value, STR(""));
     return true;
 }

@@ -6,7 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/str.h"
+
 struct message;
+struct table_value;
 
 /* Stands for the value of the header x-deduplication-header: 128 bits of a hash, the same in every
  * process, since the log has it. All zero: there is no such header. */
@@ -15,6 +18,8 @@ struct message_key {
     uint64_t expires_ms; /* wall clock, for the keys of an exchange; 0: never */
 };
 
+/* Returns the key of any value. Keys with different `scope` differ; deduplication uses the empty one. */
+struct message_key message_key_of(const struct table_value *value, struct str scope);
 /* Read the key of `message`, whose bytes are in memory. False: it has none. */
 bool message_key_read(const struct message *message, struct message_key *out);
 

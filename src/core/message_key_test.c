@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests which header values have the same deduplication key. */
-#include "core/message_key.c"
+#include "core/message_key.h"
+
+#include "core/table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +12,7 @@
 static struct message_key key_of_value(char tag, int64_t integer)
 {
     struct table_value value = {.tag = tag, .integer = integer};
-    return key_of(&value);
+    return message_key_of(&value, STR(""));
 }
 
 static bool are_equal(struct message_key a, struct message_key b)
@@ -27,9 +29,9 @@ static void equal_values_have_equal_keys(void **state)
     (void)state;
     assert_true(are_equal(key_of_value('I', 42), key_of_value('l', 42)));
     assert_false(are_equal(key_of_value('I', 42), key_of_value('I', 43)));
-    assert_true(are_equal(key_of(&text), key_of(&bytes)));
-    assert_false(are_equal(key_of(&text), key_of_value('I', 42)));
-    assert_false(are_equal(key_of(&real), key_of_value('I', 42)));
+    assert_true(are_equal(message_key_of(&text, STR("")), message_key_of(&bytes, STR(""))));
+    assert_false(are_equal(message_key_of(&text, STR("")), key_of_value('I', 42)));
+    assert_false(are_equal(message_key_of(&real, STR("")), key_of_value('I', 42)));
     assert_true(are_equal(key_of_value('V', 0), key_of_value('V', 0)));
 }
 

@@ -44,6 +44,8 @@
  *     RECEIPT     command position:64 receipt
  *                 A copy has taken numbered publishes (core/queue/index/receipts.h), whose positions end before `position`.
  *                 If their message is in the log, its record stands before this one in the same part
+ *     LANE_KEY    command lane-key
+ *                 The message has an id or a last-value key (core/queue/lane/keys.h). A key of all zeros ends the ids up to its position
  *     RETIRE      command first:64 count:32 reason:32 second:32
  *                 Purged or acknowledged, and kept for a while (core/queue/features/past.h)
  *     REMAINS     incarnation:64 second:32 description
@@ -65,6 +67,7 @@
  *                 chunk id:64 ... image
  *                 The image is drawn in message.h. The bytes of a chained body are in its chunks
  *     receipt     source:64 token:64 floor:64 number:64 first sequence:64 end:64
+ *     lane-key    position:64 key:128 time or rank:64 kind:8 flags:8
  *     span        0 without chunks; else the number of parts from that of the first chunk to that
  *                 of the body's record
  *
@@ -98,6 +101,8 @@
  *                   One for each span of a lane, in their order, as they were at its first QUEUE_STATE
  *     RECEIPT_STATE incarnation:64 receipt
  *                   One for each receipt of a lane, like SPAN_STATE
+ *     LANE_KEY_STATE incarnation:64 lane-key ...
+ *                   Behind the lane's last QUEUE_STATE
  *     PAGE_HEADS    incarnation:64 count:32 bytes:32 ...
  *                   Behind a QUEUE_STATE with `count` pages, if a limit of bytes holds for the queue: the head_bytes of each
  *     PAST_STATE    incarnation:64 chunk:64 retired:128 reason:32 second:32
@@ -143,29 +148,32 @@ enum record_kind {
     RECORD_STREAM = 32, /* core/stream/change.h draws these two */
     RECORD_STREAM_STATE = 33,
     RECORD_PAGE_HEADS = 34,
+    RECORD_LANE_KEY = 35,
+    RECORD_LANE_KEY_STATE = 36,
 };
 
 /* The version in a record's header: the format of the data directory (storage/format/format.h) that
  * brought the kind, or its present layout. How to add one: storage/FORMAT.md, section 8. */
 static const uint8_t record_versions[] = {
-    [RECORD_BODY] = 1,          [RECORD_CHUNK] = 1,
-    [RECORD_ENQUEUE] = 1,       [RECORD_ENQUEUE_REF] = 1,
-    [RECORD_SETTLE] = 1,        [RECORD_EXPIRE] = 1,
-    [RECORD_DELIVERED] = 1,     [RECORD_COMMIT] = 1,
+    [RECORD_BODY] = 1,           [RECORD_CHUNK] = 1,
+    [RECORD_ENQUEUE] = 1,        [RECORD_ENQUEUE_REF] = 1,
+    [RECORD_SETTLE] = 1,         [RECORD_EXPIRE] = 1,
+    [RECORD_DELIVERED] = 1,      [RECORD_COMMIT] = 1,
     [RECORD_CATALOG] = 1, /* or later: catalog_command_format */
-    [RECORD_QUEUE_STATE] = 1,   [RECORD_CATALOG_STATE] = 1,
-    [RECORD_UNDO] = 1,          [RECORD_PAGE] = 1,
-    [RECORD_SPILL_STATE] = 1,   [RECORD_RETURN] = 3,
-    [RECORD_RETURN_STATE] = 3,  [RECORD_KEY] = 4,
-    [RECORD_KEY_STATE] = 4,     [RECORD_HOLD] = 4,
-    [RECORD_HOLD_STATE] = 4,    [RECORD_SPAN] = 5,
-    [RECORD_SPAN_STATE] = 5,    [RECORD_STREAM] = 6,
-    [RECORD_RETIRE] = 6,        [RECORD_PAST_STATE] = 6,
-    [RECORD_REMAINS] = 6,       [RECORD_STREAM_STATE] = 6,
-    [RECORD_ANNOTATIONS] = 7,   [RECORD_RECEIPT] = 8,
-    [RECORD_RECEIPT_STATE] = 8, [RECORD_COPY_ROUNDS] = 8,
-    [RECORD_COPY_GAPS] = 8,     [RECORD_APPLIED_ENTRY] = 8,
-    [RECORD_PAGE_HEADS] = 9,
+    [RECORD_QUEUE_STATE] = 1,    [RECORD_CATALOG_STATE] = 1,
+    [RECORD_UNDO] = 1,           [RECORD_PAGE] = 1,
+    [RECORD_SPILL_STATE] = 1,    [RECORD_RETURN] = 3,
+    [RECORD_RETURN_STATE] = 3,   [RECORD_KEY] = 4,
+    [RECORD_KEY_STATE] = 4,      [RECORD_HOLD] = 4,
+    [RECORD_HOLD_STATE] = 4,     [RECORD_SPAN] = 5,
+    [RECORD_SPAN_STATE] = 5,     [RECORD_STREAM] = 6,
+    [RECORD_RETIRE] = 6,         [RECORD_PAST_STATE] = 6,
+    [RECORD_REMAINS] = 6,        [RECORD_STREAM_STATE] = 6,
+    [RECORD_ANNOTATIONS] = 7,    [RECORD_RECEIPT] = 8,
+    [RECORD_RECEIPT_STATE] = 8,  [RECORD_COPY_ROUNDS] = 8,
+    [RECORD_COPY_GAPS] = 8,      [RECORD_APPLIED_ENTRY] = 8,
+    [RECORD_PAGE_HEADS] = 9,     [RECORD_LANE_KEY] = 9,
+    [RECORD_LANE_KEY_STATE] = 9,
 };
 
 #define RECORD_COMMAND_BYTES 32U

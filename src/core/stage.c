@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "core/lane_key.h"
 #include "core/receipt.h"
 
 /* When so much is staged it is handed over, though nobody waits for it. */
@@ -183,6 +184,11 @@ void stage_reserve(struct stage *stage, const struct message *message, uint32_t 
     log_reserve(stage->stream, bytes);
 }
 
+void stage_reserve_small(struct stage *stage, uint32_t small_records)
+{
+    log_reserve(stage->stream, small_records * SMALL_RECORD_BYTES);
+}
+
 /* ---- the rest ---- */
 
 lsn_t stage_settle(struct stage *stage, const struct queue_identity *queue, enum record_kind kind,
@@ -239,6 +245,18 @@ lsn_t stage_key(struct stage *stage, uint64_t incarnation, uint64_t position,
     writer_u64(&w, key->word[1]);
     writer_u64(&w, key->expires_ms);
     return end_record(stage, &w);
+}
+
+void stage_lane_key(struct stage *stage, const struct queue_identity *queue,
+                    const struct lane_key *key)
+{
+    uint64_t id;
+    struct writer w =
+        begin_record(stage, RECORD_LANE_KEY, RECORD_COMMAND_BYTES + LANE_KEY_BYTES, &id);
+
+    write_command(stage, &w, queue);
+    lane_key_write(&w, key, stage->wall_offset_ms);
+    (void)end_record(stage, &w);
 }
 
 lsn_t stage_all(struct stage *stage)

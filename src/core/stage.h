@@ -7,6 +7,7 @@
 #include "core/record.h"
 #include "storage/log/log.h"
 
+struct lane_key;
 struct receipt;
 
 /* This bit is set in the id of a record that is in the spill (spill.h), not in the log. The spill
@@ -78,6 +79,9 @@ void stage_annotations(struct stage *stage, uint64_t incarnation, uint64_t posit
 /* The message at `position` of a lane has this key. */
 lsn_t stage_key(struct stage *stage, uint64_t incarnation, uint64_t position,
                 const struct message_key *key);
+/* The lane has this id or last-value key (queue/lane/keys.h). */
+void stage_lane_key(struct stage *stage, const struct queue_identity *queue,
+                    const struct lane_key *key);
 /* For somebody who waits for all that was staged before. */
 lsn_t stage_all(struct stage *stage);
 /* Messages are held back. For new ones this comes before stage_enqueue. */
@@ -91,6 +95,8 @@ void stage_receipt(struct stage *stage, const struct queue_identity *queue, uint
                    const struct receipt *receipt);
 /* The record of `message` will be in one part with so many small records that are staged right before and after it. */
 void stage_reserve(struct stage *stage, const struct message *message, uint32_t small_records);
+/* The same without a message. At least one record must follow. */
+void stage_reserve_small(struct stage *stage, uint32_t small_records);
 /* The messages [first, first + count) are retired (queue/features/past.h). `count` is at most RECORD_RETURN_MAX. */
 lsn_t stage_retire(struct stage *stage, const struct queue_identity *queue, uint64_t first,
                    uint32_t count, uint32_t reason, uint32_t second);

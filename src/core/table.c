@@ -225,3 +225,13 @@ bool table_tag_is_integer(char tag)
 {
     return tag != '\0' && strchr("bBsuIil", tag) != NULL;
 }
+
+bool table_says_true(struct str table, struct str name)
+{
+    struct table_value value;
+
+    if (!table_find(table, name, &value))
+        return false;
+    return value.tag == 'S' ? str_equals(value.bytes, STR("true"))
+                            : value.tag == 't' && value.boolean;
+}

@@ -50,6 +50,8 @@ bool table_find(struct str table, struct str name, struct table_value *value);
 
 /* As table_find(), and the entry is a longstr. */
 bool table_find_longstr(struct str table, struct str name, struct str *value);
+/* Returns whether the field is the boolean true or the text "true". STOMP and MQTT have only text. */
+bool table_says_true(struct str table, struct str name);
 
 /* As table_find(), and the entry is of an integer type. */
 bool table_find_integer(struct str table, struct str name, int64_t *value);

@@ -50,6 +50,27 @@ def with_priority(priority):
 
 
 @check
+def ids_and_last_values_follow_alterations():
+    queue, keys = declare(), {"x-last-value-key": "k", "x-deduplication-window": 3_600_000}
+
+    def put(name, key):
+        fill(node, queue, [name.encode()], {**TRANSIENT, "message_id": name, "headers": {"k": key}})
+
+    for name, value in keys.items():
+        alter(queue, {name: value}, 400)
+    alter(queue, keys, force=True)
+    put("replaced", 1)
+    node.ctl("alter_queue", queue, "--type", "quorum")
+    put("original", 2)
+    crash()
+    put("original", 3)
+    put("last", 1)
+    alter(queue, dict.fromkeys(keys))
+    put("last", 1)
+    eq(bodies(empty(node, queue)), [b"original", b"last", b"last"])
+
+
+@check
 def declarations_during_and_after_a_rollout():
     first, target = {"x-message-ttl": 3_600_000}, declare()
     second = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target, "x-dead-letter-on-delete": True}

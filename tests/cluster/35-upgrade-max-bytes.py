@@ -17,6 +17,9 @@ WAYS = [
     ("PUT", "/vhost-limits/%2F/max-bytes", {"value": 1000}),
     ("PUT", "/parameters/vhost-limits/%2F/limits", PARAMETER),
     ("POST", "/definitions", {"parameters": [PARAMETER]}),
+    ("PUT", "/queues/%2F/once", {"durable": True, "arguments": {"x-deduplication-window": 1}}),
+    ("PUT", "/policies/%2F/last", {"pattern": "^last", "definition": {"last-value-key": "k"}}),
+    ("PUT", "/exchanges/%2F/last", {"type": "x-lvc"}),
 ]
 BOUNDS = {"undo-window": 1, "max-delayed-bytes": 1, "recent-history-length": 1, "cache-size": 1, "history": "1h"}
 for key, bound in BOUNDS.items():

@@ -130,7 +130,7 @@ def add_exchange_type(kind, *needs, **options):
     EXCHANGE_TYPES.append(one)
 
 
-for _kind in "direct", "fanout", "x-modulus-hash", "x-random", "x-recent-history":
+for _kind in "direct", "fanout", "x-modulus-hash", "x-random", "x-recent-history", "x-lvc":
     add_exchange_type(_kind)
 add_exchange_type("topic", key="*.main")
 add_exchange_type("x-consistent-hash", key="1")
@@ -300,6 +300,27 @@ def deduplication_in_the_queue(cell):
     send()
     until(lambda: cell.ch.count(cell.key) >= 3, "three messages")
     cell.gets()
+
+
+@target("ordered", "new")
+def deduplication_window(cell):
+    send = yield cell.bound(queue_arguments={"x-deduplication-window": 3_600_000}), duplicates(cell)
+    send()
+    cell.gets()
+
+
+@target("ordered", "new")
+def last_values(cell):
+    keys = [{"x-k": "a"}, {"x-k": "b"}, {"x-k": "a"}, {"x-k": "b", "x-last-value-remove": "true"}, {}, {}]
+    messages = [Message(cell.key, str(i), one) for i, one in enumerate(keys)]
+    send = yield cell.bound(queue_arguments={"x-last-value-key": "x-k"}), messages
+    send()
+
+    def has_the_last():
+        return any(row["payload"] == "5" for row in cell.api.get(f"/queues/%2F/{cell.key}/browse")["messages"])
+
+    until(has_the_last, "the last message")
+    cell.gets(bodies=["2", "4", "5"])
 
 
 @target("ordered", "memory")

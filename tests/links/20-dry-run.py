@@ -50,16 +50,16 @@ def what_we_lack_is_named_and_does_not_stop_the_move():
     definitions = {
         "vhosts": [{"name": "shop", "metadata": {"default_queue_type": "quorum"}}],
         "queues": rows(queue),
-        "exchanges": rows({"name": "last", "type": "x-lvc"}),
+        "exchanges": rows({"name": "last", "type": "x-udp"}),
         "bindings": rows({"source": "last", "destination": "older", "destination_type": "queue"}),
         "policies": rows({"name": "p", "pattern": "", "definition": {"odd-key": 1, "max-length": 5}}),
         "parameters": rows({"component": "odd-component", "name": "c", "value": {}}),
     }
-    nodes = [{"enabled_plugins": ["rabbitmq_lvc_exchange", "rabbitmq_queue_federation"]}]
+    nodes = [{"enabled_plugins": ["rabbitmq_udp_exchange", "rabbitmq_queue_federation"]}]
     queues = rows({**queue, "type": "classic", "messages": 1, "message_bytes": 2**47})
     words = import_from_mock({"definitions": definitions, "nodes": nodes, "queues": queues})
     for said in ctl(ours, *words, "--dry-run", code=1), ctl(ours, *words, "--no-messages"):
-        for name in "rabbitmq_lvc_exchange x-lvc x-odd odd-key odd-component disk_free_limit max_message_size".split():
+        for name in "rabbitmq_udp_exchange x-udp x-odd odd-key odd-component disk_free_limit max_message_size".split():
             assert name in said, f"{name} is not in\n{said}"
         assert "queue_federation" not in said and "Left out" not in said, said
     moved = Site(ours, "shop").api.get("/queues/shop/older")
@@ -110,9 +110,13 @@ def extensions_are_named_and_left_out_on_the_way_back():
     old.set("shovel", "hook", src_uri=old.local, src_queue="fair", dest_protocol="http", dest_uri=hook)
     ctl(ours, "alter_queue", "-p", vhost, "fair", '{"x-delivery-limit": 4}')
     ctl(ours, "pause_queue", "-p", vhost, "fair")
+    old.queue("keyed", x_last_value_key="k", x_deduplication_window=1)
     report = move.report()
     eq(named(report, "changes", "alter_queue"), ["fair"])
     wanted = dict.fromkeys(("x-fair-by", "x-delivery-limit", "pause"), "fair")
+    wanted |= dict.fromkeys(("x-last-value-key", "x-deduplication-window"), "keyed")
+    eq(named(report, "stays", "ids of consumed"), ["keyed"])
+    old.api.delete(f"/queues/{vhost}/keyed")
     wanted |= {"history": "mixed", "undo-window": "ours", "max-bytes": "limits", "webhooks": "hook"}
     eq({words: named(report, "lacking", words) for words in wanted}, {key: [name] for key, name in wanted.items()})
     move.run("--no-messages", "--with-links")
@@ -137,7 +141,7 @@ def extensions_for_consumers_and_deletions_are_named_on_the_way_back():
 
 @check
 def the_check_of_the_configuration_names_lacking_plugins():
-    names = "rabbitmq_lvc_exchange,rabbitmq_top,rabbitmq_shovel"
+    names = "rabbitmq_udp_exchange,rabbitmq_top,rabbitmq_shovel"
     with open(os.path.join(ours.directory, "other_plugins"), "w") as file:
         file.write(f"[{names}].")
     for variable in {"RABBITMQ_ENABLED_PLUGINS_FILE": file.name}, {"RABBITMQ_ENABLED_PLUGINS": names}:

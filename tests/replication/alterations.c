@@ -49,8 +49,10 @@ static void convert_to_quorum(struct sim *sim, struct sim_queue *queue)
     struct content content;
 
     copy_read(&sim->nodes[queue->group.leader].copies[queue->id], &content);
-    for (uint32_t i = 1; i <= queue->count; i++)
+    for (uint32_t i = 1; i <= queue->count; i++) {
+        queue->fates[i].was_transient |= !queue->fates[i].is_kept;
         queue->fates[i].is_kept |= content.has[i];
+    }
     queue->is_converting = false;
     alter(sim, queue, MODE_QUORUM, queue->settings.max_priority);
 }

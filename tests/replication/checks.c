@@ -234,6 +234,7 @@ void check_commit(const struct sim_copy *copy)
         struct fate *fate = &queue->fates[i];
         fate->went_with_old_disk |=
             queue->blind_epoch > queue->claimed_epoch && !content.has[i] && is_owed(copy, fate);
+        fate->is_lost |= !content.has[i] && is_owed(copy, fate);
         if (content.has[i])
             fate->is_settled = fate->needs_flag = false;
         else
@@ -252,6 +253,7 @@ void check_confirm(const struct sim_copy *copy, struct fate *fate, bool is_settl
         fate->is_settled = true;
         return;
     }
+    keys_check_confirm(copy, fate);
     totals.confirms++;
     fate->is_confirmed = true;
     copy->of->newest_confirmed = MAX(copy->of->newest_confirmed, index_of(fate));

@@ -46,8 +46,10 @@ static void on_committed(struct queue *queue, uint64_t round, bool has_failed)
 {
     struct sim_copy *copy = copy_of(queue);
 
-    if (!has_failed)
+    if (!has_failed) {
+        keys_check_commit(copy, round);
         check_commit(copy);
+    }
     for (; copy->replies.count > 0; ring_pop(&copy->replies)) {
         const struct reply *reply = RING_AT(&copy->replies, struct reply, 0);
         if (reply->round > round)
@@ -92,12 +94,15 @@ static void enqueue(struct sim_copy *copy, struct fate *fate, const struct messa
 {
     const struct lane *lane = lane_for(copy->queue, message, fate->number);
     uint64_t position = lane->entries.tail;
+    struct fate *original = keys_find_original(copy, message);
     struct enqueue_result result = queue_enqueue(copy->queue, message);
 
     if (lane->entries.tail > position)
         check_name(copy, lane, position, fate);
     /* With a time to live of 0 it may be delivered at once. No log has it then, as in any queue. */
     fate->may_go |= fate->deliveries > 0;
+    if (!result.is_refused)
+        keys_accepted(copy, fate, original, result.lsn);
     if (!result.is_refused && copy->queue->copy)
         await(copy, fate, result.lsn, false);
 }
@@ -119,7 +124,9 @@ void client_publish(struct sim_copy *copy, uint32_t size)
     struct fate *fate = &of->fates[++of->count];
     struct message message;
 
-    BUG_ON(of->count == MESSAGES_MAX, "too many messages");
+    while (!keys_fit_script(copy, of->count | size))
+        fate = &of->fates[++of->count];
+    BUG_ON(of->count >= MESSAGES_MAX, "too many messages");
     *fate = (struct fate){.number = of->count | size,
                           .published_ms = sim->now_ms,
                           .is_kept = (is_persistent || copy->queue->ref.type == QUEUE_QUORUM) &&

@@ -62,6 +62,10 @@ static void choose_queue(struct sim *sim)
         queue->settings.effective.group_header = STR("k");
     if (queue->mode == MODE_QUORUM && one_in(sim, 2))
         choose_stream(sim, queue);
+    if (!queue->is_stream && one_in(sim, 3))
+        queue->settings.effective.deduplication_window_ms = 2000ULL << roll(sim, 8);
+    if (!queue->is_stream && one_in(sim, 5))
+        queue->settings.effective.last_value_header = STR("k");
     queue->settings.single_active_consumer = !queue->is_stream && one_in(sim, 4);
     if (queue->mode != MODE_QUORUM) {
         queue->settings.durable = !one_in(sim, 5);

@@ -8,6 +8,8 @@ struct totals totals;
 
 void history_tell_totals(void)
 {
+    printf("%llu duplicates by their ids, %llu replaced messages\n", U(totals.duplicates),
+           U(totals.replaced));
     printf("%llu simulated seconds, %llu starts, %llu checkpoints, %llu reads from a disk\n",
            U(totals.seconds), U(totals.starts), U(totals.checkpoints), U(totals.loads));
     printf("%llu groups: %llu handovers, %llu elections, %llu of them by a claim\n",

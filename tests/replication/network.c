@@ -47,6 +47,13 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
         *RING_PUSH(is_forth ? &link->forth.packets : &link->back.packets, struct packet) = packet;
 }
 
+void network_cut_short(struct wire *wire)
+{
+    for (uint32_t i = 0; i < wire->packets.count; i++)
+        if (RING_AT(&wire->packets, struct packet, i)->note.lane != 0)
+            wire->packets.count = i;
+}
+
 static void say_packet(const struct sim_node *node, uint32_t from, const struct packet *packet)
 {
     static const char *const kinds[NOTE_KINDS] = {[NOTE_HELLO] = "HELLO",
@@ -66,6 +73,8 @@ static void say_packet(const struct sim_node *node, uint32_t from, const struct 
                                                   [NOTE_SENDER] = "SENDER",
                                                   [NOTE_NUMBERS] = "NUMBERS",
                                                   [NOTE_PASS] = "PASS",
+                                                  [NOTE_KEY] = "KEY",
+                                                  [NOTE_PASS_ID] = "PASS_ID",
                                                   [NOTE_ROUNDS] = "ROUNDS",
                                                   [NOTE_COMMITTED] = "COMMITTED",
                                                   [NOTE_FORGET] = "FORGET",

@@ -148,6 +148,22 @@ static const struct scenario scenarios[] = {
     {RULE(WENTBACK), "(a)",
      "quorum 012; kill 2; snapshot 1; publish 0; restore 1, stall 1; wait 1000; kill 01; heal 12; "
      "wait 8000; heal 0; serves; intact"},
+    /* A member is away while a message comes and goes, and leads when its publisher repeats it. */
+    {RULE(PASSID), "(i) an id is taken twice",
+     "quorum 012 once; kill 1; publish 0; consume 0; wait 500; commit 0; heal 1; wait 3000; "
+     "hand-over 0 1; wait 5000; publish 1"},
+    /* A mirror that has got only the id of a message is promoted. */
+    {RULE(LOSTID), "(i) a lost message",
+     "always 0 once; manual; publish 0; move 0 1; wait 2000; kill 0; wait 9000; publish 1"},
+    /* The new value reaches no other node. */
+    {RULE(REPLACEWAIT), "(a)", "quorum 012 last; publish 0; hold 0 12, publish 0; kill 0"},
+    /* The leader dies between the commit of the new value and its next note. */
+    {RULE(REPLACEOLD), "(i) a replaced message stays",
+     "quorum 012 last; publish 0; hold-answers 0 12, publish 0; kill 0; wait 8000"},
+    /* The next leader has a sender's ready message, and lacks the delayed one that it has replaced. */
+    {RULE(OVERTAKEN), "(i) the last value is gone",
+     "quorum 012 last; hold 0 12, delay 0, send 0, send 0; cut-short 0 12, free 0 12; mute 2, kill "
+     "0; wait 8000; resend 1; has-ready 1"},
     /* The leader's disk hangs, and so does its member of etcd. */
     {RULE(RESIGN), "(d)", "quorum 012; stall 0, mute 0, deafen 0; serves"},
     /* A consumer's node learns late of the new leader, which has another consumer by then. */

@@ -11,6 +11,7 @@
 
 #define PAUSE_MS 150U
 #define FOUNDING_MS 3000U
+#define HOUR_MS 3600000U
 /* With bodies of any size, more than the window of a feed. */
 #define FLOOD 2000U
 #define RESTORER ((struct sender_id){SOURCE_RESTORE, 1})
@@ -41,6 +42,9 @@ static bool found_queue(struct sim *sim, const char *verb, const char *members, 
     queue->settings.durable = !is(option, "transient");
     queue->is_stream = is(option, "stream");
     queue->settings.single_active_consumer = is(option, "single");
+    queue->settings.effective.deduplication_window_ms = is(option, "once") ? HOUR_MS : 0;
+    if (is(option, "last"))
+        queue->settings.effective.last_value_header = STR("k");
     for (queue->wanted = 0; *members; members++)
         queue->wanted |= 1U << (*members - '0');
     sim_wait(sim, FOUNDING_MS);
@@ -125,6 +129,8 @@ static bool change_link(struct sim_link *link, const char *verb)
         link->back.held_until_ms = FOR_EVER;
     else if (is(verb, "free"))
         link->blocked_until_ms = link->forth.held_until_ms = link->back.held_until_ms = 0;
+    else if (is(verb, "cut-short"))
+        network_cut_short(&link->forth);
     else if (is(verb, "reset"))
         link->is_open = false;
     else
@@ -169,6 +175,10 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
         client_publish(copy, NUMBER_SMALL);
     else if (is(verb, "send") || is(verb, "lose"))
         sender_publish(copy, &copy->of->senders[0], is(verb, "lose"));
+    else if (is(verb, "delay"))
+        copy->of->senders[0].next_delay_ms = HOUR_MS;
+    else if (is(verb, "has-ready"))
+        CHECK(copy->node->sim, queue_count(copy->queue).ready > 0, "(i) the last value is gone");
     else if (is(verb, "resend"))
         sender_send_again(copy, &copy->of->senders[0]);
     else if (is(verb, "backup"))
@@ -282,6 +292,8 @@ static void play(struct sim *sim, const char *step)
         old_disk_check_no_rescue(sim, &sim->queues[0]);
     else if (is(verb, "older") || is(verb, "upgraded"))
         sim->has_older_nodes = is(verb, "older");
+    else if (is(verb, "manual"))
+        sim->queues[0].policy.syncs_by_itself = false;
     else if (is(verb, "blamed"))
         CHECK(sim, sim->queues[0].has_blamed_disk,
               "(g) no rescue says that its messages were committed");

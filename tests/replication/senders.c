@@ -100,8 +100,9 @@ static struct fate *new_fate(struct sim_copy *copy, const struct sim_sender *sen
     do {
         of->count++;
         of->fates[of->count] = (struct fate){.number = of->count | NUMBER_SMALL};
-    } while (copy->queue->lane_count > 1 &&
-             body_priority(of->count | NUMBER_SMALL) != kept->priority);
+    } while (
+        !keys_fit_script(copy, of->count | NUMBER_SMALL) ||
+        (copy->queue->lane_count > 1 && body_priority(of->count | NUMBER_SMALL) != kept->priority));
     of->fates[of->count] = (struct fate){
         .number = of->count | NUMBER_SMALL,
         .published_ms = now_ms,
@@ -120,6 +121,7 @@ static enum numbered_outcome offer_message(struct sim_copy *copy, const struct k
                                            lsn_t *round)
 {
     struct message message = body_make(&copy->node->queues, fate->number, kept->is_persistent);
+    struct fate *original = keys_find_original(copy, &message);
     enum numbered_outcome outcome;
     const struct lane *lane;
     uint64_t position;
@@ -134,8 +136,10 @@ static enum numbered_outcome offer_message(struct sim_copy *copy, const struct k
     position = lane->entries.tail;
     fate->lane = lane->number;
     outcome = replica_enqueue(replica_of(copy->queue), &message, tag, round);
-    if (lane->entries.tail > position)
+    if (lane->entries.tail > position && outcome != NUMBERED_DUPLICATE)
         check_name(copy, lane, position, fate);
+    if (outcome == NUMBERED_TAKEN)
+        keys_accepted(copy, fate, original, *round);
     fate->may_go |= fate->deliveries > 0;
     return outcome;
 }
@@ -221,6 +225,7 @@ static void keep_new(struct sim *sim, const struct sim_queue *queue, struct sim_
     struct kept kept = {.number = ++sender->last_number,
                         .entries = queue->is_stream && one_in(sim, 20) ? BATCH_ENTRIES : 1,
                         .priority = body_priority((uint32_t)roll(sim, 100) | NUMBER_SMALL),
+                        .delay_ms = sender->next_delay_ms,
                         .ttl_ms = QUEUE_NO_TTL,
                         .is_persistent = !queue->has_transients || !one_in(sim, 3)};
 
@@ -230,6 +235,7 @@ static void keep_new(struct sim *sim, const struct sim_queue *queue, struct sim_
         else
             kept.ttl_ms = one_in(sim, 3) ? 0 : roll(sim, 10000);
     }
+    sender->next_delay_ms = 0;
     if (sender->id.token == 0)
         sender->id = (struct sender_id){FIRST_SOURCE + (uint64_t)(sender - queue->senders),
                                         ++sim->last_token};
@@ -291,6 +297,8 @@ void sender_act(struct sim_copy *copy)
 
     if (queue->group.revision == 0 || queue->count >= FATES_MAX || !copy->queue->copy)
         return;
+    if (queue->settings.effective.last_value_header.len > 0)
+        return; /* Each attempt would have another key. */
     hear_answers(sim, sender, 3);
     if (sender->kept.count == 0 && one_in(sim, 10))
         *sender = (struct sim_sender){.kept = sender->kept}; /* its successor takes over */

@@ -30,11 +30,15 @@ struct fate {
     uint64_t expires_ms; /* the earliest that a fast clock allows; 0: never */
     uint64_t due_ms;     /* the same of its delay */
     bool is_kept;        /* it outlives a restart */
+    bool was_transient;  /* a conversion has stored it, but not its id */
     bool is_founders;    /* it came before the queue had a group */
     bool is_confirmed;
     bool may_go;     /* a copy has a reason not to have it */
     bool is_settled; /* and a client was told so */
     bool needs_flag;
+    bool is_duplicate;       /* by its id */
+    bool is_lost;            /* A leader that was allowed to lack it has committed. */
+    uint64_t round;          /* that commits it under the leader that took it */
     bool went_with_old_disk; /* it was owed, and a leader whose disk went back lacks it */
     bool is_rescued;
     bool was_offered_for_rescue;
@@ -53,9 +57,10 @@ struct fate {
 struct sim_sender {
     struct sender_id id;
     uint64_t last_number;
-    struct ring kept; /* senders.c */
-    uint32_t sent;    /* so many of them, in the attempt for ... */
-    uint32_t epoch;   /* ... this leader */
+    uint64_t next_delay_ms; /* of its next publish, in a script */
+    struct ring kept;       /* senders.c */
+    uint32_t sent;          /* so many of them, in the attempt for ... */
+    uint32_t epoch;         /* ... this leader */
 };
 
 enum queue_mode { MODE_QUORUM, MODE_SYNCED, MODE_ALWAYS, QUEUE_MODES };
@@ -236,6 +241,7 @@ struct sim {
 struct totals {
     uint64_t seconds, starts, checkpoints, groups, elections, handovers, claims;
     uint64_t confirms, deliveries, redeliveries, settles, letters, loads, restores, rescued, kept;
+    uint64_t duplicates, replaced;
 };
 extern struct totals totals;
 
@@ -321,6 +327,8 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
                   struct message *message);
 /* The node reads its links, and makes new ones. */
 void network_turn(struct sim_node *node);
+/* The wire loses its notes from the first one about another lane than 0, as if the link had ended there. */
+void network_cut_short(struct wire *wire);
 void network_drop_node(struct sim_node *node);
 
 /* agreement.c */
@@ -392,6 +400,15 @@ void check_delivery(const struct sim_copy *copy, struct fate *fate, bool is_flag
 void check_proposal(const struct sim_copy *copy, const struct replica_group *next);
 /* Does `next` give the lead to a copy that is not in sync? */
 bool wins_by_claim(const struct replica_group *group, const struct replica_group *next);
+
+/* keys.c */
+/* In a script all messages of a last-value queue have one key, so other numbers are skipped. */
+bool keys_fit_script(const struct sim_copy *copy, uint32_t number);
+/* Before a publish: returns the message that it repeats, or NULL. */
+struct fate *keys_find_original(const struct sim_copy *copy, const struct message *message);
+void keys_accepted(struct sim_copy *copy, struct fate *fate, struct fate *original, uint64_t round);
+void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate);
+void keys_check_commit(const struct sim_copy *copy, uint64_t round);
 
 /* streams.c */
 void streams_open(struct sim_node *node);

@@ -16,8 +16,8 @@
 
 #define NAMES "\1x\3key"
 #define NAMES_LEN 6U
-#define HEADERS_LEN (4U + 17U + MARK_LEN)
-#define PROPERTIES_LEN (15U + HEADERS_LEN)
+#define HEADERS_LEN (4U + 22U + 17U + MARK_LEN)
+#define PROPERTIES_LEN (20U + HEADERS_LEN)
 #define HEADER_LEN (20U + PROPERTIES_LEN)
 #define FRAME_AT (NAMES_LEN + MESSAGE_NAMES_TAIL + HEADER_LEN)
 #define CHUNKS_MAX 4U
@@ -101,6 +101,18 @@ uint8_t body_key(uint32_t number)
     return (uint8_t)(mix(number, 6) % SIM_HEADER_VALUES);
 }
 
+uint32_t body_id(uint32_t number)
+{
+    uint32_t index = number & ~NUMBER_BITS;
+
+    return index % 4 == 2 ? index - 1 - mix(index, 7) % MIN(index - 1, 60U) : index;
+}
+
+bool body_removes(uint32_t number)
+{
+    return mix(number, 8) % 16 == 0;
+}
+
 uint8_t body_priority(uint32_t number)
 {
     return (uint8_t)(mix(number, 5) % (SIM_LANES + 2));
@@ -128,12 +140,16 @@ static uint32_t write_image(uint8_t *at, uint32_t number)
     writer_u32(&w, 12 + PROPERTIES_LEN);
     writer_bytes(&w, "\0\74\0\0", 4);
     writer_u64(&w, whole);
-    writer_u16(&w, CONTENT_HAS_HEADERS | CONTENT_HAS_PRIORITY | CONTENT_HAS_TIMESTAMP);
+    writer_u16(&w, CONTENT_HAS_HEADERS | CONTENT_HAS_PRIORITY | CONTENT_HAS_MESSAGE_ID |
+                       CONTENT_HAS_TIMESTAMP);
     writer_u32(&w, HEADERS_LEN);
     write_mark(&w, number);
     writer_bytes(&w, "\1kb", 3);
     writer_u8(&w, body_key(number));
+    table_put_bool(&w, STR("x-last-value-remove"), body_removes(number));
     writer_u8(&w, body_priority(number));
+    writer_u8(&w, sizeof(uint32_t));
+    writer_u32(&w, body_id(number));
     writer_u64(&w, number);
     writer_u8(&w, 0xCE);
     if (is_chain)

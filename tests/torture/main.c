@@ -58,6 +58,8 @@ static void tell_of_rules(const struct torture_counts *counts)
            U(counts->letters[DEATH_EXPIRED]), U(counts->letters[DEATH_MAXLEN]),
            U(counts->letters[DEATH_DELIVERY_LIMIT]));
     printf("%llu dead letters came from deleted queues\n", U(counts->letters[DEATH_QUEUE_DELETED]));
+    printf("%llu duplicates were dropped, %llu messages were replaced\n", U(counts->duplicates),
+           U(counts->replaced));
     printf("%llu messages were shared with a fork\n", U(counts->shared));
     printf(
         "%llu messages were retired, %llu forgotten; %llu deleted queues were there at a start\n",

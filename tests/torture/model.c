@@ -27,6 +27,7 @@ static void free_queue(struct model *model, uint8_t name)
     if (!queue)
         return;
     mem_free(queue->messages);
+    mem_free(queue->ids.all);
     mem_free(queue);
     model->queues[name] = NULL;
     for (int exchange = 0; exchange < SIM_EXCHANGES; exchange++)
@@ -129,9 +130,34 @@ static bool counts(const struct model *model, uint64_t transaction)
     return false;
 }
 
-static bool is_there(const struct model *model, const struct model_message *message)
+/* A duplicate keeps its original, whatever becomes of the original's transaction. */
+static bool was_repeated(const struct model *model, const struct model_queue *queue,
+                         uint64_t position)
 {
-    return counts(model, message->added_by) &&
+    for (size_t i = 0; i < queue->ids.count; i++)
+        if (queue->ids.all[i].position == position && counts(model, queue->ids.all[i].transaction))
+            return true;
+    return false;
+}
+
+static uint64_t digest_of_ids(const struct model *model, const struct model_queue *queue)
+{
+    uint64_t sum = queue->older_ids;
+
+    for (size_t i = 0; i < queue->ids.count; i++) {
+        const struct event *id = &queue->ids.all[i];
+
+        if (id->kind == EVENT_ID &&
+            (id->transaction == 0 || was_repeated(model, queue, id->position)))
+            sum += keys_digest(id->position);
+    }
+    return sum;
+}
+
+static bool is_there(const struct model *model, const struct model_queue *queue,
+                     const struct model_message *message)
+{
+    return (counts(model, message->added_by) || was_repeated(model, queue, message->position)) &&
            !(message->is_gone && counts(model, message->gone_by));
 }
 
@@ -145,6 +171,8 @@ static void on_queue_event(struct model_queue *queue, const struct event *event)
         add_message(queue, event);
     else if (event->kind == EVENT_GONE || event->kind == EVENT_RETIRE)
         take_message(queue, event);
+    else if (event->kind == EVENT_ID || event->kind == EVENT_DUPLICATE)
+        events_add(&queue->ids, event);
     else
         return_message(queue, event);
 }
@@ -182,6 +210,8 @@ void model_step(struct model *model)
     case EVENT_GONE:
     case EVENT_RETIRE:
     case EVENT_RETURN:
+    case EVENT_ID:
+    case EVENT_DUPLICATE:
         on_queue_event(find_queue(model, event), event);
         break;
     case EVENT_COMMIT:
@@ -253,6 +283,10 @@ static const char *queue_differs(const struct model *model, const struct model_q
 
     if (there->alterations != queue->alterations)
         return "the alterations of a queue";
+    if (there->ids != digest_of_ids(model, queue)) {
+        snprintf(text, 256, "queue q%u remembers other ids", queue->name);
+        return text;
+    }
     for (int i = 0; i < SIM_LANES; i++) {
         if (there->tail[i] >= queue->lanes[i].tail)
             continue;
@@ -262,7 +296,7 @@ static const char *queue_differs(const struct model *model, const struct model_q
         return text;
     }
     for (size_t i = 0; i < queue->count && !why; i++) {
-        if (!is_there(model, &queue->messages[i]))
+        if (!is_there(model, queue, &queue->messages[i]))
             continue;
         if (at == there->count) {
             snprintf(text, 256, "queue q%u: message %u at %llu is missing", queue->name,
@@ -313,7 +347,7 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
 
     for (size_t i = 0; i < queue->count; i++) {
         struct model_message message = queue->messages[i];
-        if (!is_there(model, &message))
+        if (!is_there(model, queue, &message))
             continue;
         message.is_gone = false;
         message.added_by = 0;
@@ -324,6 +358,8 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
         queue->messages[kept++] = message;
     }
     queue->count = kept;
+    queue->older_ids = found->ids;
+    queue->ids.count = 0;
 }
 
 void model_settle(struct model *model, const struct found *found)

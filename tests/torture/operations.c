@@ -35,6 +35,12 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
 
     shard_current = at->shard;
     shard_make_room(sim, queue->queue->ref.shard);
+    /* The publish itself must not dispatch, because keys_accepted expects all changes in one part. */
+    if (effective_has_keys(&queue->queue->settings.effective) &&
+        (is_late || queue->queue->settings.effective.overflow != OVERFLOW_DROP_HEAD))
+        operation_dispatch(sim, queue);
+    if (keys_take(sim, queue, message, &live))
+        return;
     noted = queue_remember(queue, &live); /* it may be delivered at once */
     is_refused = queue_enqueue(queue->queue, message).is_refused;
     rules_enqueued(sim, queue, noted, is_refused);
@@ -43,6 +49,8 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
                !(rules_keep_letters(queue) || needs_steering(&queue->queue->settings.effective));
     is_kept = is_durable && (noted->is_dead || (!is_refused && !is_late));
     noted->is_kept = is_kept;
+    if (!is_refused && position_with_lane(lane, lane->entries.tail) > live.position)
+        keys_accepted(sim, queue, noted, is_durable);
     queue_observe(sim, queue); /* what became of others is in the log before the message */
     if (is_kept)
         shard_note(sim, queue->queue->ref.shard, event);

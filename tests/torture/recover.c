@@ -217,6 +217,7 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
     if (rc != 0)
         return rc;
     restore_flag_deliveries(queue, sim->log);
+    found->ids = keys_digest_of_ids(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         found->tail[i] = lane->entries.tail;
     for (size_t i = 0; i < found->count; i++) {

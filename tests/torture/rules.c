@@ -65,6 +65,7 @@ void rules_choose(struct sim *sim)
                                                   .effective = QUEUE_EFFECTIVE_DEFAULTS};
         if (has_rules && hits(sim, 1, is_first ? 2 : 8))
             sim->rules[name] = random_rules(sim);
+        keys_choose(sim, name, &sim->rules[name].effective);
         if (has_rules)
             say_rules(sim, name);
     }
@@ -78,6 +79,7 @@ static void change_rules(struct sim *sim)
     if (!queue->queue)
         return;
     sim->rules[queue->name] = random_rules(sim);
+    keys_choose(sim, queue->name, &sim->rules[queue->name].effective);
     say_rules(sim, queue->name);
     shard_current = shard_of(sim, queue)->shard;
     for (size_t i = 0; i < queue->count; i++)

@@ -60,10 +60,23 @@ uint8_t body_priority(uint32_t number);
 /* The value of its header "k". */
 #define SIM_HEADER_VALUES 9
 uint8_t body_key(uint32_t number);
+/* Its message_id, which some messages share with an earlier one: 2 repeats 1. */
+uint32_t body_id(uint32_t number);
+/* The value of its header x-last-value-remove. */
+bool body_removes(uint32_t number);
 /* Octets of its records in a log, about. */
 uint64_t body_log_bytes(uint32_t number);
 /* Octets of it in records of at least `record`. */
 uint64_t body_large_bytes(uint32_t number, uint64_t record);
+
+/* originals.c: the message whose id makes a publish a duplicate. */
+struct original {
+    uint64_t position; /* with its lane */
+    bool is_found;
+    bool is_stored;
+};
+
+struct original original_find(const struct queue *queue, const struct message *message);
 
 /* lent.c: `disk`, which outlives this one, and `span`. */
 struct disk *disk_lend(struct disk *disk, struct life_span *span);

@@ -43,6 +43,8 @@ enum event_kind {
     EVENT_GONE,
     EVENT_RETIRE,
     EVENT_RETURN,
+    EVENT_ID,
+    EVENT_DUPLICATE,
     EVENT_COMMIT,
 };
 
@@ -92,6 +94,8 @@ struct model_lane {
 struct model_queue {
     uint64_t incarnation;
     struct model_lane lanes[SIM_LANES];
+    struct events ids;  /* EVENT_ID and EVENT_DUPLICATE since the last recovery */
+    uint64_t older_ids; /* the digest of the others */
     uint32_t alterations;
     uint8_t name;
     struct model_message *messages; /* by place */
@@ -141,6 +145,7 @@ struct found_message {
 struct found_queue {
     uint64_t incarnation;
     uint64_t tail[SIM_LANES];
+    uint64_t ids; /* their digest */
     uint32_t alterations;
     struct found_message *messages;
     size_t count;
@@ -475,6 +480,17 @@ void steering_check(struct sim_queue *queue, struct live_message *live);
 /* Has each ready message a reason to wait, though a consumer is free? */
 bool steering_may_rest(const struct sim_queue *queue);
 
+/* keys.c */
+void keys_choose(const struct sim *sim, uint8_t name, struct queue_effective *rules);
+/* Publishes a duplicate or a removal. Returns false, and does nothing, for any other message. */
+bool keys_take(struct sim *sim, struct sim_queue *queue, const struct message *message,
+               const struct live_message *live);
+void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_message *taken,
+                   bool is_durable);
+/* The digest of a queue's ids is the sum over their positions. */
+uint64_t keys_digest(uint64_t position);
+uint64_t keys_digest_of_ids(const struct queue *queue);
+
 /* past.c */
 uint64_t on_undo_window(const struct queue_host *host);
 /* The present operation takes the message away, for this reason. */
@@ -654,11 +670,13 @@ struct torture_counts {
     uint64_t expired_returned; /* of them, had been delivered */
     uint64_t cut;              /* by the length of their queue */
     uint64_t refused;
+    uint64_t duplicates;
+    uint64_t replaced;
     uint64_t retired;
     uint64_t forgotten;
-    uint64_t remains;                           /* deleted queues that a start found */
+    uint64_t remains;               /* deleted queues that a start found */
     uint64_t letters[QUEUE_DEATHS]; /* by reason */
-    uint64_t unread_times;                      /* pages of a start whose times were not known */
+    uint64_t unread_times;          /* pages of a start whose times were not known */
     uint64_t clock_steps;
     uint64_t stepped_paged;  /* messages with a time to live that were in pages at a step */
     uint64_t spilled_pages;  /* pages with transient messages that left memory, ... */

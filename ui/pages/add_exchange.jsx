@@ -20,6 +20,7 @@ const WHAT = {
   "x-local-random": "Routes to a random queue on the publisher's node.",
   "x-jms-topic": "Routes to queues whose JMS selector matches the headers.",
   "x-message-deduplication": "Routes to every bound queue, and drops messages that repeat an x-deduplication-header.",
+  "x-lvc": "Routes like a direct exchange. A new binding also gets the last message with its key.",
   "x-recent-history": "Routes to every bound queue. A newly bound queue also gets the most recent messages.",
   "x-delayed-message": "Holds each message for x-delay milliseconds, then routes it like another exchange type.",
 };

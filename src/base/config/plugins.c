@@ -33,6 +33,7 @@ const struct plugin plugins[] = {
     {"rabbitmq_federation_management", "rabbitmq_management rabbitmq_federation", NULL,
      "Federation in the management page"},
     {"rabbitmq_jms_topic_exchange", "", NULL, "Topic exchange of JMS"},
+    {"rabbitmq_lvc_exchange", "", NULL, "Last value caching exchange"},
     {"rabbitmq_management", "rabbitmq_management_agent rabbitmq_web_dispatch", NULL,
      "HTTP API and management page"},
     {"rabbitmq_management_agent", "rabbitmq_web_dispatch", NULL, "Statistics of the node"},

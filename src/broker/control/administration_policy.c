@@ -129,6 +129,7 @@ static void log_put(enum setting_kind kind, struct str vhost, struct str name, s
 /* Before 0.12.0 no policy had these keys, and no operator policy had "history". */
 #define KEYS_OF_0_12                                                                               \
     "max-prefetch dead-letter-on-delete "                                                          \
+    "deduplication-window last-value-key "                                                         \
     "undo-window max-delayed-bytes recent-history-length cache-size alert-length "                 \
     "alert-message-age alert-min-consumers alert-silence"
 

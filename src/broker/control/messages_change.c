@@ -235,6 +235,7 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     struct message message = draft_finish(&chosen->draft, &ask->parts, here);
     struct intake intake;
 
+    image_mark_moved(&message);
     session->vhost = vhost;
     session->identity = ask->change->by;
     if (chosen->delay_ms != 0)

@@ -371,7 +371,7 @@ static void readdress_amqp10(struct broker_shard *here, const struct publication
 }
 
 static void send_letter(struct broker_shard *here, const struct publication *letter, bool is_new,
-                        struct message *message, uint32_t own_deaths)
+                        struct message *message, bool is_due)
 {
     struct dead_letters *letters = service_of(here)->letters;
     struct session *session = &letters->session;
@@ -382,7 +382,9 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     else
         image_readdress(here->shard, &here->queues.descriptors, &copy, letter->exchange,
                         letter->routing_key, &letter->props);
-    image_set_own_deaths(&copy, own_deaths);
+    image_set_own_deaths(&copy, is_due ? image_own_deaths(message) : letters->form.own_deaths);
+    if (is_due && image_is_moved(message))
+        image_mark_moved(&copy);
     copy.expires_ms = 0;
     copy.state = MESSAGE_READY;
     copy.flags &= (uint8_t) ~(MESSAGE_REDELIVERED | MESSAGE_PERSISTENT);
@@ -498,8 +500,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
         add_origin(letters, &origin);
-        send_letter(here, &letter, is_new, message,
-                    reason == DEATH_DUE ? image_own_deaths(message) : letters->form.own_deaths);
+        send_letter(here, &letter, is_new, message, reason == DEATH_DUE);
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable */

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #define LENGTH_DEFAULT 20
+/* An x-lvc exchange keeps so many messages in the node's own history while its memory queue cannot be reached. */
+#define LAST_VALUES_ALONE 4096U
 
 static struct past_message *past_at(const struct recent *recent, uint32_t i)
 {
@@ -59,14 +61,9 @@ static struct message copy_message(struct broker_shard *here, struct message *me
 bool recent_keeps(const struct message *message)
 {
     struct content_props props;
-    struct table_value value;
 
-    if (content_props_parse(message_properties(message), &props) != 0 ||
-        !table_find(props.headers, STR("x-recent-history-no-store"), &value))
-        return true;
-    if (value.tag == 'S') /* STOMP and MQTT have only text */
-        return !str_equals(value.bytes, STR("true"));
-    return value.tag != 't' || !value.boolean;
+    return content_props_parse(message_properties(message), &props) != 0 ||
+           !table_says_true(props.headers, STR("x-recent-history-no-store"));
 }
 
 uint64_t recent_length(const struct exchange *exchange)
@@ -88,7 +85,7 @@ void recent_add(struct broker_shard *here, struct exchange_memory *memory,
                 const struct exchange *exchange, struct message *message)
 {
     struct recent *recent = &memory->recent;
-    uint64_t length = recent_length(exchange);
+    uint64_t length = memory->has_last_values ? LAST_VALUES_ALONE : recent_length(exchange);
 
     while (recent->messages.count > 0 && recent->messages.count >= length)
         drop_first(here, recent);
@@ -113,6 +110,22 @@ bool recent_take_first(struct broker_shard *here, struct exchange_memory *memory
     drop_first(here, &memory->recent);
     memory_count_share(here, memory);
     return true;
+}
+
+struct past_message *recent_find(const struct recent *recent, struct str routing_key)
+{
+    for (uint32_t i = recent->messages.count; i-- > 0;)
+        if (str_equals(message_routing_key(&past_at(recent, i)->message), routing_key))
+            return past_at(recent, i);
+    return NULL;
+}
+
+struct message recent_copy(struct broker_shard *here, struct past_message *past)
+{
+    struct message copy = separate_reference(here, &past->message);
+
+    copy.expires_ms = past->ttl_ms ? here->shard->now_ms + past->ttl_ms : 0;
+    return copy;
 }
 
 /* Each binding makes new copies, so a client that never publishes could grow its vhost without an end. The binding itself
@@ -164,8 +177,7 @@ bool memory_replay(struct broker_shard *here, struct history_replay *replay,
             break;
         if (memory_turn_is_over(here))
             return false;
-        copy = separate_reference(here, &past->message);
-        copy.expires_ms = past->ttl_ms ? here->shard->now_ms + past->ttl_ms : 0;
+        copy = recent_copy(here, past);
         recent_send(here, replay, view, exchange, queue, &copy);
     }
     return true;

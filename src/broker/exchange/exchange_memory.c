@@ -32,6 +32,7 @@ struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhos
     memory->vhost = vhost;
     memory->name = str_dup(exchange->name);
     memory->is_durable = exchange->durable;
+    memory->has_last_values = exchange->routes_as == EXCHANGE_LAST_VALUE;
     memory->most = UINT64_MAX;
     list_push_front(&memories_of(here)->all, &memory->link);
     id_map_add(&memories_here(here)->by_incarnation, memory->incarnation, memory);
@@ -255,6 +256,7 @@ struct exchange_memories *memories_of(struct broker_shard *here)
     memories = mem_alloc_zero(sizeof *memories);
     list_init(&memories->all);
     list_init(&memories->busy);
+    list_init(&memories->value_replays);
     timer_init(&memories->sharing_timer, sharings_on_timer);
     session_open(&memories->session, here, NULL, NULL, NULL, &events);
     memories->session.is_confirming = true;
@@ -487,8 +489,8 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
         return;
     }
     memory_follow_policies(here, memory, view, exchange);
-    is_history = exchange->type == EXCHANGE_RECENT_HISTORY;
-    is_kept = !is_history || recent_keeps(&message);
+    is_history = exchange_keeps_messages(exchange);
+    is_kept = exchange->type != EXCHANGE_RECENT_HISTORY || recent_keeps(&message);
     if (is_kept && UNLIKELY(sharing_begins(here, memory, view))) {
         if (is_history)
             shared_history_take(here, memory, view, exchange, &message, by);

@@ -37,6 +37,12 @@ bool memories_are_due(const struct broker_shard *here);
 /* Must `session` wait for a memory that it has published to? */
 bool memories_are_behind(const struct session *session);
 
+/* Returns whether a new binding of this exchange gets earlier messages. */
+static inline bool exchange_keeps_messages(const struct exchange *exchange)
+{
+    return exchange->type == EXCHANGE_RECENT_HISTORY || exchange->routes_as == EXCHANGE_LAST_VALUE;
+}
+
 /* Which messages somebody gets that was bound to an exchange which remembers them. */
 struct history_replay {
     uint64_t exchange;   /* its incarnation */
@@ -49,6 +55,16 @@ struct history_replay {
     struct queue_ref copy; /* this node's replica; incarnation 0: the node's own history is sent */
     uint64_t end;          /* of that replica when the reading began */
     uint64_t deadline_ms;  /* for messages that must be read from the disk */
+    /* An x-lvc exchange sends one message (last_values.h). */
+    struct value_replay {
+        bool is_wanted;
+        struct str routing_key; /* borrowed from the operation */
+        struct message message; /* exported */
+        bool has_message;
+        /* Only the shard of the exchange's memory uses these two, wherever the operation is. */
+        struct list link;  /* on exchange_memories.value_replays */
+        bool is_overtaken; /* The binding has got a newer message with this key. */
+    } value;
 };
 
 /* Runs `step` on the shard where memory_replay finds the history. Thread: the shard of the exchange's memory. */

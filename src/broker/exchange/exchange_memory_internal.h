@@ -42,6 +42,7 @@ struct exchange_memory {
     struct vhost *vhost;
     struct str name; /* heap */
     bool is_durable;
+    bool has_last_values; /* x-lvc */
     /* x-message-deduplication: the keys at [oldest, next), each with a number, as if it were a message's position. */
     struct message_keys *keys;
     uint64_t oldest;
@@ -114,6 +115,7 @@ struct exchange_memories {
     uint32_t count;
     uint32_t capacity; /* power of two */
     struct memory_turn turn;
+    struct list value_replays;  /* of the new bindings of x-lvc exchanges */
     struct catalog_watch watch; /* a deleted exchange must not keep a part of its vhost's share */
     /* Of shared memories (sharing.h): */
     struct memory_requests *requests; /* NULL: there were none */
@@ -241,6 +243,10 @@ void recent_free(struct broker_shard *here, struct recent *recent);
 /* Takes the oldest message out of the history. Returns false if there is none. */
 bool recent_take_first(struct broker_shard *here, struct exchange_memory *memory,
                        struct past_message *out);
+/* Returns the newest message with this routing key, or NULL. */
+struct past_message *recent_find(const struct recent *recent, struct str routing_key);
+/* Returns a reference to the message, whose time to live begins anew. */
+struct message recent_copy(struct broker_shard *here, struct past_message *past);
 /* Returns false if the publisher has asked that the message is not kept. */
 bool recent_keeps(const struct message *message);
 /* How many messages the exchange's arguments ask for. */

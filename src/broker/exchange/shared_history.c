@@ -9,7 +9,10 @@
 #include "broker/exchange/sharing.h"
 
 #include "base/log.h"
+#include "broker/exchange/last_values.h"
+#include "broker/limits/share_growth.h"
 #include "broker/remote/replicas.h"
+#include "broker/state/drops.h"
 #include "broker/state/peers.h"
 #include "core/queue/paging/load.h"
 
@@ -30,11 +33,35 @@ static struct memory_record record_for(const struct broker_shard *here,
                                        const struct message *message)
 {
     return (struct memory_record){
-        .kind = MEMORY_PAST,
+        .kind = memory->has_last_values ? MEMORY_VALUE : MEMORY_PAST,
         .node = here->node->home,
-        .limit = MIN(recent_length(exchange), memory->most),
+        .limit =
+            memory->has_last_values ? memory->most : MIN(recent_length(exchange), memory->most),
         .flags = message->flags & (MESSAGE_PERSISTENT | MESSAGE_DELAYED),
     };
+}
+
+/* The message is also the last value for its keys in CC and BCC. These point into its image, which therefore must not move. */
+static void send_for_copy_keys(struct broker_shard *here, const struct sharing *sharing,
+                               struct memory_request *request, const struct memory_record *record,
+                               struct message *message)
+{
+    struct str keys[LAST_VALUE_COPIES_MAX];
+    uint32_t count;
+
+    message_prepare_hold(here->shard, message, LAST_VALUE_COPIES_MAX);
+    count = last_value_copy_keys(message, keys);
+    if (count > 0 && !share_copies_fit(sharing->memory->vhost, message, count + 1)) {
+        drops_note(here->node, DROP_TOO_COSTLY, sharing->memory->vhost->name,
+                   sharing->memory->name);
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct message copy = message_reference(here->shard, message);
+
+        memory_record_wrap(here->shard, &here->queues.descriptors, record, keys[i], &copy);
+        memory_request_send(here, sharing, request, &copy);
+    }
 }
 
 /* Takes the reference of `message`. */
@@ -42,7 +69,10 @@ static void send_past(struct broker_shard *here, const struct sharing *sharing,
                       struct memory_request *request, const struct memory_record *record,
                       struct message *message)
 {
-    memory_record_wrap(here->shard, &here->queues.descriptors, record, message);
+    if (record->kind == MEMORY_VALUE)
+        send_for_copy_keys(here, sharing, request, record, message);
+    memory_record_wrap(here->shard, &here->queues.descriptors, record, message_routing_key(message),
+                       message);
     memory_request_send(here, sharing, request, message);
 }
 
@@ -59,6 +89,8 @@ void shared_history_take(struct broker_shard *here, struct exchange_memory *memo
     transit->past = record_for(here, memory, exchange, message);
     transit->past.routed_by = stamp_of(here->node, exchange->generation, exchange->bound_place);
     transit->past.ttl_ms = recent_ttl_ms(here, message);
+    if (memory->has_last_values)
+        last_value_overtake(here, memory, message);
     memory_add_askers(&transit->publishers, by);
     transit_relay(here, transit, view, exchange, message);
 }
@@ -248,11 +280,26 @@ static bool load_or_skip(struct broker_shard *here, const struct history_replay 
     return true;
 }
 
+enum past_read shared_history_read(struct broker_shard *here, const struct history_replay *replay,
+                                   struct lane *lane, struct message *out)
+{
+    struct message *past = entries_at(&lane->entries, replay->next);
+    struct memory_record record;
+
+    if (!past || (past->flags & MESSAGE_OUT))
+        return load_or_skip(here, replay, lane) ? PAST_IS_SKIPPED : PAST_IS_LOADING;
+    if (!memory_record_read(past, &record) ||
+        was_routed_with(&record, stamp_of(here->node, replay->generation, replay->place)))
+        return PAST_IS_SKIPPED;
+    *out = message_reference(here->shard, past);
+    memory_record_unwrap(here->shard, &here->queues.descriptors, out);
+    return PAST_IS_READ;
+}
+
 bool shared_history_replay(struct broker_shard *here, struct history_replay *replay,
                            const struct vhost_view *view, const struct exchange *exchange,
                            const struct queue_ref *queue)
 {
-    const struct bindings_stamp binding = stamp_of(here->node, replay->generation, replay->place);
     struct queue *copy = queue_find(&here->queues, replay->copy);
     struct lane *lane = copy ? queue_lane(copy, 0) : NULL;
 
@@ -264,20 +311,16 @@ bool shared_history_replay(struct broker_shard *here, struct history_replay *rep
     for (; (replay->next = entries_next_live(&lane->entries, replay->next)) <
            MIN(replay->end, lane->entries.tail);
          replay->next++) {
-        struct message *past = entries_at(&lane->entries, replay->next);
-        bool is_out = !past || (past->flags & MESSAGE_OUT);
-        struct memory_record record;
         struct message message;
+        enum past_read read;
 
-        if (memory_turn_is_over(here) || (is_out && !load_or_skip(here, replay, lane)))
-            return false;
-        if (is_out || !memory_record_read(past, &record) || was_routed_with(&record, binding))
-            continue;
         if (!recent_has_room(replay))
             break;
-        message = message_reference(here->shard, past);
-        memory_record_unwrap(here->shard, &here->queues.descriptors, &message);
-        recent_send(here, replay, view, exchange, queue, &message);
+        if (memory_turn_is_over(here) ||
+            (read = shared_history_read(here, replay, lane, &message)) == PAST_IS_LOADING)
+            return false;
+        if (read == PAST_IS_READ)
+            recent_send(here, replay, view, exchange, queue, &message);
     }
     return true;
 }

@@ -83,7 +83,7 @@ void transit_relayed(struct broker_shard *here, struct transit *transit, bool is
 {
     transit->relay = 0;
     transit->is_refused = is_refused;
-    if (transit->past.kind == MEMORY_PAST) {
+    if (memory_kind_has_message(transit->past.kind)) {
         shared_history_relayed(here, transit);
         return;
     }
@@ -113,7 +113,7 @@ void transit_end(struct broker_shard *here, struct transit *transit, lsn_t lsn)
 static void on_declared(struct operation *operation, struct broker_shard *here)
 {
     if (operation->refusal.code != REFUSAL_NONE && !here->shard->stopping)
-        log_warn_rarely("a deduplication or recent-history exchange cannot make the queue for its "
+        log_warn_rarely("an exchange cannot make the queue for its "
                         "memory, so each node remembers for itself until the cause is removed",
                         "reason=\"%s\"", operation->refusal.text);
 }
@@ -142,6 +142,12 @@ static bool lacks_majority(const struct node *node, const struct sharing *sharin
             agreed_is_alone(node->agreed));
 }
 
+/* Last values must outlive a restart and may exceed the memory, so a single node keeps them in the queue, too. */
+static bool needs_queue_alone(const struct node *node, const struct exchange_memory *memory)
+{
+    return memory->has_last_values && !node->agreed;
+}
+
 static enum sharing_state find_state(struct broker_shard *here, struct sharing *sharing)
 {
     const struct replicated_queue *replicated =
@@ -150,7 +156,8 @@ static enum sharing_state find_state(struct broker_shard *here, struct sharing *
     bool is_wanted = replicas_serve_exchanges(here->node);
     uint64_t now_ms = here->shard->now_ms;
 
-    if (atomic_load(&here->shard->stop_requested) || (!sharing->queue && !is_wanted))
+    if (atomic_load(&here->shard->stop_requested) ||
+        (!sharing->queue && !is_wanted && !needs_queue_alone(here->node, sharing->memory)))
         return SHARING_IS_ALONE;
     if (lacks_majority(here->node, sharing, replicated)) {
         if (sharing->minority_ms == 0)
@@ -160,7 +167,7 @@ static enum sharing_state find_state(struct broker_shard *here, struct sharing *
     sharing->minority_ms = 0;
     if (!sharing->queue)
         declare_queue(here, sharing);
-    return replicated || !is_wanted ? SHARING_SERVES : SHARING_WAITS;
+    return replicated || (sharing->queue && !is_wanted) ? SHARING_SERVES : SHARING_WAITS;
 }
 
 /* ---- looking ---- */
@@ -193,7 +200,7 @@ static void sharing_look(struct broker_shard *here, struct sharing *sharing)
     if (here->shard->now_ms >= sharing->aside_ms || sharing->state == SHARING_IS_ALONE)
         while ((transit = transit_first(&sharing->aside)))
             transit_move(transit, &sharing->unsent);
-    if (sharing->exchange->type == EXCHANGE_RECENT_HISTORY)
+    if (exchange_keeps_messages(sharing->exchange))
         shared_history_go_on(here, sharing);
     else
         shared_keys_go_on(here, sharing);
@@ -257,7 +264,8 @@ bool sharing_begins(struct broker_shard *here, struct exchange_memory *memory,
         return true;
     if (!here->node->agreed && memory->unshared_version == view->version)
         return false;
-    if (!replicas_serve_exchanges(here->node) && !memory_queue_of(view, memory->incarnation)) {
+    if (!replicas_serve_exchanges(here->node) && !needs_queue_alone(here->node, memory) &&
+        !memory_queue_of(view, memory->incarnation)) {
         memory->unshared_version = view->version;
         return false;
     }

@@ -147,6 +147,16 @@ void shared_history_go_on(struct broker_shard *here, struct sharing *sharing);
 
 /* The queues have answered for a message of a recent history. */
 void shared_history_relayed(struct broker_shard *here, struct transit *transit);
+
+enum past_read {
+    PAST_IS_READ,
+    PAST_IS_SKIPPED, /* The binding has got the message already, or the message cannot be read. */
+    PAST_IS_LOADING,
+};
+
+/* Reads the record at replay->next of the replica's lane. With PAST_IS_READ, `*out` is a new reference to its message. */
+enum past_read shared_history_read(struct broker_shard *here, const struct history_replay *replay,
+                                   struct lane *lane, struct message *out);
 /* memory_replay for a history that is in replay->copy. */
 MUST_CHECK bool shared_history_replay(struct broker_shard *here, struct history_replay *replay,
                                       const struct vhost_view *view,

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/limits/share.h"
 #include "broker/state/service.h"
+#include "core/queue/lane/keys.h"
 #include "core/queue/lane/retired.h"
 #include "core/queue/model/extension.h"
 #include "core/stream/stream.h"
@@ -56,7 +57,7 @@ static void measure_lane(const struct lane *lane, struct share_bytes *out)
     purged_bytes = acked_bytes == 0 ? past_bytes : MIN(purged_bytes, past_bytes);
     out->of[SHARE_UNDO] += purged_bytes;
     out->of[SHARE_HISTORIES] += past_bytes - purged_bytes;
-    out->of[kind_of(lane->queue)] += bytes - past_bytes;
+    out->of[kind_of(lane->queue)] += bytes - past_bytes + (lane->keys ? lane->keys->bytes : 0);
 }
 
 static void report(struct meter *meter)

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/err.h"
+#include "broker/exchange/last_values.h"
 #include "broker/commit/pipeline.h"
 #include "broker/metadata/propose.h"
 #include "broker/exchange/divided.h"
@@ -82,6 +83,10 @@ static int check_type_is_allowed(struct exchange_declare *declare, const struct 
         return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
                       "x-local-random exchange is disabled by configuration");
     /* A node of an older release would stop at a command that it cannot read. */
+    if (routes_as == EXCHANGE_LAST_VALUE && peers_have_older(node, PEER_VERSION_0_12))
+        return refuse(
+            &declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
+            "exchange type 'x-lvc' needs version 0.12.0 on all nodes: upgrade the cluster first");
     if (routes_as != EXCHANGE_JMS_TOPIC || !peers_have_older(node, PEER_VERSION_0_8))
         return 0;
     return refuse(
@@ -304,7 +309,9 @@ static void bind_replay(struct operation *operation, struct broker_shard *here)
     const struct exchange *exchange =
         bind->is_to_exchange ? view_find_exchange(view, bind->destination) : NULL;
 
-    if ((queue || exchange) &&
+    if (bind->replay.value.is_wanted)
+        last_value_end_replay(here, &bind->replay, view, exchange, queue ? &queue->ref : NULL);
+    if (!bind->replay.value.is_wanted && (queue || exchange) &&
         !memory_replay(here, &bind->replay, view, exchange, queue ? &queue->ref : NULL))
         memory_replay_later(operation, here, bind_replay);
     else if (queue)
@@ -313,10 +320,24 @@ static void bind_replay(struct operation *operation, struct broker_shard *here)
         operation_return(operation, here);
 }
 
+static void bind_read_last_value(struct operation *operation, struct broker_shard *here)
+{
+    struct history_replay *replay = &CONTAINER_OF(operation, struct bind, operation)->replay;
+
+    if (last_value_read(here, replay))
+        operation_send(operation, here, memory_shard(here->node, replay->exchange), bind_replay);
+    else
+        memory_replay_later(operation, here, bind_read_last_value);
+}
+
 static void bind_find_history(struct operation *operation, struct broker_shard *here)
 {
-    memory_find_history(operation, here, &CONTAINER_OF(operation, struct bind, operation)->replay,
-                        bind_replay);
+    struct history_replay *replay = &CONTAINER_OF(operation, struct bind, operation)->replay;
+
+    if (replay->value.is_wanted)
+        last_value_begin_replay(here, replay);
+    memory_find_history(operation, here, replay,
+                        replay->value.is_wanted ? bind_read_last_value : bind_replay);
 }
 
 static void bind_find_memory(struct operation *operation, struct broker_shard *here)
@@ -332,13 +353,15 @@ static bool has_history(struct bind *bind)
     const struct exchange *source =
         view_find_exchange(catalog_working_view(bind->vhost), bind->source);
 
-    if (!source || source->type != EXCHANGE_RECENT_HISTORY)
+    if (!source || !exchange_keeps_messages(source))
         return false;
     bind->replay = (struct history_replay){.exchange = source->incarnation,
                                            .generation = source->generation,
                                            .place = source->bound_place,
                                            .vhost = bind->vhost,
                                            .source = bind->source};
+    bind->replay.value.is_wanted = source->routes_as == EXCHANGE_LAST_VALUE;
+    bind->replay.value.routing_key = bind->routing_key;
     return true;
 }
 

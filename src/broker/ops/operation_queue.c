@@ -506,6 +506,17 @@ static int check_deprecated(const struct queue_declare *declare, const struct li
                   feature, feature);
 }
 
+/* An older node would accept these arguments and ignore them. */
+static int check_keys_are_known(struct queue_declare *declare, const struct node *node)
+{
+    if (!effective_has_keys(&declare->settings.effective) ||
+        !peers_have_older(node, PEER_VERSION_0_12))
+        return 0;
+    return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
+                  "x-deduplication-window or x-last-value-key needs version 0.12.0 on all nodes: "
+                  "upgrade the cluster first");
+}
+
 static int declare_check_new(struct queue_declare *declare, const struct node *node)
 {
     struct refusal *refusal = &declare->operation.refusal;
@@ -518,7 +529,7 @@ static int declare_check_new(struct queue_declare *declare, const struct node *n
         return ERR_REFUSED;
     if (arguments_queue_settings(declare->name, declare->vhost->name, declare->arguments, settings,
                                  refusal) != 0 ||
-        check_dead_letters(declare) != 0)
+        check_dead_letters(declare) != 0 || check_keys_are_known(declare, node) != 0)
         return ERR_REFUSED;
     settings->durable = declare->durable;
     settings->auto_delete = declare->auto_delete;

@@ -165,6 +165,13 @@ static bool drops_more_at_head(const struct queue_effective *old,
     return next->max_length < old->max_length || next->max_bytes < old->max_bytes;
 }
 
+static bool drops_more_duplicates(const struct queue_effective *old,
+                                  const struct queue_effective *next)
+{
+    return (next->deduplicates && !old->deduplicates) ||
+           next->deduplication_window_ms > old->deduplication_window_ms;
+}
+
 static bool is_tighter_bound(uint64_t old, uint64_t next)
 {
     return next != 0 && (old == 0 || next < old);
@@ -207,7 +214,10 @@ static void find_risks(const struct alteration_request *request, struct alterati
         {next.delivery_limit < MIN(old.delivery_limit, (uint64_t)INT64_MAX),
          "a delivery limit drops messages that are requeued too often"},
         {next.stream.max_age_ms < old.stream.max_age_ms, "old segments are deleted sooner"},
-        {next.deduplicates && !old.deduplicates, "duplicates are dropped"},
+        {drops_more_duplicates(&old, &next), "duplicates are dropped"},
+        {next.last_value_header.len > 0 &&
+             !str_equals(next.last_value_header, old.last_value_header),
+         "new messages replace older ones"},
         {loses_dead_letters(request, &old, &next), "dead letters may be dropped"},
         {keeps_less(old.history, next.history), "less history is kept"},
     };

@@ -241,6 +241,12 @@ static inline bool send_next(struct feed *feed, struct lane *lane, uint64_t *bud
             feed->requests++;
         return false;
     }
+    if (UNLIKELY(lane->keys != NULL)) {
+        feed->requests = 0;
+        if (!feed_pass_ids(feed, lane, at->next, budget) || *budget == 0)
+            return false;
+        feed_announce_keys(feed, lane, at->next);
+    }
     send_message(feed, lane, at->next, message);
     --*budget;
     return true;
@@ -251,6 +257,9 @@ static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget
     while (find_next(feed, lane))
         if (!send_next(feed, lane, budget))
             return false;
+    if (UNLIKELY(lane->keys != NULL) &&
+        !feed_pass_ids(feed, lane, feed->lanes[lane->number].goal, budget))
+        return false;
     feed_pass_receipts(feed, lane, spans_sequence_of(&lane->spans, feed->lanes[lane->number].goal));
     return true;
 }

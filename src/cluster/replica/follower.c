@@ -122,6 +122,7 @@ static void on_hello(struct replica *replica, struct replica_peer *peer,
     replica->following.revision = note->value;
     replica->following.due_ms = 0;
     replica->following.announced = (struct receipt){0};
+    replica->following.key_kinds = 0;
     history_forget_announced_gap(replica);
     undelivered_forget(replica);
     replica->following.asks_history = (note->flags & NOTE_KNOWS_HISTORY) != 0;
@@ -201,6 +202,8 @@ static bool on_add(struct replica *replica, struct lane *lane, const struct repl
         return false;
     }
     lane_copy_add(lane, note->value, note->first, message, replica->following.due_ms);
+    if (UNLIKELY(replica->following.key_kinds != 0))
+        follower_take_keys(replica, lane);
     follower_take_receipt(replica, lane, note->first, message->flags & MESSAGE_PERSISTENT);
     replica->following.due_ms = 0;
     return true;
@@ -243,6 +246,13 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
         break;
     case NOTE_UNDELIVERED:
         undelivered_receive(replica, note);
+        break;
+    case NOTE_KEY:
+        follower_expect_key(replica, note);
+        break;
+    case NOTE_PASS_ID:
+        if (!follower_take_passed_id(replica, lane, note))
+            give_up_feed(replica);
         break;
     case NOTE_SENDER:
     case NOTE_NUMBERS:

@@ -6,6 +6,7 @@
  * a part of the log. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/features/last_value.h"
 #include "core/queue/lane/dead.h"
 
 /* So long a new queue waits for copies that it can do without. */
@@ -281,6 +282,19 @@ static void refuse_when_stuck(struct leader *leader)
     tell_clients(replica->queue, replica->round, true);
 }
 
+/* Rules 62 and 63. Until the claims are in, a message that a consumer holds looks as if it waited. */
+static void replace_last_values(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (replica->copy.awaits_claims || replica->queue->state != QUEUE_LIVE)
+        return;
+    if (UNLIKELY(!leader->has_replaced_inherited) && OBEYS(replica, RULE_REPLACEOLD))
+        last_values_commit_inherited(replica->queue);
+    leader->has_replaced_inherited = true;
+    last_values_commit(replica->queue, leader->committed);
+}
+
 static void commit(struct leader *leader)
 {
     struct replica *replica = leader->replica;
@@ -301,6 +315,7 @@ static void commit(struct leader *leader)
     leader->committed_ms = host_now(replica->host);
     leader->is_stuck = false;
     replica->election.tries = 0;
+    replace_last_values(leader);
     tell_clients(replica->queue, round, false);
 }
 
@@ -371,10 +386,13 @@ void leader_look(struct leader *leader)
         history_start_keeping(leader);
     if (UNLIKELY(leader->replica->queue->settings.auto_delete))
         watch_auto_delete(leader);
-    if (!gathers) {
+    if (!OBEYS(leader->replica, RULE_REPLACEWAIT))
+        last_values_commit(leader->replica->queue, UINT64_MAX);
+    /* A member must not get the id or the receipt of a removal before its drops. */
+    if (!gathers || leader->replica->queue->settings.effective.last_value_header.len > 0)
         send_dropped(leader);
+    if (!gathers)
         seal(leader);
-    }
     for (uint32_t i = 0; i < leader->feed_count; i++)
         feed_look(leader->feeds[i]);
     if (leader->is_new && has_its_first_copies(leader))

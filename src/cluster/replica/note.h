@@ -46,6 +46,9 @@ enum note_kind {
     NOTE_CLAIMED,    /* the answer, with that leader's epoch: they have */
     /* From a leader that hands over, since version 9 (undelivered.c). */
     NOTE_UNDELIVERED, /* nobody has got [first, end); first == end: forget the earlier such notes */
+    /* From the leader, since version 9 (key_notes.c). */
+    NOTE_KEY, /* the next ADD or PASS_ID has the key (first, end), with the age or rank `value` */
+    NOTE_PASS_ID, /* the message (value, first) is gone already: keep only its id and its receipt */
     NOTE_KINDS,
 };
 

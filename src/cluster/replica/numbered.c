@@ -4,6 +4,8 @@
 
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/classic/classic.h"
+#include "core/queue/features/keyed.h"
+#include "core/queue/features/last_value.h"
 #include "core/stream/senders.h"
 
 /* The highest number of a sender that this leader has decided. Owner: leader->senders. */
@@ -85,6 +87,44 @@ static struct enqueue_result enqueue_in_stream(struct stream_queue *stream,
     return result;
 }
 
+/* Returns the number under which `sender` has published this message, or 0 if it has no such receipt. */
+static uint64_t number_of(struct last_value value, struct sender_id sender)
+{
+    uint64_t sequence = spans_sequence_of(&value.lane->spans, value.key->position);
+    struct receipt receipt;
+
+    if (!receipts_next(&value.lane->receipts, sequence, &receipt) || receipt.first != sequence ||
+        receipt.sender.source != sender.source || receipt.sender.token != sender.token)
+        return 0;
+    return receipt.number;
+}
+
+/* Rule 64. Lanes are replicated one after the other, so a new leader may have a sender's later publish and lack an earlier
+ * one. When both come again, the later one must still win. Returns the state that the publish counts as. */
+static COLD enum number_state keep_order_of_key(struct lane *lane, const struct message *message,
+                                                const struct publish_tag *tag,
+                                                enum number_state state)
+{
+    const struct keyed_publish publish = keyed_read(lane->queue, message);
+    const uint64_t end = lane_copy_end(lane);
+    struct last_value newest = {0};
+    uint64_t number;
+
+    if (publish.replaces)
+        newest = last_value_find(lane->queue, publish.last_value.word);
+    if (!newest.key || !(newest.key->flags & LANE_KEY_REPLACES))
+        return state;
+    number = number_of(newest, tag->sender);
+    if (state == NUMBER_TAKEN && publish.only_removes && number != 0 && number < tag->number)
+        last_value_remove(lane->queue, publish.last_value.word);
+    if (state != NUMBER_NEW || number <= tag->number)
+        return state;
+    lane_copy_note_receipt(lane,
+                           &(struct receipt){tag->sender, tag->floor, tag->number, end, end + 1},
+                           message->flags & MESSAGE_PERSISTENT);
+    return NUMBER_TAKEN;
+}
+
 /* `lane` is NULL for a stream. */
 static enum numbered_outcome decide(struct replica *replica, struct lane *lane,
                                     const struct message *message, const struct publish_tag *tag,
@@ -93,6 +133,9 @@ static enum numbered_outcome decide(struct replica *replica, struct lane *lane,
     enum number_state state = look_up(replica, lane, tag);
     struct enqueue_result result;
 
+    if (lane && UNLIKELY(lane->queue->settings.effective.last_value_header.len > 0) &&
+        OBEYS(replica, RULE_OVERTAKEN))
+        state = keep_order_of_key(lane, message, tag, state);
     if (UNLIKELY(state == NUMBER_REFUSED))
         return turn_away(replica, message, NUMBERED_REFUSED);
     if (UNLIKELY(state == NUMBER_TAKEN)) {

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/features/last_letters.h"
+#include "core/queue/lane/keys.h"
 
 /* A proposal whose outcome is open is sent again after this time. */
 #define PROPOSE_AGAIN_MS 5000U
@@ -156,6 +157,8 @@ static void take_lead(struct replica *replica, bool was_claimed)
     undelivered_apply(replica);
     leader_begin(replica);
     restores_end_after_loss(replica, !was_claimed);
+    if (was_claimed && OBEYS(replica, RULE_LOSTID))
+        queue_forget_ids(replica->queue); /* rule 61 */
     consumer_claims_begin(replica->leader);
 }
 

@@ -5,6 +5,7 @@
 
 #include "cluster/replica/host.h"
 #include "core/queue/replica/copy_history.h"
+#include "core/lane_key.h"
 
 /* So long clients wait for a queue that has no leader, or cannot commit. Then they are refused. Longer than the slowest failover:
  * 5 s until a link is given up, and 5 s for a claim. */
@@ -54,9 +55,11 @@ struct replica {
         uint64_t due_ms;          /* the next message is held until then; 0: it is not */
         struct receipt announced; /* for the messages that come next ... */
         uint32_t announced_lane;  /* ... in this lane */
-        struct ring undelivered;  /* of struct replica_note (undelivered.c) */
-        bool asks_history;        /* that HELLO had NOTE_KNOWS_HISTORY */
-        bool has_resigned;        /* NOTE_RESIGN has come */
+        struct lane_key keys[LANE_KEY_KINDS]; /* of the next message, where ... */
+        uint8_t key_kinds;                    /* ... the bit of their kind is set */
+        struct ring undelivered;              /* of struct replica_note (undelivered.c) */
+        bool asks_history;                    /* that HELLO had NOTE_KNOWS_HISTORY */
+        bool has_resigned;                    /* NOTE_RESIGN has come */
     } following;
     struct unreadable {
         bool is_noted;     /* this copy may have quarantined messages */

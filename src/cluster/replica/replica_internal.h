@@ -35,7 +35,7 @@ struct feed_lane {
     uint64_t missing_below; /* ... but for some before this one */
     uint64_t goal;          /* the lane's tail when `goal_round` was the newest */
     uint64_t mark;          /* of the last NOTE_MARK */
-    uint64_t told;          /* a sequence: the member has the receipts before it */
+    uint64_t told;          /* a sequence: the member has the receipts and ids before it */
 };
 
 /* What a member has answered to HELLO, beside its lanes. */
@@ -156,6 +156,7 @@ struct leader {
     bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */
     bool wants_end;   /* replica_end */
     uint64_t last_letters_until_ms; /* rule 60; 0: it has not given up its messages */
+    bool has_replaced_inherited;    /* rule 63 */
     bool must_plan;
     bool keeps_unchecked; /* the policy would remove a member that is unchecked */
     uint64_t published_ms;
@@ -405,6 +406,19 @@ void follower_take_receipt(struct replica *replica, struct lane *lane, uint64_t 
 /* False: the note does not fit this copy. */
 bool follower_obey_receipt(struct replica *replica, struct lane *lane,
                            const struct replica_note *note);
+
+/* ---- key_notes.c. A feed calls these only for a lane that has keys ---- */
+
+/* Sends the ids before the position `end` whose messages the member does not get. Returns false if the feed must wait. */
+bool feed_pass_ids(struct feed *feed, const struct lane *lane, uint64_t end, uint64_t *budget);
+/* The message at `position` is sent next. */
+void feed_announce_keys(struct feed *feed, const struct lane *lane, uint64_t position);
+void follower_expect_key(struct replica *replica, const struct replica_note *note);
+/* Gives the announced keys to the lane's newest position. */
+void follower_take_keys(struct replica *replica, struct lane *lane);
+/* Returns false if the note does not fit this copy. */
+bool follower_take_passed_id(struct replica *replica, struct lane *lane,
+                             const struct replica_note *note);
 
 /* ---- restores.c ---- */
 

@@ -172,6 +172,11 @@ static bool on_reads(const struct lane *lane, uint64_t number)
     return rescue && rescue_reads(rescue, lane, number);
 }
 
+static uint64_t on_next_round(struct queue *queue)
+{
+    return replica_of(queue)->round + 1;
+}
+
 /* The readers of a follower go to the leader from now on (broker/ops/streams.c). */
 static void on_unreadable(struct queue *stream)
 {
@@ -193,6 +198,7 @@ const struct queue_copy_events replicated_queue_events = {
     .serves = on_serves,
     .edited = on_edited,
     .reads = on_reads,
+    .next_round = on_next_round,
     .unreadable = on_unreadable,
     .lanes_added = on_lanes_added,
 };

@@ -32,7 +32,7 @@
  *                All other bits are 0
  *     type       0 direct, 1 fanout, 2 topic, 3 headers, 4 x-consistent-hash, 5 x-modulus-hash, 6 x-random,
  *                7 x-local-random, 8 x-message-deduplication, 9 x-recent-history, 10 x-delayed-message,
- *                11 x-federation-upstream, 12 x-jms-topic
+ *                11 x-federation-upstream, 12 x-jms-topic, 13 x-lvc
  *     kind u8    of a binding's destination: 0 queue, 1 exchange; of a setting: enum setting_kind
  *     value      of a setting: the entries of an AMQP field table
  *
@@ -80,7 +80,7 @@ static_assert(EXCHANGE_DIRECT == 0 && EXCHANGE_FANOUT == 1 && EXCHANGE_TOPIC == 
                   EXCHANGE_LOCAL_RANDOM == 7 && EXCHANGE_DEDUPLICATION == 8 &&
                   EXCHANGE_RECENT_HISTORY == 9 && EXCHANGE_DELAYED == 10 &&
                   EXCHANGE_FEDERATION_UPSTREAM == 11 && EXCHANGE_JMS_TOPIC == 12 &&
-                  EXCHANGE_TYPE_COUNT == 13,
+                  EXCHANGE_LAST_VALUE == 13 && EXCHANGE_TYPE_COUNT == 14,
               "exchange types keep their numbers");
 static_assert(COMPATIBILITY_LEVELS == 3, "a new level needs a new format");
 static_assert(DESTINATION_QUEUE == 0 && DESTINATION_EXCHANGE == 1,
@@ -104,7 +104,9 @@ uint8_t catalog_command_format(const struct catalog_command *command)
     case CATALOG_UNBIND:
         return 1;
     case CATALOG_EXCHANGE_DECLARE:
-        if (!command->exchange_declare.durable)
+        if (!command->exchange_declare.durable ||
+            exchange_routes_as(command->exchange_declare.type,
+                               command->exchange_declare.arguments) == EXCHANGE_LAST_VALUE)
             return 9;
         if (exchange_routes_as(command->exchange_declare.type,
                                command->exchange_declare.arguments) == EXCHANGE_JMS_TOPIC)

@@ -361,7 +361,7 @@ static void bad_fields_are_refused(void **state)
         {"incarnation 0", STR("\1\1\1/\0\0\0\0\0\0\0\0")},
         {"incarnation 2^54 + 1", STR("\1\1\1/\0\100\0\0\0\0\0\1")},
         {"incarnation 2^64 - 1", STR("\1\1\1/\377\377\377\377\377\377\377\377")},
-        {"exchange: type 13", STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\15\1\0\0\0\0")},
+        {"exchange: type 14", STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\16\1\0\0\0\0")},
         {"exchange: unknown flag", STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\0\10\0\0\0\0")},
         {"exchange: table cut", STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\0\1\0\0\0\2\1a")},
         {"exchange: tag U", STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\0\1\0\0\0\4\1aU\0")},
@@ -391,7 +391,7 @@ static void bad_fields_are_refused(void **state)
 static void a_refused_command_is_empty(void **state)
 {
     struct catalog_command out = samples[4];
-    assert_int_equal(decode(STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\15\1\0\0\0\0"), &out), ERR_CORRUPT);
+    assert_int_equal(decode(STR("\1\3\1/\0\0\0\0\0\0\0\1\1x\16\1\0\0\0\0"), &out), ERR_CORRUPT);
     assert_int_equal(out.kind, 0);
     assert_null(out.vhost.data);
     assert_null(out.exchange_declare.name.data);

@@ -154,6 +154,7 @@ static bool admits(void *context, const struct record_header *header, const uint
     case RECORD_RETIRE:
     case RECORD_SPAN:
     case RECORD_RECEIPT:
+    case RECORD_LANE_KEY:
         return !doubt->may_be_hit && command_fits(recovery, header->kind, &in, doubt);
     case RECORD_STREAM:
         return change_fits(recovery, str_of(payload, header->bytes), doubt);

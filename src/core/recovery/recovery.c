@@ -19,6 +19,7 @@
 #include "core/catalog/command_codec.h"
 #include "core/stream/state.h"
 #include "storage/format/format.h"
+#include "core/recovery/key_records.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
 
@@ -39,6 +40,7 @@ struct transaction_undo {
     uint64_t id;
     struct undo_step *steps;
     struct ring retired; /* of struct retired_run: applied only at the commit */
+    struct ring keys;    /* for key_records.h */
     size_t count;
     size_t capacity;
 };
@@ -148,6 +150,7 @@ static void free_undo(struct transaction_undo *undo)
 {
     mem_free(undo->steps);
     mem_free(undo->retired.items);
+    mem_free(undo->keys.items);
     mem_free(undo);
 }
 
@@ -167,6 +170,7 @@ static int commit(struct recovery *recovery, struct cursor *in)
         *at = undo->next;
         for (uint32_t i = 0; i < undo->retired.count; i++)
             past_apply_run(RING_AT(&undo->retired, struct retired_run, i));
+        keys_end_transaction(&undo->keys, true);
         free_undo(undo);
     }
     return 0;
@@ -206,7 +210,8 @@ static void put_back_taken(struct transaction_undo *undo)
 static void take_added(struct transaction_undo *undo, bool may_be_committed)
 {
     for (size_t i = 0; i < undo->count; i++) {
-        if (!undo->steps[i].was_added)
+        if (!undo->steps[i].was_added ||
+            keys_keep_message(undo->steps[i].queue, undo->steps[i].entry.position))
             continue;
         queue_model_take(undo->steps[i].queue, undo->steps[i].entry.position, 1, NULL, NULL);
         undo->steps[i].queue->lost += may_be_committed;
@@ -225,6 +230,7 @@ void recovery_finish(struct recovery *recovery)
         struct transaction_undo *undo = recovery->open;
         recovery->open = undo->next;
         take_added(undo, recovery->log && log_has_dropped(recovery->log));
+        keys_end_transaction(&undo->keys, false);
         free_undo(undo);
     }
 }
@@ -483,6 +489,7 @@ static int begin_span(struct recovery *recovery, struct cursor *in, uint64_t id)
     if (rc != 0 || !queue)
         return rc;
     queue->copy_id = copy_id;
+    keys_replay_span(queue, first, position);
     spans_begin(&queue->spans, command.epoch, first, position);
     receipts_cut(&queue->receipts, first);
     return 0;
@@ -500,6 +507,21 @@ static int take_receipt(struct recovery *recovery, struct cursor *in, uint64_t i
         rc = recovery_bad(recovery, "malformed receipt record");
     if (rc == 0 && queue)
         receipts_add(&queue->receipts, &receipt);
+    return rc;
+}
+
+static int take_lane_key(struct recovery *recovery, struct cursor *in, uint64_t id)
+{
+    struct record_command command;
+    struct recovered_queue *queue;
+    int rc = begin_command(recovery, in, id, &command, &queue);
+    struct lane_key key = lane_key_read(in);
+
+    if (rc == 0 && (!cursor_is_done(in) || !name_positions(queue, key.position, 1)))
+        rc = recovery_bad(recovery, "malformed record of a message's key");
+    if (rc == 0 && queue)
+        keys_replay(queue, key,
+                    command.transaction ? &get_undo(recovery, command.transaction)->keys : NULL);
     return rc;
 }
 
@@ -531,7 +553,7 @@ static int past_record(struct recovery *recovery, struct cursor *in,
     uint64_t incarnation = cursor_u64(in);
 
     if (!is_incarnation(incarnation) || !read_rest(recovery_queue(recovery, incarnation), in))
-        return recovery_bad(recovery, "malformed record of a queue's history");
+        return recovery_bad(recovery, "malformed record of a queue's history or keys");
     return 0;
 }
 
@@ -826,6 +848,10 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return begin_span(recovery, &in, id);
     case RECORD_RECEIPT:
         return take_receipt(recovery, &in, id);
+    case RECORD_LANE_KEY:
+        return take_lane_key(recovery, &in, id);
+    case RECORD_LANE_KEY_STATE:
+        return past_record(recovery, &in, keys_read_state);
     case RECORD_PAGE_HEADS:
         return page_heads(recovery, &in);
     case RECORD_RECEIPT_STATE:
@@ -948,6 +974,8 @@ void recovery_free(struct recovery *recovery)
         str_free(recovery->queues[i]->description);
         mem_free(recovery->queues[i]->spans.items);
         receipts_clear(&recovery->queues[i]->receipts);
+        for (uint32_t kind = 0; kind < LANE_KEY_KINDS; kind++)
+            key_table_clear(&recovery->queues[i]->lane_keys[kind]);
         mem_free(recovery->queues[i]);
     }
     mem_free(recovery->queues);

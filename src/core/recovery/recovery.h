@@ -4,6 +4,7 @@
 #define TOKKI_CORE_RECOVERY_RECOVERY_H
 
 #include "core/catalog/catalog.h"
+#include "core/queue/index/key_table.h"
 #include "core/queue/index/message_keys.h"
 #include "core/queue/index/page.h"
 #include "core/queue/index/return_counts.h"
@@ -73,6 +74,7 @@ struct recovered_queue {
     struct spans spans; /* of a copy of a replicated queue ... */
     uint64_t copy_id;   /* ... and its id */
     struct receipts receipts;
+    struct key_table lane_keys[LANE_KEY_KINDS];
     struct ring stamps[PAST_REASONS];  /* of retired messages; also of some that are gone */
     struct copy_history *copy_history; /* in lane 0; heap, or NULL */
     uint32_t deleted_s;     /* in lane 0: the queue is kept since then; 0: it is not ... */

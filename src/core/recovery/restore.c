@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "core/queue/features/alter.h"
 #include "core/queue/replica/copy_history.h"
+#include "core/recovery/key_records.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
 #include "core/stream/restores.h"
@@ -341,8 +342,10 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     }
     if (rc == 0 && log_recovers(log))
         report_loss(queue, &loss, mend_count_lost(recovery, queue->ref.incarnation), log);
-    if (rc == 0)
+    if (rc == 0) {
         restore_receipts(queue, recovery, log);
+        keys_restore(queue, recovery, log);
+    }
     return rc;
 }
 

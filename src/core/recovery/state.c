@@ -11,6 +11,7 @@
 #include "core/queue/lane/records.h"
 #include "storage/format/format.h"
 #include "core/queue/replica/copy_history.h"
+#include "core/recovery/key_records.h"
 #include "core/recovery/past_records.h"
 
 /* Of one record: 40 and 80 KiB. */
@@ -467,8 +468,11 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
     uint64_t written = 0;
 
     if (walk->incarnation == lane->incarnation) {
+        if (walk->keys.end != 0)
+            return keys_write_states(gather, lane, walk, max_items);
         part.next = walk->position;
     } else {
+        walk->keys = (struct lane_key_walk){0};
         write_spans(gather, lane);
         write_receipts(gather, lane);
     }
@@ -491,6 +495,8 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
     } while (part.next < lane->entries.tail && written < max_items);
     walk->incarnation = part.next < lane->entries.tail ? lane->incarnation : 0;
     walk->position = part.next;
+    if (walk->incarnation == 0)
+        written += keys_write_states(gather, lane, walk, max_items - MIN(written, max_items));
     return written;
 }
 
@@ -589,6 +595,7 @@ void state_write_paged_model(struct log_gather *gather, const struct recovered_q
 
     write_model_pages(gather, model);
     past_write_model(gather, model);
+    keys_write_model(gather, model);
     for (const struct returned_chunk *chunk = return_counts_next(model->returns, 0); chunk;
          chunk = return_counts_next(model->returns, chunk->number + 1)) {
         write_counts(gather, model->incarnation, chunk->number * ENTRIES_PER_CHUNK, chunk->returns);

@@ -2,9 +2,11 @@
 /* The direct exchange: a persistent map from routing key to destinations; and the default exchange. */
 #include "core/routing/exchange.h"
 
+#include "core/routing/memory_chain.h"
 #include "core/routing/route.h"
 
 #include "base/mem.h"
+#include "core/routing/route_internal.h"
 #include "core/routing/view.h"
 
 struct direct_key {
@@ -89,6 +91,29 @@ const struct exchange_ops direct_exchange_ops = {
     .bind = direct_bind,
     .unbind = direct_unbind,
     .route = direct_route,
+    .clear = direct_clear,
+};
+
+/* The memory must be met once for each message, so this function looks at the keys of CC and BCC itself. */
+static void last_value_route(const struct vhost_view *view, const struct exchange *exchange,
+                             const struct route_input *input, struct route_result *out)
+{
+    if (!route_passes_memory(out, exchange)) {
+        route_add_memory(out, exchange);
+        return;
+    }
+    direct_route(view, exchange, input, out);
+    route_more_keys(out, &direct_exchange_ops, exchange, input);
+}
+
+const struct exchange_ops last_value_exchange_ops = {
+    .name = "x-lvc",
+    .depends_on_message = true,
+    .ignores_more_keys = true,
+    .has_memory = true,
+    .bind = direct_bind,
+    .unbind = direct_unbind,
+    .route = last_value_route,
     .clear = direct_clear,
 };
 

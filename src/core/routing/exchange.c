@@ -27,6 +27,7 @@ static const struct exchange_ops *const types[EXCHANGE_TYPE_COUNT] = {
     [EXCHANGE_DELAYED] = &delayed_exchange_ops,
     [EXCHANGE_FEDERATION_UPSTREAM] = &federation_upstream_exchange_ops,
     [EXCHANGE_JMS_TOPIC] = &jms_topic_exchange_ops,
+    [EXCHANGE_LAST_VALUE] = &last_value_exchange_ops,
 };
 
 const struct exchange_ops *exchange_ops_of(enum exchange_type type)

@@ -19,8 +19,9 @@ enum exchange_type {
     EXCHANGE_DELAYED, /* routes as another type, and keeps messages for later (broker/exchange/delayed.h) */
     EXCHANGE_FEDERATION_UPSTREAM,
     EXCHANGE_JMS_TOPIC,
+    EXCHANGE_LAST_VALUE,
 };
-#define EXCHANGE_TYPE_COUNT 13
+#define EXCHANGE_TYPE_COUNT 14
 
 /* One binding. Its identity is (source, destination, routing key, arguments); arguments are kept
  * sorted by name, as RabbitMQ sorts them, so that their order does not matter to an unbind.
@@ -149,6 +150,7 @@ extern const struct exchange_ops deduplication_exchange_ops;
 extern const struct exchange_ops recent_history_exchange_ops;
 extern const struct exchange_ops federation_upstream_exchange_ops;
 extern const struct exchange_ops jms_topic_exchange_ops;
+extern const struct exchange_ops last_value_exchange_ops;
 
 /* The type that a client calls `name`. False when there is none. */
 bool exchange_type_find(struct str name, enum exchange_type *type);

@@ -104,15 +104,15 @@ static COLD void add_delay(struct route_result *out, const struct exchange *exch
         (struct queue_ref){.incarnation = exchange->incarnation, .slot = DELAY_SLOT};
 }
 
-static COLD void route_more_keys(struct route_result *out, const struct exchange *exchange,
-                                 const struct route_input *input)
+COLD void route_more_keys(struct route_result *out, const struct exchange_ops *ops,
+                          const struct exchange *exchange, const struct route_input *input)
 {
     for (uint32_t i = 0; i < input->more_key_count && !route_gave_up(out); i++) {
         const struct route_input one = {.routing_key = input->more_keys[i],
                                         .headers = input->headers,
                                         .properties = input->properties};
         uint32_t before = out->matches;
-        exchange->ops->route(out->view, exchange, &one, out);
+        ops->route(out->view, exchange, &one, out);
         out->steps += 1 + one.routing_key.len / ROUTE_BYTES_PER_STEP + (out->matches - before);
     }
 }
@@ -145,7 +145,7 @@ static void route_one(struct route_result *out, const struct exchange *exchange,
     out->matches = 0;
     exchange->ops->route(out->view, exchange, input, out);
     if (UNLIKELY(input->more_key_count > 0) && !exchange->ops->ignores_more_keys)
-        route_more_keys(out, exchange, input);
+        route_more_keys(out, exchange->ops, exchange, input);
     if (UNLIKELY(out->matches == 0 && (exchange->has_alternate || out->find_alternate)))
         route_alternate(out, exchange);
 }

@@ -83,4 +83,8 @@ static inline void route_add_inline(struct route_result *out, const struct desti
     out->queues[out->count++] = destination->queue;
 }
 
+/* Routes by each key of CC and BCC, as an exchange of the type `ops` does. */
+void route_more_keys(struct route_result *out, const struct exchange_ops *ops,
+                     const struct exchange *exchange, const struct route_input *input);
+
 #endif

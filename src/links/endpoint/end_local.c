@@ -234,6 +234,8 @@ static void local_publish(struct end *end, const struct parcel *parcel)
         if (parcel->keeps_deaths &&
             table_find(intake.publication.props.headers, STR("x-death"), &(struct table_value){0}))
             image_set_own_deaths(&message, UINT32_MAX);
+        if (parcel->keeps_deaths) /* Only a migration does. */
+            image_mark_moved(&message);
         (void)intake_publish(session, &intake, &message);
     }
     connection_note_traffic(session->broker, self->connection);

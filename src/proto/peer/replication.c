@@ -75,6 +75,9 @@ static void send_order(struct peer_client *client, struct batched_note *item)
         send_message(client, item);
         return;
     }
+    if ((item->note.kind == NOTE_KEY || item->note.kind == NOTE_PASS_ID) &&
+        client->wire.version < PEER_VERSION_0_12)
+        return; /* Such a node ignores the arguments that ask for keys. */
     if (item->note.kind == NOTE_HELLO)
         client_tell_place(client);
     if (item->note.kind == NOTE_BEAT) {

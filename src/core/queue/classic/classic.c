@@ -746,7 +746,8 @@ void classic_configure(struct queue *queue, const struct dispatch_policy *policy
                       now->max_length == QUEUE_NO_LIMIT && now->max_bytes == QUEUE_NO_LIMIT &&
                       !now->deduplicates && !now->is_paused && !policy && !observer;
     queue->forgets_acknowledged = !queue->is_hidden && !now->deduplicates && !policy && !observer &&
-                                  !classic_of(queue)->has_weights;
+                                  !classic_of(queue)->has_weights && !effective_has_keys(now);
+    queue->groups_records = queue->copy || queue->is_memory || effective_has_keys(now);
     queue->is_plain &= !classic_of(queue)->stores_all;
     if (!queue->forgets_acknowledged)
         queue_return_tickets(queue);

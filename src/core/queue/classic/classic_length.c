@@ -19,20 +19,21 @@ static uint64_t counted_dead(const struct queue *queue, const struct queue_count
                : 0;
 }
 
+static uint64_t beyond(uint64_t amount, uint64_t limit)
+{
+    return amount - MIN(amount, limit);
+}
+
 /* Messages that wait for their time count, as in RabbitMQ, but are not dropped. */
-static bool is_over(const struct queue *queue, uint64_t more, uint64_t more_bytes)
+static bool is_over(struct queue *queue, uint64_t more, uint64_t more_bytes)
 {
     const struct queue_effective *effective = &queue->settings.effective;
     struct queue_counts counts = queue_count(queue);
 
-    return counts.ready + counts.delayed + counted_dead(queue, &counts) + more >
-               effective->max_length ||
-           counts.ready_bytes + more_bytes > effective->max_bytes;
-}
-
-static uint64_t beyond(uint64_t amount, uint64_t limit)
-{
-    return amount - MIN(amount, limit);
+    return beyond(counts.ready + counts.delayed + counted_dead(queue, &counts) + more,
+                  effective->max_length) > classic_of(queue)->replaced.messages ||
+           beyond(counts.ready_bytes + more_bytes, effective->max_bytes) >
+               classic_of(queue)->replaced.bytes;
 }
 
 /* A backup also holds what was unacknowledged, so it may hold more than the limit. Such a queue keeps that length, and each new
@@ -65,8 +66,9 @@ static bool must_drop(struct queue *queue)
     struct queue_counts counts = queue_count(queue);
 
     return beyond(counts.ready + counts.delayed, effective->max_length) >
-               classic->excess.messages ||
-           beyond(counts.ready_bytes, effective->max_bytes) > classic->excess.bytes;
+               classic->excess.messages + classic->replaced.messages ||
+           beyond(counts.ready_bytes, effective->max_bytes) >
+               classic->excess.bytes + classic->replaced.bytes;
 }
 
 void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *gone,

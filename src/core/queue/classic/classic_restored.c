@@ -3,8 +3,8 @@
  * length limit that the queue holds them. */
 #include "core/queue/classic/classic_internal.h"
 
-/* Its delay, its key and its receipt. */
-#define RECORDS_BESIDE_MESSAGE 3U
+/* The record of its delay stands before the message. */
+#define RECORDS_BESIDE_MESSAGE (1 + RECORDS_AFTER_MESSAGE)
 
 /* A lane that was never replicated names its messages by their positions. */
 static uint64_t sequence_at(const struct lane *lane, uint64_t position)

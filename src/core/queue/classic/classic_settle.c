@@ -6,6 +6,7 @@
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/lane/keys.h"
 
 /* ---- settling ---- */
 
@@ -406,6 +407,7 @@ void lane_clear(struct lane *lane)
     struct entries *entries = &lane->entries;
 
     lane_free_unconfirmed(lane);
+    lane_free_keys(lane);
     for (uint64_t p = entries_next_resident(entries, 0); p < entries->tail;
          p = entries_next_resident(entries, p + 1))
         drop_entry(lane, p, entries_at(entries, p));

@@ -4,6 +4,7 @@
 
 #include "core/queue/classic/classic.h"
 #include "core/queue/classic/dead_hand_over.h"
+#include "core/queue/features/keyed.h"
 #include "core/queue/features/memory_queue.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/steering.h"
@@ -14,14 +15,25 @@
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
 
+static const struct queue_ops keyed_queue_ops;
 static const struct queue_ops memory_queue_ops;
+
+/* A wrapper, as that of a replicated queue, stays in place. */
+static void set_type_ops(struct queue *queue, const struct queue_ops *ops)
+{
+    if (queue->ops == queue->type_ops)
+        queue->ops = ops;
+    queue->type_ops = ops;
+}
 
 static void configure(struct queue *queue, const struct queue_effective *old)
 {
     const struct queue_effective *now = &queue->settings.effective;
 
     if (!old && queue->is_memory)
-        queue->ops = queue->type_ops = &memory_queue_ops;
+        set_type_ops(queue, &memory_queue_ops);
+    else if (!queue->is_hidden)
+        set_type_ops(queue, effective_has_keys(now) ? &keyed_queue_ops : &classic_queue_ops);
     classic_configure(queue, needs_steering(now) ? &steering_policy : NULL,
                       now->is_traced ? &stories_observer : NULL);
     if (old)
@@ -38,23 +50,17 @@ static uint64_t purge(struct queue *queue, lsn_t *lsn)
     return classic_purge(queue, lsn, queue_undo_window_ms(queue) > 0 ? lane_retire_purged : NULL);
 }
 
-const struct queue_ops classic_queue_ops = {
-    .name = "classic",
-    .enqueue = classic_enqueue,
-    .settle = classic_settle,
-    .dispatch = classic_dispatch,
-    .get = classic_get,
-    .purge = purge,
-    .count = classic_count,
-    .length_of = classic_length_of,
-    .clear = classic_clear,
-    .make = classic_new,
-    .configure = configure,
-    .attach = dead_restore,
-    .return_tickets = queue_return_tickets,
-    .available = classic_available,
-    .follow = consumer_cancel_all,
-};
+#define CLASSIC_OPS(enqueue_function)                                                              \
+    {                                                                                              \
+        .name = "classic", .enqueue = (enqueue_function), .settle = classic_settle,                \
+        .dispatch = classic_dispatch, .get = classic_get, .purge = purge, .count = classic_count,  \
+        .length_of = classic_length_of, .clear = classic_clear, .make = classic_new,               \
+        .configure = configure, .attach = dead_restore, .return_tickets = queue_return_tickets,    \
+        .available = classic_available, .follow = consumer_cancel_all,                             \
+    }
+
+const struct queue_ops classic_queue_ops = CLASSIC_OPS(classic_enqueue);
+static const struct queue_ops keyed_queue_ops = CLASSIC_OPS(keyed_enqueue);
 
 static const struct queue_ops memory_queue_ops = {
     .name = "memory",

@@ -37,8 +37,9 @@ static bool takes_references(const struct queue *fork)
     const struct queue_effective *rules = &fork->settings.effective;
 
     return fork->state == QUEUE_LIVE && fork->settings.durable && fork->lane_count == 1 &&
-           !fork->copy && !rules->deduplicates && rules->ttl_ms == QUEUE_NO_TTL &&
-           rules->max_length == QUEUE_NO_LIMIT && rules->max_bytes == QUEUE_NO_LIMIT;
+           !fork->copy && !rules->deduplicates && !effective_has_keys(rules) &&
+           rules->ttl_ms == QUEUE_NO_TTL && rules->max_length == QUEUE_NO_LIMIT &&
+           rules->max_bytes == QUEUE_NO_LIMIT;
 }
 
 lsn_t queue_share(struct queue *fork, const struct queue *source, struct queue_place place,

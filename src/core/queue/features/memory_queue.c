@@ -4,6 +4,7 @@
 
 #include "core/memory_record.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/features/last_value.h"
 
 /* A lower limit takes effect in steps of so many records, so that no turn becomes long. */
 #define DROPPED_AT_ONCE 4096U
@@ -35,6 +36,19 @@ static struct enqueue_result append(struct queue *queue, const struct message *m
 {
     lane_append_copied(queue->lane_table[0], message);
     drop_oldest(queue->lane_table[0], limit);
+    return accept(queue);
+}
+
+static struct enqueue_result replace_value(struct queue *queue, const struct message *message,
+                                           uint64_t limit)
+{
+    const struct message_key key = memory_value_key(message_routing_key(message));
+    struct lane *lane = queue->lane_table[0];
+
+    lane_append_copied(lane, message);
+    last_value_add(lane, key.word, LANE_KEY_PERSISTENT | LANE_KEY_REPLACES);
+    if (lane->ready > limit)
+        drop_oldest(lane, limit + classic_of(queue)->replaced.messages);
     return accept(queue);
 }
 
@@ -106,6 +120,8 @@ struct enqueue_result memory_queue_enqueue(struct queue *queue, const struct mes
 
     if (is_record && record.kind == MEMORY_PAST)
         return append(queue, message, record.limit);
+    if (is_record && record.kind == MEMORY_VALUE)
+        return replace_value(queue, message, record.limit);
     if (is_record && record.kind == MEMORY_BARRIER) {
         drop_record(queue, message);
         return accept(queue);

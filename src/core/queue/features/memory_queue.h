@@ -12,6 +12,7 @@
  *     MEMORY_RELEASE   the sender's claim is dropped.
  *     MEMORY_KEY       any claim is dropped, and the key is appended unless it is there.
  *     MEMORY_PAST      the message is appended.
+ *     MEMORY_VALUE     the message is appended, and replaces the one with the same routing key (last_value.h).
  *
  * An append drops the oldest records beyond the limit that it carries. So there are only appends and drops, which followers
  * repeat like those of any queue, and the next leader has both the keys and the claims. */

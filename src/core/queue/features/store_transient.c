@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "core/queue/classic/classic.h"
+#include "core/queue/lane/keys.h"
 #include "core/queue/lane/records.h"
 #include "core/queue/model/extension.h"
 #include "core/queue/paging/load.h"
@@ -41,6 +42,16 @@ struct storing {
 
 /* ---- messages ---- */
 
+/* The message's id stays transient, or else a duplicate could be confirmed before the checkpoint has the original. */
+static void store_last_value_key(const struct lane *lane, uint64_t position)
+{
+    struct lane_key *key =
+        lane->keys ? key_table_at(&lane->keys->tables[LANE_KEY_LAST_VALUE], position) : NULL;
+
+    if (key)
+        key->flags |= LANE_KEY_PERSISTENT;
+}
+
 static void store_message(struct lane *lane, uint64_t position, struct message *message)
 {
     struct queue_host *host = lane->host;
@@ -56,6 +67,7 @@ static void store_message(struct lane *lane, uint64_t position, struct message *
         message_separate(host->shard, &host->descriptors, message);
     message->flags |= MESSAGE_PERSISTENT;
     entries_set_body(&lane->entries, &host->store, position, stage_own_body(host->stage, message));
+    store_last_value_key(lane, position);
     lane->queue->stats.disk_writes++;
 }
 

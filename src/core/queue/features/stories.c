@@ -167,6 +167,12 @@ const struct lane_observer stories_observer = {
     .dies = stories_die,
 };
 
+void stories_replace(struct lane *lane, uint64_t position)
+{
+    if (is_traced(lane))
+        tell_at(lane, position, "replaced", false);
+}
+
 void stories_purge(struct queue *queue)
 {
     const struct id_map *map =

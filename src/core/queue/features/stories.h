@@ -33,6 +33,7 @@ extern const struct lane_observer stories_observer;
 void stories_deliver(struct lane *lane, uint64_t position, const struct message *message);
 void stories_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how);
 void stories_purge(struct queue *queue);
+void stories_replace(struct lane *lane, uint64_t position);
 
 /* Those of a struct steering. NULL is fine. */
 struct stories;

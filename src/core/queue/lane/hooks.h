@@ -20,7 +20,7 @@ struct dispatch_policy {
 struct lane_observer {
     /* The message is about to be appended. */
     void (*arrives)(struct lane *lane, const struct message *message);
-    /* The message gets no entry. `why` is "refused", "duplicate" or "expired". */
+    /* The message gets no entry. `why` is "refused", "duplicate", "removal" or "expired". */
     void (*turned_away)(struct lane *lane, const struct message *message, const char *why);
     /* The queue gives the message up. */
     void (*dies)(struct lane *lane, uint64_t position, enum queue_death reason);

@@ -54,6 +54,7 @@ struct lane {
     uint64_t restored;    /* messages below this position were there at the node's start */
     uint64_t dated_below; /* these keep their date of expiry at a step (features/clock_step.c) */
     struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
+    struct lane_keys *keys;    /* ids and last-value keys (keys.h); NULL if it has none */
     /* Of a replicated queue (copy.h): */
     struct spans spans;
     struct receipts receipts;
@@ -76,6 +77,12 @@ struct length_excess {
     bool is_known;
 };
 
+/* What does not count towards the length limit, because it is about to go. */
+struct length_credit {
+    uint64_t messages;
+    uint64_t bytes;
+};
+
 /* The classic queue. Every queue that has lanes begins with this struct. */
 struct classic_queue {
     struct queue queue;
@@ -89,8 +96,9 @@ struct classic_queue {
     bool must_trim_returns; /* the next dispatch keeps the length before it delivers */
     uint32_t requeues;      /* it numbers the runs of requeued.h */
     struct length_excess excess;
-    uint8_t last_priority; /* lanes above it only have messages from before an alteration */
-    bool is_converting;    /* features/store_transient.h is at work */
+    struct length_credit replaced; /* by uncommitted messages (features/last_value.h) */
+    uint8_t last_priority;         /* lanes above it only have messages from before an alteration */
+    bool is_converting;            /* features/store_transient.h is at work */
     bool
         stores_all; /* it makes each new message persistent, because publishers may not know its type */
     struct lane *only_lane; /* the lane table of a queue with one lane */

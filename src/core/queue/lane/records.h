@@ -34,10 +34,10 @@ static inline struct queue_identity identity_of(struct lane *lane)
 
 /* A crash must leave a copy all records of a message or none. A message without its receipt would be taken twice. A
  * delay without its message would look like an acknowledged message, which other copies drop, too. */
-#define RECORDS_AFTER_MESSAGE 2U /* its key and its receipt */
+#define RECORDS_AFTER_MESSAGE 6U /* three keys, its receipt, and two messages that it replaces */
 static inline void reserve_log(struct lane *lane, const struct message *message, bool has_delay)
 {
-    if (UNLIKELY(lane->queue->copy != NULL))
+    if (UNLIKELY(lane->queue->groups_records))
         stage_reserve(lane->host->stage, message, RECORDS_AFTER_MESSAGE + has_delay);
 }
 

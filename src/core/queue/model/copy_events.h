@@ -26,6 +26,8 @@ struct queue_copy_events {
     void (*edited)(struct lane *lane, const struct lane_edit *edit);
     /* Is chunk `number` being read back for another copy? Then it stays in memory. */
     bool (*reads)(const struct lane *lane, uint64_t number);
+    /* Returns the round that will commit what the leader changes now. */
+    uint64_t (*next_round)(struct queue *queue);
     /* A chunk of the stream cannot be read. */
     void (*unreadable)(struct queue *stream);
     /* The lanes from number `first` on are new, and empty. */

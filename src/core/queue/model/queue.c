@@ -51,6 +51,7 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
         to->dead_letter_key = str_dup(effective->dead_letter_key);
     to->group_header = copy_header(effective->group_header);
     to->rate_header = copy_header(effective->rate_header);
+    to->last_value_header = copy_header(effective->last_value_header);
     to->fair_header = copy_header(effective->fair_header);
     shared_numbers_set(&queue->host->table->ack_limits, queue->ref, to->ack_timeout_ms);
 }
@@ -61,6 +62,7 @@ static void free_effective(const struct queue_effective *effective)
     mem_free((void *)(uintptr_t)effective->dead_letter_key.data);
     str_free(effective->group_header);
     str_free(effective->rate_header);
+    str_free(effective->last_value_header);
     str_free(effective->fair_header);
 }
 

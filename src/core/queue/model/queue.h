@@ -62,6 +62,10 @@ struct queue_effective {
     uint64_t delivery_limit;
     struct stream_effective stream;
     bool deduplicates; /* message_keys.h */
+    /* These three belong to features/keyed.h. */
+    uint64_t deduplication_window_ms; /* 0 if the queue remembers no ids */
+    uint64_t cache_size;              /* the most ids that it remembers; 0 for the default */
+    struct str last_value_header;     /* empty if no message replaces another */
     /* A message that comes back for the nth time waits for n times `retry_min_ms`, at most for `retry_max_ms`.
      * Minimum 0: it does not wait. No maximum, or a lower one: always for the minimum. */
     enum retry_type retry_type;
@@ -112,6 +116,11 @@ struct queue_effective {
         .delivery_limit = QUEUE_NO_LIMIT,                                                          \
         .disconnected_timeout_ms = QUEUE_NO_LIMIT,                                                 \
         .ack_timeout_ms = QUEUE_NO_LIMIT})
+
+static inline bool effective_has_keys(const struct queue_effective *effective)
+{
+    return effective->deduplication_window_ms > 0 || effective->last_value_header.len > 0;
+}
 
 /* A policy changes only `effective` (queue_set_effective). queue_alter changes all but the flags and the owner. */
 struct queue_settings {
@@ -231,6 +240,7 @@ struct queue {
     bool is_urgent;            /* a message must go now or never, so no consumer is awaited */
     bool forgets_acknowledged; /* nothing of a message has to outlive its acknowledgement */
     bool has_taken_over;       /* as the leader, since its last sample (broker/stats/sampler.c) */
+    bool groups_records;       /* All records of a new message must be in one part of the log. */
     enum queue_state state;
     const struct confirm_ticket *ticket; /* on offer during queue_enqueue_with_ticket; else NULL */
     struct str name;                     /* heap */
@@ -271,6 +281,12 @@ struct queue_walk {
     uint64_t
         incarnation;   /* the lane (lane.h) of `slot` where the walk stopped; 0: at its beginning */
     uint64_t position; /* where it stopped: the beginning of a chunk */
+    /* A checkpoint goes on with the lane's keys (core/recovery/key_records.h). */
+    struct lane_key_walk {
+        uint64_t end; /* the lane's tail when its messages were written; 0 until then */
+        uint64_t position;
+        uint32_t kind;
+    } keys;
 };
 
 /* What became of a message that a queue was given. */

@@ -4,6 +4,7 @@
 
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/index/expiry.h"
+#include "core/queue/features/last_value.h"
 #include "core/queue/features/steering.h"
 
 /* The delay lane is made now, because a lane's span must be in the log before its first message. */
@@ -14,6 +15,7 @@ void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
     queue_commit_alone(queue);
     queue->copy = copy;
     queue->is_plain = false;
+    queue->groups_records = true;
 }
 
 /* Returns a position behind all deliveries. Steering delivers out of order, and leaves gaps behind `next`. */
@@ -83,6 +85,7 @@ void queue_copy_follow(struct queue *queue)
     queue_note_change(queue); /* its messages leave this node's totals */
     queue->type_ops->follow(queue);
     queue->copy->awaits_claims = false;
+    last_values_reset(queue);
     steering_reset(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         requeued_restore_order(lane);

@@ -2,6 +2,7 @@
 /* A copy does to its messages what its leader has done. */
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/features/past.h"
+#include "core/queue/lane/keys.h"
 #include "core/queue/replica/copy.h"
 
 /* Positions that a copy passes over cost room in the ring of chunks. For a wider gap it begins a span. */
@@ -16,7 +17,7 @@ static bool has_receipt_in(const struct lane *lane, const struct span *span)
     return receipts_next(&lane->receipts, span->first, &receipt) && receipt.first < span->end;
 }
 
-/* Drop the messages between spans, and forget older spans that have neither a message nor a receipt left. */
+/* Drop the messages between spans, and forget older spans that have no message, receipt or id left. */
 static void tidy_spans(struct lane *lane)
 {
     struct spans *spans = &lane->spans;
@@ -25,10 +26,11 @@ static void tidy_spans(struct lane *lane)
 
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct span span = spans->items[i];
+        const struct lane_key *id = lane_next_id(lane, span.position);
         lane_drop(lane, end, span.position);
         end = span_position(&span, span_end(&span, lane->entries.tail));
         if (i + 1 == spans->count || entries_next_live(&lane->entries, span.position) < end ||
-            has_receipt_in(lane, &span))
+            has_receipt_in(lane, &span) || (id && id->position < end))
             spans->items[kept++] = span;
     }
     spans->count = kept;
@@ -43,6 +45,7 @@ void lane_copy_begin_span(struct lane *lane, uint64_t term, uint64_t first, uint
     identity = identity_of(lane);
     if (lane_has_log(lane))
         stage_span(lane->host->stage, &identity, lane->queue->copy_id, first, position);
+    lane_cut_keys(lane, spans_position_of(&lane->spans, first, position), position);
     spans_begin(&lane->spans, term, first, position);
     receipts_cut(&lane->receipts, first);
     tidy_spans(lane);

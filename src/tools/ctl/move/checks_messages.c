@@ -56,7 +56,7 @@ static void check_exchange(struct move *move, const json_t *exchange)
         report_warn(&move->report, PART_STAYS, exchange,
                     "Messages inside a delayed exchange cannot be read. Keep --follow on until "
                     "they are due");
-    else if (str_has_word(STR("x-recent-history x-message-deduplication"), type))
+    else if (str_has_word(STR("x-recent-history x-message-deduplication x-lvc"), type))
         report_warn(&move->report, PART_STAYS, exchange,
                     "What an exchange of the type %s remembers does not move", type.data);
     else if (str_has_word(STR("x-consistent-hash x-modulus-hash"), type))
@@ -137,6 +137,15 @@ static void check_changes(struct move *move, const json_t *queue)
                     "alter_queue. Update their applications first");
     if (survey_queue_rule(queue, "message-ttl"))
         report_note(report, PART_CHANGES, queue, "The TTL of each message starts again");
+    if (side_is_tokkimq(&move->source) && survey_queue_rule(queue, "deduplication-window"))
+        report_warn(
+            report, PART_STAYS, queue,
+            "The ids of consumed messages do not move, so a repeated message is delivered again");
+    if (!side_is_tokkimq(&move->source) && (survey_queue_rule(queue, "deduplication-window") ||
+                                            survey_queue_rule(queue, "last-value-key")))
+        report_warn(report, PART_CHANGES, queue,
+                    "RabbitMQ ignores x-deduplication-window and x-last-value-key. TokkiMQ obeys "
+                    "them, and drops messages");
     if (survey_queue_rule(queue, "expires"))
         report_note(report, PART_CHANGES, queue,
                     "These queues also expire at the new broker, with their messages, while no "

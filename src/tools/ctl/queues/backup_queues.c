@@ -122,7 +122,7 @@ static void leave_behind(struct transfer *transfer, const struct contents *conte
 
 static bool remembers(const struct exchange *exchange)
 {
-    return exchange->type == EXCHANGE_DEDUPLICATION || exchange->type == EXCHANGE_RECENT_HISTORY;
+    return exchange->ops->has_memory;
 }
 
 /* Each part of a backup has all definitions, so any part will do. */

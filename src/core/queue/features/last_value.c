@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds and drops replaced messages by their keys alone, so a message that is paged out is never read. */
+#include "core/queue/features/last_value.h"
+
+#include "base/id_map.h"
+#include "base/mem.h"
+#include "core/queue/classic/classic_internal.h"
+#include "core/queue/features/stories.h"
+#include "core/queue/model/extension.h"
+
+/* Consumers may hold any number of messages with one key. A publish looks for requeued messages behind at most so many. */
+#define HELD_BY_CONSUMERS_MAX 256U
+
+/* A new message that is not committed yet. */
+struct replacement {
+    uint64_t word[2];
+    int64_t rank;
+    uint64_t round;
+    struct length_credit credit; /* for the message that it is going to replace */
+};
+
+/* Owner: the queue, while it leads. Thread: its shard. Freed by: last_values_reset. */
+struct replacements {
+    struct queue_extension extension;
+    struct ring pending; /* of struct replacement, the oldest first */
+    int64_t last_rank;
+};
+
+static struct replacements *find_replacements(const struct queue *queue)
+{
+    struct queue_extension *extension = queue_find_extension(queue, last_values_reset);
+
+    return extension ? CONTAINER_OF(extension, struct replacements, extension) : NULL;
+}
+
+static struct key_table *table_of(const struct lane *lane)
+{
+    return &lane->keys->tables[LANE_KEY_LAST_VALUE];
+}
+
+/* ---- finding ---- */
+
+/* Returns `key`, or the next older key with its value, whose message is still there. */
+static struct lane_key *skip_unused(struct lane *lane, struct lane_key *key)
+{
+    while (key && !lane_has_message(lane, key->position)) {
+        key_table_remove(table_of(lane), key);
+        key = key_table_find_older(table_of(lane), key);
+    }
+    return key;
+}
+
+static struct lane_key *newest_in(struct lane *lane, const uint64_t word[2])
+{
+    return lane->keys ? skip_unused(lane, key_table_find(table_of(lane), word)) : NULL;
+}
+
+struct last_value last_value_find(const struct queue *queue, const uint64_t word[2])
+{
+    struct last_value newest = {0};
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        const struct lane_key *key = newest_in(lane, word);
+
+        if (key && (!newest.key || key->order > newest.key->order))
+            newest = (struct last_value){lane, key};
+    }
+    return newest;
+}
+
+static bool is_waiting(const struct lane *lane, uint64_t position)
+{
+    return lane_is_ready(lane, position) || is_held(lane, position);
+}
+
+/* ---- dropping ---- */
+
+/* lane_drop would first make a delayed message ready, and leave its position in lane->returned until a consumer comes.
+ * Only a scheduler needs that step, because a delayed retry occupies its message group. */
+static void drop_waiting(struct lane *lane, struct lane_key *key)
+{
+    stories_replace(lane, key->position);
+    if (is_held(lane, key->position) && !lane->queue->scheduler) {
+        const struct entry_bits one = bits_from(key->position, key->position + 1);
+
+        entries_release(&lane->entries, &lane->host->store, key->position, &one);
+        lane->held--;
+    }
+    lane_drop(lane, key->position, key->position + 1);
+    key_table_remove(table_of(lane), key);
+    queue_mark_dirty(lane->queue);
+}
+
+static void drop_below_rank(struct queue *queue, const uint64_t word[2], int64_t rank)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        uint32_t held = 0;
+
+        for (struct lane_key *key = newest_in(lane, word); key && held < HELD_BY_CONSUMERS_MAX;
+             key = skip_unused(lane, key_table_find_older(table_of(lane), key))) {
+            if (!is_waiting(lane, key->position))
+                held++;
+            else if (key->order < rank)
+                drop_waiting(lane, key);
+        }
+    }
+}
+
+void last_value_remove(struct queue *queue, const uint64_t word[2])
+{
+    drop_below_rank(queue, word, INT64_MAX);
+}
+
+/* ---- a new message ---- */
+
+static int64_t next_rank(const struct queue *queue)
+{
+    const struct replacements *replacements = find_replacements(queue);
+    int64_t rank = replacements ? replacements->last_rank : 0;
+    const struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        if (lane->keys && key_table_last(table_of(lane)))
+            rank = MAX(rank, key_table_last(table_of(lane))->order);
+    return rank + 1;
+}
+
+/* Returns what the message counts for in the queue's length. A page knows only the average size of its messages. */
+static struct length_credit credit_for(struct last_value old)
+{
+    const struct entries *entries = &old.lane->entries;
+    const struct entry_page *page = entries_page(entries, old.key->position);
+
+    if (!lane_is_ready(old.lane, old.key->position))
+        return (struct length_credit){is_held(old.lane, old.key->position), 0};
+    return (struct length_credit){1, page ? page->body_bytes / bits_count(&page->live)
+                                          : entries_at(entries, old.key->position)->body_bytes};
+}
+
+static void replace_at_commit(struct queue *queue, const struct lane_key *key)
+{
+    const struct last_value old = last_value_find(queue, key->word);
+    struct replacements *replacements = find_replacements(queue);
+    struct length_credit credit;
+
+    if (!old.key)
+        return;
+    if (!replacements) {
+        replacements = mem_alloc_zero(sizeof *replacements);
+        queue_add_extension(queue, &replacements->extension, last_values_reset);
+    }
+    credit = credit_for(old);
+    *RING_PUSH(&replacements->pending, struct replacement) = (struct replacement){
+        {key->word[0], key->word[1]}, key->order, queue->copy->events->next_round(queue), credit};
+    replacements->last_rank = key->order;
+    classic_of(queue)->replaced.messages += credit.messages;
+    classic_of(queue)->replaced.bytes += credit.bytes;
+}
+
+void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags)
+{
+    struct queue *queue = lane->queue;
+    const struct lane_key key = {.word = {word[0], word[1]},
+                                 .position = lane->entries.tail - 1,
+                                 .order = next_rank(queue),
+                                 .kind = LANE_KEY_LAST_VALUE,
+                                 .flags = flags};
+
+    if ((flags & LANE_KEY_REPLACES) && queue->copy)
+        replace_at_commit(queue, &key);
+    (void)lane_add_key(lane, &key);
+    if ((flags & LANE_KEY_REPLACES) && !queue->copy)
+        drop_below_rank(queue, word, key.order);
+}
+
+/* ---- commits ---- */
+
+/* Only the newest message of each key acts. Otherwise a burst with one key would take quadratic time. */
+void last_values_commit(struct queue *queue, uint64_t round)
+{
+    struct replacements *replacements = find_replacements(queue);
+    struct ring *pending = replacements ? &replacements->pending : NULL;
+    struct id_map done = {0};
+    uint32_t count = 0;
+
+    while (pending && count < pending->count &&
+           RING_AT(pending, struct replacement, count)->round <= round)
+        count++;
+    if (count == 0)
+        return;
+    for (uint32_t i = count; i-- > 0;) {
+        struct replacement *one = RING_AT(pending, struct replacement, i);
+
+        classic_of(queue)->replaced.messages -= one->credit.messages;
+        classic_of(queue)->replaced.bytes -= one->credit.bytes;
+        if (id_map_find(&done, one->word[0]))
+            continue;
+        id_map_add(&done, one->word[0], one);
+        drop_below_rank(queue, one->word, one->rank);
+    }
+    mem_free(done.slots);
+    while (count-- > 0)
+        ring_pop(pending);
+    if (pending->count == 0)
+        last_values_reset(queue);
+    queue_mark_dirty(queue); /* The queue may be too long without the credit. */
+}
+
+/* A consumer may have held a ready message below the mark when its successor came, so that message stays. */
+static bool was_replaced(const struct lane *lane, const struct lane_key *key)
+{
+    struct last_value newest;
+
+    if (!is_held(lane, key->position) &&
+        (key->position < lane->marked || !lane_is_ready(lane, key->position)))
+        return false;
+    newest = last_value_find(lane->queue, key->word);
+    return newest.key && newest.key->order > key->order &&
+           (newest.key->flags & LANE_KEY_REPLACES) &&
+           newest.key->position < spans_last(&newest.lane->spans)->position;
+}
+
+void last_values_commit_inherited(struct queue *queue)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        for (struct lane_key *key = lane->keys ? key_table_from(table_of(lane), 0) : NULL; key;
+             key = key_table_after(table_of(lane), key))
+            if (was_replaced(lane, key))
+                drop_waiting(lane, key);
+}
+
+void last_values_reset(struct queue *queue)
+{
+    struct replacements *replacements = find_replacements(queue);
+
+    if (!replacements)
+        return;
+    classic_of(queue)->replaced = (struct length_credit){0};
+    queue_remove_extension(queue, &replacements->extension);
+    mem_free(replacements->pending.items);
+    mem_free(replacements);
+}

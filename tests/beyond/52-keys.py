@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+# x-last-value-key, x-deduplication-window and x-lvc with limits, policies, dead letters, jobs and backups.
+import atexit
+
+from backups import back_up, ctl
+from configured import Configured
+from harness import check, eq, main, until
+from tenants import PERSISTENT, Tenant, offer
+
+broker = Configured()
+atexit.register(broker.remove)
+LAST = {"x-last-value-key": "k"}
+ONCE = {"x-deduplication-window": 3_600_000}
+
+
+class Queue:
+    """A queue in a vhost of its own."""
+
+    def __init__(self, arguments=None, max_bytes=None):
+        self.tenant = Tenant(broker, max_bytes)
+        self.ch, self.name = self.tenant.channel(), self.tenant.queue(arguments)
+
+    def put(self, body, once=None, **headers):
+        return offer(self.ch, "", self.name, body, headers | {"x-deduplication-header": once})
+
+    def drain(self):
+        return self.ch.drain(self.name)
+
+    def set_policy(self, definition):
+        self.tenant.api.put(f"/policies/{self.tenant.name}/p", {"pattern": "", "definition": definition})
+
+
+@check
+def wrong_arguments_are_refused():
+    tenant = Tenant(broker, None)
+    wrong = [{"x-deduplication-window": value} for value in (0, -1, "1h", 2**62)] + [{"x-last-value-key": 1}]
+    for arguments in wrong + [one | {"x-queue-type": "stream"} for one in (LAST, ONCE)]:
+        status, _, text = tenant.api.send("PUT", f"/queues/{tenant.name}/q", {"durable": True, "arguments": arguments})
+        assert status == 400 and next(iter(arguments)).encode() in text, (arguments, text)
+
+
+@check
+def a_refused_message_replaces_nothing_and_may_come_again():
+    queue = Queue(LAST | ONCE | {"x-max-length": 1, "x-overflow": "reject-publish"})
+    eq([queue.put("old", 1, k=1), queue.put("new", 2, k=1), queue.put("old", 1, k=1)], ["ack", "nack", "ack"])
+    eq(queue.drain(), ["old"])
+    queue.put("new", 2, k=1)
+    eq(queue.drain(), ["new"])
+
+
+@check
+def keys_count_across_priorities_and_only_when_committed():
+    queue = Queue(LAST | ONCE | {"x-max-priority": 3})
+    ch = queue.tenant.channel("tx.select")
+    steps = [("a", 3, "commit"), ("b", 2, "rollback"), ("b", 1, "commit"), ("a", 0, "commit"), ("c", 0, "rollback")]
+    for name, priority, end in steps:
+        ch.publish("", queue.name, name, {"message_id": name, "priority": priority, "headers": {"k": 1}})
+        ch.rpc(f"tx.{end}")
+    eq(queue.drain(), ["b"])
+
+
+@check
+def a_transient_message_does_not_stand_in_for_a_persistent_one():
+    queue = Queue(ONCE)
+    for number, mode in enumerate((1, 1, 2, 2, 1)):
+        queue.ch.publish("", queue.name, str(number), {"message_id": "same", "delivery_mode": mode})
+    queue.ch.confirms(5)
+    eq(queue.drain(), ["0", "2"])
+
+
+@check
+def policies_change_a_live_queue():
+    queue = Queue()
+    queue.set_policy({"deduplication-window": 3_600_000, "last-value-key": "k"})
+    for body, once in ("replaced", 1), ("last", 2), ("duplicate", 1):
+        queue.put(body, once, k=1)
+    queue.set_policy({"deduplication-window": 1, "last-value-key": "other"})
+    queue.put("by another header", other=1)
+    eq(queue.drain(), ["last", "by another header"])
+    until(lambda: queue.put("again", 1) and queue.drain(), "the end of the window")
+    queue.set_policy({"max-length": 9})
+    for _ in range(2):
+        queue.put("plain", 3, other=1)
+    eq(queue.drain(), ["plain"] * 2)
+
+
+@check
+def an_operator_bounds_the_ids():
+    queue = Queue(ONCE)
+    queue.tenant.operator_policy({"cache-size": 2})
+    for name in "abccba":
+        queue.put(name, name)
+    eq(queue.drain(), list("abca"))
+
+
+@check
+def ids_count_for_max_bytes_until_they_expire():
+    queue = Queue(ONCE | {"x-max-length": 0}, max_bytes=2**24)
+    for number in range(2000):
+        queue.ch.publish("", queue.name, "", {**PERSISTENT, "message_id": str(number)})
+    queue.ch.confirms(2000)
+    until(lambda: 44 * 2000 <= queue.tenant.usage()["queues"] <= 88 * 2000, "the bytes of the ids")
+    queue.set_policy({"deduplication-window": 1})
+    queue.tenant.await_usage(queues=0)
+
+
+@check
+def a_returning_dead_letter_is_no_duplicate_and_replaces_nothing():
+    queue = Queue(LAST | ONCE | {"x-dead-letter-exchange": ""})
+    queue.put("rejected", 1, k=1)
+    held = queue.ch.get(queue.name, no_ack=False)
+    queue.put("newer", 2, k=1)
+    queue.ch.send("basic.reject", delivery_tag=held.delivery_tag, requeue=False)
+    until(lambda: queue.ch.count(queue.name) == 2, "the dead letter")
+    eq(queue.drain(), ["newer", "rejected"])
+
+
+@check
+def moved_and_restored_messages_are_no_duplicates():
+    queue, path = Queue(ONCE), f"{broker.directory}/backup"
+    other, vhost = queue.tenant.queue(), queue.tenant.name
+    queue.put("original", 1)
+    back_up(broker, path)
+    offer(queue.ch, "", other, "moved", {"x-deduplication-header": 1})
+    queue.tenant.api.post(f"/queues/{vhost}/{other}/jobs", {"action": "move", "destination": queue.name}, 201)
+    until(lambda: queue.ch.count(queue.name) == 2, "the move")
+    eq(queue.drain(), ["original", "moved"])
+    ctl(broker.data, "restore", path, f"--queue={queue.name}", "-p", vhost)
+    queue.put("duplicate", 1)
+    eq(queue.drain(), ["original"])
+
+
+@check
+def an_lvc_exchange_keeps_each_key_within_its_bound():
+    queue = Queue()
+    exchange = queue.tenant.exchange("x-lvc", {})
+    queue.tenant.operator_policy({"cache-size": 3})
+    offer(queue.ch, exchange, "oldest", "pushed out")
+    offer(queue.ch, exchange, "key", "value", {"CC": ["copy", "x" * 300], "BCC": ["blind"]})
+    for key in "oldest", "copy", "copy", "blind":
+        queue.ch.bind(queue.name, exchange, key)
+    for key in "copy", "blind":
+        got = queue.ch.get(queue.name)
+        eq((got.routing_key, got.body, "BCC" in got.props["headers"]), (key, b"value", False))
+    offer(queue.ch, exchange, "copy", "once", {"CC": ["blind"]})
+    eq(queue.drain(), ["once"])
+    queue.ch.bind(queue.name, "amq.fanout")
+    queue.ch.rpc("exchange.bind", destination="amq.fanout", source=exchange, routing_key="key")
+    eq(until(queue.drain, "the value"), ["value"])
+
+
+@check
+def a_binding_under_traffic_gets_values_in_order():
+    queue = Queue()
+    exchange, binder = queue.tenant.exchange("x-lvc", {}), queue.tenant.channel(None)
+    for number in range(200):
+        queue.ch.publish(exchange, "key", str(number))
+        if number == 100:
+            binder.send("queue.bind", queue=queue.name, exchange=exchange, routing_key="key")
+    queue.ch.confirms(200)
+    binder.wait("queue.bind-ok")
+    got = [int(body) for body in queue.drain()]
+    eq(got, list(range(got[0], 200)))
+
+
+@check
+def the_broker_stops():
+    eq(broker.stop(), [])
+
+
+main()

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# x-last-value-key, x-deduplication-window and x-lvc keep their promises through a kill -9 of the queue's node.
+import time
+
+from beyond import BACKLOG, scenario
+from codec import Tagged
+from harness import eq, until
+from replicated import PERSISTENT, fill, numbers
+
+LAST = {"x-last-value-key": "k"}
+ONCE = {"x-deduplication-window": 3_600_000}
+REMOVE = {"x-last-value-remove": True}
+
+
+def send(site, key, messages, exchange=""):
+    """Publishes pairs of a body and its properties, and waits until the queue has committed them."""
+    ch = site.channel()
+    ch.rpc("tx.select")
+    for body, properties in messages:
+        ch.publish(exchange, key, body, {**PERSISTENT, **properties})
+    ch.rpc("tx.commit")
+
+
+def with_id(*contents):
+    return [(body, {"message_id": body[:8].decode()}) for body in contents]
+
+
+@scenario
+def last_values_in_a_backlog(site):
+    queue = site.declare(LAST)
+    send(site, queue, [(body, {"headers": {"k": i}}) for i, body in enumerate(BACKLOG)])
+    site.fill(queue, numbers(0, 300), k=3)
+    site.fill(queue, [b"no key", b"no key"])
+    yield
+    site.fill(queue, [b"new"], k=700)
+    site.fill(queue, [b"never delivered"], k=1500, **REMOVE)
+    kept = [body for i, body in enumerate(BACKLOG) if i not in (3, 700, 1500)]
+    site.expect(queue, kept + numbers(299, 300) + [b"no key", b"no key", b"new"])
+
+
+@scenario
+def delayed_messages_are_rescheduled_and_cancelled(site):
+    queue, later = site.declare(LAST), {"x-opt-delivery-time": Tagged("l", int(time.time() + 3600) * 1000)}
+    site.fill(queue, [b"ready"], k="postponed")
+    for key in "postponed", "advanced", "cancelled":
+        site.fill(queue, [b"first", b"second"], k=key, **later)
+    yield
+    site.fill(queue, [b"now"], k="advanced")
+    site.fill(queue, [b""], k="cancelled", **REMOVE)
+    site.expect(queue, [b"now"])
+    eq(site.api.get(f"/queues/%2F/{queue}")["messages_delayed"], 1)
+
+
+@scenario
+def a_held_value_stays_until_it_waits_again(site):
+    queue, ch = site.declare(LAST), site.channel()
+    site.fill(queue, [b"held"], k=1)
+    ch.get(queue, no_ack=False)
+    site.fill(queue, [b"second"], k=1)
+    ch.close()
+    until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_ready"] == 2, "the requeue")
+    site.fill(queue, [b"third"], k=1)
+    site.expect(queue, [b"third"])
+
+
+@scenario
+def a_replacement_pushes_no_other_message_out(site):
+    queue = site.declare({**LAST, "x-max-length": 2, "x-max-length-bytes": 10})
+    site.fill(queue, [b"other"], k=1)
+    site.fill(queue, [b"value"] * 200 + [b"final"], k=2)
+    site.expect(queue, [b"other", b"final"])
+
+
+@scenario
+def ids_outlive_their_messages(site):
+    queue = site.declare(ONCE)
+    send(site, queue, with_id(*BACKLOG, BACKLOG[0]))
+    site.expect(queue, BACKLOG)
+    site.fill(queue, [b"waits", b"repeated"], **{"x-deduplication-header": 7})
+    yield
+    send(site, queue, with_id(*BACKLOG, b"new"))
+    site.fill(queue, [b"repeated"], **{"x-deduplication-header": 7})
+    site.expect(queue, [b"waits", b"new"])
+
+
+@scenario
+def a_repeated_removal_spares_a_later_value(site):
+    queue, removal = site.declare({**LAST, **ONCE}), {"x-deduplication-header": "removal", **REMOVE}
+    site.fill(queue, [b""], k=1, **removal)
+    site.fill(queue, [b"later"], k=1)
+    yield
+    site.fill(queue, [b""], k=1, **removal)
+    site.expect(queue, [b"later"])
+
+
+@scenario
+def undo_is_no_duplicate_and_replaces_nothing(site):
+    queue = site.declare({**LAST, **ONCE})
+    site.fill(queue, [b"purged"], k=1, **{"x-deduplication-header": 1})
+    site.api.delete(f"/queues/%2F/{queue}/contents")
+    site.fill(queue, [b"newer"], k=1)
+    site.ctl("undelete_queue", queue)
+    yield
+    site.expect(queue, [b"newer", b"purged"])
+
+
+@scenario
+def a_new_binding_gets_the_last_value(site):
+    queue, ch = site.declare(), site.channel()
+    ch.rpc("exchange.declare", exchange=queue, type="x-lvc", durable=True)
+    fill(site.home, "large", BACKLOG[-3:], exchange=queue)
+    fill(site.node, "small", [b"old"], exchange=queue)
+    fill(site.home, "small", [b"last"], exchange=queue)
+    yield
+    ch = site.channel()
+    for key in "small", "unused", "large":
+        ch.bind(queue, queue, key)
+    fill(site.node, "small", [b"live"], exchange=queue)
+    site.expect(queue, [b"last", BACKLOG[-1], b"live"])
+
+
+@scenario
+def a_replaced_retry_frees_its_group(site):
+    retries = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}
+    queue, ch = site.declare({**LAST, **retries, "x-message-group": "k"}), site.channel()
+    site.fill(queue, [b"failed"], k=1)
+    ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=True)
+    until(lambda: site.api.get(f"/queues/%2F/{queue}").get("messages_delayed") == 1, "the delayed retry")
+    site.fill(queue, [b"newer"], k=1)
+    site.expect(queue, [b"newer"])

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Queues with a deduplication window or a last-value key: what a publish does to them, and which ids a start must find. */
+#include "torture.h"
+
+#include "core/queue/lane/keys.h"
+
+/* No id expires within a history, whatever the clock does, so the model knows them exactly. */
+#define WINDOW_MS (100ULL * 24 * 3600 * 1000)
+
+/* A queue has its keys for the whole history, and its other rules may change. */
+void keys_choose(const struct sim *sim, uint8_t name, struct queue_effective *rules)
+{
+    struct chance chance = {sim->seed * SIM_QUEUES + name};
+
+    if (sim->has_rules && chance_hits(&chance, 1, 3))
+        rules->deduplication_window_ms = WINDOW_MS;
+    if (sim->has_rules && chance_hits(&chance, 1, 4))
+        rules->last_value_header = STR("k");
+    /* A refused message has no keys, and would be ready after a crash that comes before its dead letter. */
+    if (effective_has_keys(rules) && rules->overflow == OVERFLOW_REJECT_PUBLISH_DLX)
+        rules->overflow = OVERFLOW_REJECT_PUBLISH;
+}
+
+/* ---- publishing ---- */
+
+static void note_id(struct sim *sim, const struct sim_queue *queue, uint64_t position,
+                    enum event_kind kind)
+{
+    shard_note(sim, queue->queue->ref.shard,
+               (struct event){.kind = kind,
+                              .transaction = shard_of(sim, queue)->stage.transaction,
+                              .incarnation = queue->queue->ref.incarnation,
+                              .position = position,
+                              .name = queue->name});
+}
+
+void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_message *taken,
+                   bool is_durable)
+{
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+    struct sim_shard *at = shard_of(sim, queue);
+
+    if (!effective_has_keys(rules))
+        return;
+    at->began_in = at->stage.stream->last; /* All records of the publish are in one part. */
+    if (rules->deduplication_window_ms > 0 && is_durable)
+        note_id(sim, queue, taken->position, EVENT_ID);
+    for (size_t i = 0; i < queue->count; i++) {
+        struct live_message *old = &queue->messages[i];
+
+        if (old->position == taken->position)
+            continue;
+        CHECK(sim,
+              rules->deduplication_window_ms == 0 || !old->is_kept ||
+                  body_id(old->number) != body_id(taken->number),
+              "queue %u takes message %u, and has one with its id", queue->name, taken->number);
+        if (rules->last_value_header.len == 0 || body_key(old->number) != body_key(taken->number) ||
+            old->is_unacked || old->is_dead || old->is_retired)
+            continue;
+        old->must_go = true;
+        torture_counts.replaced++;
+    }
+}
+
+bool keys_take(struct sim *sim, struct sim_queue *queue, const struct message *message,
+               const struct live_message *live)
+{
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+    bool is_durable = (message->flags & MESSAGE_PERSISTENT) && queue->queue->settings.durable;
+    struct original original = original_find(queue->queue, message);
+    struct enqueue_result result;
+
+    if (!original.is_found && !(rules->last_value_header.len > 0 && body_removes(live->number)))
+        return false;
+    result = queue_enqueue(queue->queue, message);
+    CHECK(sim, !result.is_refused && (result.lsn != 0 || !original.is_stored),
+          "queue %u confirms the duplicate %u too early", queue->name, live->number);
+    if (original.is_stored)
+        note_id(sim, queue, original.position, EVENT_DUPLICATE);
+    if (!original.is_found)
+        keys_accepted(sim, queue, live, is_durable);
+    torture_counts.duplicates += original.is_found;
+    queue_observe(sim, queue);
+    return true;
+}
+
+/* ---- after a start ---- */
+
+uint64_t keys_digest(uint64_t position)
+{
+    return chance_next(&(struct chance){position});
+}
+
+uint64_t keys_digest_of_ids(const struct queue *queue)
+{
+    const struct lane *lane;
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        for (const struct lane_key *id = lane_next_id(lane, 0); id;
+             id = lane_next_id(lane, id->position + 1))
+            sum += keys_digest(position_with_lane(lane, id->position));
+    return sum;
+}
