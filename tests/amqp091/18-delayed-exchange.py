@@ -39,6 +39,24 @@ def each_at_its_time(ch):
 
 
 @check
+def a_due_message_waits_for_room_in_a_full_queue_and_no_queue_gets_it_twice(ch):
+    exchange, free, dead = declare(ch, "fanout"), ch.queue(), ch.queue()
+    full = ch.queue(arguments={"x-max-length": 2, "x-overflow": "reject-publish"})
+    to_dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}
+    overflowing = ch.queue(arguments={"x-max-length": 2, "x-overflow": "reject-publish-dlx", **to_dead})
+    for queue in free, full, overflowing:
+        ch.bind(queue, exchange, "")
+    sent = [b"%d" % i for i in range(6)]
+    for body in sent:
+        ch.publish(exchange, "", body, later(1))
+    until(lambda: [ch.count(queue) for queue in (free, full, dead)] == [6, 2, 4], "the messages that fit")
+    ch.consume(full, no_ack=True)
+    eq(sorted(m.body for m in ch.deliveries(6)), sent)
+    eq([ch.count(queue) for queue in (free, overflowing, dead)], [6, 2, 4])
+    ch.rpc("exchange.delete", exchange=exchange)
+
+
+@check
 def routed_by_the_bindings_of_then(ch):
     exchange, early, late = declare(ch, "topic"), ch.queue(), ch.queue()
     ch.bind(early, exchange, "a.*")

@@ -15,7 +15,7 @@ from exchange_state import (
     usage,
 )
 from harness import check, eq, main, until
-from replicated import PERSISTENT, QUORUM, bodies, empty, fill, three_nodes
+from replicated import PERSISTENT, QUORUM, bodies, fill, numbers, three_nodes
 
 nodes = a, b, c = three_nodes("--management-port=0", "--metrics-port=0")
 a.declare("jobs", QUORUM)
@@ -43,9 +43,7 @@ def any_one_node_can_be_killed():
 @check
 def a_due_message_waits_for_a_queue_that_is_down_and_holds_up_no_other():
     c.declare("on-c")
-    a.declare("full", {**QUORUM, "x-max-length": 1, "x-overflow": "reject-publish"})
-    fill(a, "full", [b"first"])
-    declare_exchange(a, "split", "x-delayed-message", {"x-delayed-type": "fanout"}, "on-c", "jobs", "full")
+    declare_exchange(a, "split", "x-delayed-message", {"x-delayed-type": "fanout"}, "on-c", "jobs")
     publish(a, "split", "at first", {"x-delay": 1})
     await_bodies(c, "on-c", ["at first"])
     await_delayed("split", 0, nodes)
@@ -59,7 +57,24 @@ def a_due_message_waits_for_a_queue_that_is_down_and_holds_up_no_other():
     c.start()
     await_bodies(c, "on-c", sent)
     await_delayed("split", 0, nodes)
-    eq(bodies(empty(a, "full")), [b"first"])
+
+
+@check
+def a_due_message_waits_for_room_in_a_queue_of_any_node():
+    limit = {"x-max-length": 1, "x-overflow": "reject-publish"}
+    queues = {"full-a": (a, limit), "full-b": (b, limit), "full-c": (c, {**QUORUM, **limit})}
+    for name, (node, arguments) in queues.items():
+        node.declare(name, arguments)
+    declare_exchange(a, "crowded", "x-delayed-message", {"x-delayed-type": "fanout"}, *queues)
+    fill(b, "", numbers(0, 4), {**PERSISTENT, "headers": {"x-delay": 1}}, "crowded")
+    for name in queues:
+        with a.visit() as channel:
+            channel.consume(name, no_ack=True)
+            eq(sorted(bodies(channel.deliveries(4))), numbers(0, 4))
+    await_delayed("crowded", 0, nodes)
+    with a.visit() as channel:
+        eq([channel.count(name) for name in queues], [0, 0, 0])
+        channel.rpc("exchange.delete", exchange="crowded")
 
 
 @check

@@ -50,8 +50,7 @@ struct origin {
     bool is_settled;
     bool is_for_later;   /* only delayed exchanges get it, which refuse only while a node is down */
     uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
-    /* Of a delayed message for queues that depend on other nodes; else NULL. */
-    struct overdue *overdue;
+    struct overdue *overdue; /* of a delayed message; else NULL */
     bool has_met_full_queue;
 };
 
@@ -122,8 +121,7 @@ static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t t
             continue;
         origin->is_settled = true;
         if (UNLIKELY(origin->overdue != NULL) &&
-            overdue_keep(&letters->overdues, origin->overdue,
-                         origin->has_met_full_queue ? OVERDUE_FULL : OVERDUE_TAKEN))
+            overdue_keep(&letters->overdues, origin->overdue, OVERDUE_TAKEN))
             continue;
         if (count > 0 && queue_ref_equals(run.queue, origin->queue) &&
             run.position + count == origin->position) {
@@ -255,13 +253,11 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
 
     if (!queue)
         return;
-    if (origin->overdue && origin->has_met_full_queue) {
-        note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
-        return;
-    }
     if (origin->overdue) {
-        origin->is_settled = overdue_keep(&letters->overdues, origin->overdue, OVERDUE_FAILED);
-        return;
+        origin->is_settled = overdue_keep(&letters->overdues, origin->overdue, OVERDUE_REFUSED);
+        origin->overdue = NULL;
+        if (origin->is_settled)
+            return;
     }
     /* A whole queue must not be lost because a target's node is down, or not linked yet after a start. */
     if (!must_arrive(queue, origin->reason) &&
@@ -295,9 +291,13 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
 static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
 {
     struct dead_letters *letters = CONTAINER_OF(session, struct dead_letters, session);
+    struct origin *origin = tag >= letters->first ? origin_at(letters, tag) : NULL;
 
-    if (queue.len > 0 && tag >= letters->first)
-        origin_at(letters, tag)->has_met_full_queue = true;
+    if (queue.len == 0 || !origin || origin->is_settled)
+        return;
+    origin->has_met_full_queue = true;
+    if (origin->overdue)
+        overdue_note_full(&letters->overdues, origin->overdue, queue);
 }
 
 static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
@@ -488,7 +488,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         origin.conditions = conditions_of(here, queue, letters->form.version);
     if (!obstacle && targets > 0)
         obstacle = find_obstacle(letters, queue, message, reason, is_new);
-    if (UNLIKELY(reason == DEATH_DUE) && !obstacle && here->node->agreed) {
+    if (UNLIKELY(reason == DEATH_DUE) && !obstacle) {
         origin.overdue = overdue_choose_targets(&letters->overdues, queue, position);
         targets = here->route.count;
     }
@@ -503,7 +503,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         send_letter(here, &letter, is_new, message, reason == DEATH_DUE);
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
-                           OVERDUE_TAKEN); /* all its queues are unavailable */
+                           OVERDUE_TAKEN); /* all its queues are unavailable or full */
     } else if (must_arrive(queue, reason)) {
         log_warn_rarely(
             "a dead letter has no queue to go to, or would go round a cycle, so it is kept "

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/policy/policy.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/peers.h"
 #include "core/queue/lane/dead.h"
@@ -13,6 +14,7 @@
 #define ROUND_PAUSE_MS 200U
 #define LOOKED_AT_ONCE 2048U
 #define SLICE_PAUSE_MS 10U
+#define FULL_PAUSE_MS 200U
 /* The pause after a refusal doubles. Each try may give the message's other queues a duplicate. */
 #define PAUSE_MIN_MS 1000U
 #define PAUSE_MAX_MS 300000U
@@ -28,8 +30,10 @@ struct overdue {
     uint64_t earliest_ms;
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
-    uint32_t
-        left_out; /* so many of the first queues were unavailable, and the others were sent the message */
+    bool has_met_full_queue;
+    bool is_full_behind_memory; /* That queue is behind an exchange that remembers. */
+    /* So many of the first queues were unavailable or full. The others were sent the message. */
+    uint32_t left_out;
     uint32_t count;
     struct queue_ref queues[];
 };
@@ -72,6 +76,19 @@ static bool is_available(const struct node *node, const struct vhost_view *view,
            peer_is_up(node, queue.slot);
 }
 
+static bool can_take(const struct overdues *all, const struct vhost_view *view,
+                     struct queue_ref queue)
+{
+    return is_available(all->here->node, view, queue) &&
+           !id_map_find(&all->full, queue.incarnation);
+}
+
+static void forget_full_queues(struct overdues *all)
+{
+    mem_free(all->full.slots);
+    all->full = (struct id_map){0};
+}
+
 static int compare_queues(const void *a, const void *b)
 {
     uint64_t first = ((const struct queue_ref *)a)->incarnation;
@@ -104,16 +121,14 @@ static void keep_lacking(struct route_result *route, struct overdue *earlier)
     route->count = kept;
 }
 
-/* Returns NULL if the route has no queue that depends on another node. */
-static struct overdue *split_route(const struct node *node, const struct vhost_view *view,
+/* Returns NULL if the route is empty. */
+static struct overdue *split_route(const struct overdues *all, const struct vhost_view *view,
                                    struct route_result *route)
 {
     struct overdue *overdue;
-    uint32_t count = 0;
+    uint32_t count = route->count;
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < route->count; i++)
-        count += depends_on_other_node(node, view, route->queues[i]);
     if (count == 0)
         return NULL;
     overdue = mem_alloc_zero(sizeof *overdue + count * sizeof *overdue->queues);
@@ -121,12 +136,11 @@ static struct overdue *split_route(const struct node *node, const struct vhost_v
     for (uint32_t i = 0; i < route->count; i++) {
         struct queue_ref queue = route->queues[i];
 
-        if (!is_available(node, view, queue)) {
+        if (!can_take(all, view, queue)) {
             overdue->queues[overdue->left_out++] = queue;
             continue;
         }
-        if (depends_on_other_node(node, view, queue))
-            overdue->queues[--count] = queue;
+        overdue->queues[--count] = queue;
         route->queues[kept++] = queue;
     }
     route->count = kept;
@@ -146,7 +160,7 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
         keep_lacking(&here->route, earlier);
         forget(all, earlier);
     }
-    overdue = vhost ? split_route(here->node, broker_route_view(here, vhost), &here->route) : NULL;
+    overdue = vhost ? split_route(all, broker_route_view(here, vhost), &here->route) : NULL;
     if (!overdue)
         return NULL;
     list_init(&overdue->link);
@@ -159,29 +173,72 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
 
 /* ---- its queues have answered ---- */
 
-/* Beside the full queue another one may have lost its node. */
-static uint32_t add_unavailable(const struct overdues *all, struct overdue *overdue)
+static void leave_out(struct overdue *overdue, uint32_t index)
 {
-    const struct vhost_view *view = catalog_view(overdue->vhost);
-    uint32_t count = overdue->left_out;
+    struct queue_ref queue = overdue->queues[index];
 
-    for (uint32_t i = count; i < overdue->count; i++)
-        if (!is_available(all->here->node, view, overdue->queues[i]))
-            overdue->queues[count++] = overdue->queues[i];
-    return count;
+    overdue->queues[index] = overdue->queues[overdue->left_out];
+    overdue->queues[overdue->left_out++] = queue;
 }
 
-/* A refusal does not say which queue it came from, so all of those on other nodes get the message again. */
+/* With reject-publish-dlx the refused message goes on as a dead letter, so it must not be sent again. */
+static bool drops_refused(struct broker_shard *here, const struct vhost_view *view,
+                          const struct queue_record *queue)
+{
+    struct queue_effective effective =
+        policy_queue_effective(&here->policies, view, queue->name, queue->arguments);
+
+    return effective.overflow != OVERFLOW_REJECT_PUBLISH_DLX ||
+           !effective.dead_letter_exchange.data;
+}
+
+void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str name)
+{
+    const struct vhost_view *view = catalog_view(overdue->vhost);
+    const struct queue_record *queue = view_find_queue(view, name);
+
+    overdue->has_met_full_queue = true;
+    if (!queue || !drops_refused(all->here, view, queue))
+        return;
+    if (all->full.count == 0)
+        all->full_until_ms = all->here->shard->now_ms + FULL_PAUSE_MS;
+    if (!id_map_find(&all->full, queue->ref.incarnation))
+        id_map_add(&all->full, queue->ref.incarnation, all);
+    for (uint32_t i = overdue->left_out; i < overdue->count; i++) {
+        if (overdue->queues[i].incarnation == queue->ref.incarnation) {
+            leave_out(overdue, i);
+            return;
+        }
+    }
+    overdue->is_full_behind_memory = true;
+}
+
+/* Only a full queue names itself when it refuses, and beside it another one may have lost its node. Any other refusal may have
+ * come from each queue that depends on another node. */
+static bool may_have_refused(const struct node *node, const struct overdue *overdue,
+                             struct queue_ref queue)
+{
+    const struct vhost_view *view = catalog_view(overdue->vhost);
+
+    if (!overdue->has_met_full_queue)
+        return node->agreed && depends_on_other_node(node, view, queue);
+    return queue.slot == MEMORY_SLOT ? overdue->is_full_behind_memory
+                                     : !is_available(node, view, queue);
+}
+
 bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_answer answer)
 {
     struct shard *shard = all->here->shard;
+    uint32_t known = overdue->left_out;
 
+    for (uint32_t i = known; answer == OVERDUE_REFUSED && i < overdue->count; i++)
+        if (may_have_refused(all->here->node, overdue, overdue->queues[i]))
+            leave_out(overdue, i);
+    overdue->count = overdue->left_out;
     overdue->earliest_ms = shard->now_ms;
-    if (answer == OVERDUE_FAILED) {
+    if (overdue->count > known) {
         overdue->pause_ms = MIN(MAX(2 * overdue->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
         overdue->earliest_ms += overdue->pause_ms;
-    } else {
-        overdue->count = answer == OVERDUE_FULL ? add_unavailable(all, overdue) : overdue->left_out;
     }
     if (overdue->count == 0) {
         forget(all, overdue);
@@ -190,8 +247,8 @@ bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_an
     list_push_back(&all->waiting, &overdue->link);
     if (shard->stopping || timer_is_running(&all->timer))
         return true;
-    log_warn_rarely("delayed messages are due for a queue that is unavailable, so their exchange "
-                    "keeps them until it is back. Start the queue's node",
+    log_warn_rarely("delayed messages are due for a queue that is unavailable or full, so their "
+                    "exchange keeps them. Start the queue's node, or consume from the queue",
                     "vhost='%.*s'", STR_ARG(overdue->vhost->name));
     timer_start(&shard->timers, &all->timer, shard->now_ms + ROUND_PAUSE_MS);
     return true;
@@ -199,14 +256,15 @@ bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_an
 
 /* ---- waiting ---- */
 
-static bool can_go_on(const struct broker_shard *here, const struct overdue *overdue)
+static bool can_go_on(const struct overdues *all, const struct overdue *overdue)
 {
+    const struct broker_shard *here = all->here;
     const struct vhost_view *view = catalog_view(overdue->vhost);
 
     if (here->shard->now_ms < overdue->earliest_ms)
         return false;
     for (uint32_t i = 0; i < overdue->count; i++)
-        if (is_available(here->node, view, overdue->queues[i]))
+        if (can_take(all, view, overdue->queues[i]))
             return true;
     return here->shard->now_ms >= overdue->earliest_ms + ROUTE_AGAIN_MS;
 }
@@ -221,7 +279,7 @@ static void look_at(struct overdues *all, struct overdue *overdue)
         (overdue->is_handed_back && queue->dead->waiting == 0)) {
         forget(all, overdue);
     } else if (!overdue->is_handed_back && !id_map_find(&all->handed_back, key) &&
-               (queue->state == QUEUE_FOLLOWING || can_go_on(all->here, overdue))) {
+               (queue->state == QUEUE_FOLLOWING || can_go_on(all, overdue))) {
         overdue->is_handed_back = true;
         id_map_add(&all->handed_back, key, overdue);
         dead_hand_back(queue, overdue->position, DEATH_DUE);
@@ -234,6 +292,8 @@ static void on_timer(struct timer *timer)
     struct shard *shard = all->here->shard;
     uint32_t pause_ms = SLICE_PAUSE_MS;
 
+    if (shard->now_ms >= all->full_until_ms)
+        forget_full_queues(all);
     for (uint32_t i = 0; i < LOOKED_AT_ONCE && !list_is_empty(&all->waiting); i++) {
         struct list *link = list_pop_front(&all->waiting);
 
@@ -266,4 +326,5 @@ void overdues_fini(struct overdues *all)
         forget(all, CONTAINER_OF(link, struct overdue, link));
     timer_stop(&all->here->shard->timers, &all->timer);
     mem_free(all->handed_back.slots);
+    forget_full_queues(all);
 }
