@@ -170,6 +170,23 @@ enum replica_answer replica_hand_over_to_any(struct replica *replica)
     return successor ? replica_hand_over(replica, successor->node) : REPLICA_NOT_IN_SYNC;
 }
 
+/* Rule 47. Nodes pass nothing on for each other, so clients are served only on the nodes that the leader reaches. */
+void handover_to_better_connected(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    struct replica_host *host = replica->host;
+
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct replica_peer *peer = leader->feeds[i]->peer;
+
+        if (peer_is_better_connected(peer) && !host->events->is_drained(host, peer->node) &&
+            replica_hand_over(replica, peer->node) == REPLICA_BEGUN)
+            log_warn_rarely("another replica reaches nodes that this node does not, so it is asked "
+                            "to lead the queue. Check the network",
+                            QUEUE_FORMAT, QUEUE_ARG(replica));
+    }
+}
+
 void replica_note_unreadable(struct replica *replica)
 {
     replica->unreadable.is_noted = true;

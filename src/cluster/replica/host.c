@@ -5,6 +5,8 @@
 
 /* A link that has ended gets so long to come back, unless a new one fails sooner. */
 #define UNSURE_MS 500U
+/* Nodes notice at slightly different times that a third one has come or gone. */
+#define BETTER_ECHOES (3000U / BEAT_MS)
 /* Of one turn. When a node goes, all replicas are dirty at once. */
 #define LOOKS_PER_TURN 1024U
 
@@ -54,6 +56,20 @@ bool replica_host_misses(struct replica_host *host, uint32_t node)
                                        : peer->reach != REACH_UP;
 }
 
+static uint32_t count_reached(const struct replica_host *host)
+{
+    uint32_t count = 0;
+
+    LIST_FOR_EACH (link, &host->peers)
+        count += CONTAINER_OF(link, struct replica_peer, link)->reach == REACH_UP;
+    return count;
+}
+
+bool peer_is_better_connected(const struct replica_peer *peer)
+{
+    return peer->better_echoes >= BETTER_ECHOES;
+}
+
 static void send_beat(struct replica_host *host, const struct replica_peer *peer)
 {
     if (peer->reach == REACH_UP && !list_is_empty(&host->all))
@@ -91,6 +107,7 @@ void replica_host_set_reach(struct replica_host *host, uint32_t node, enum peer_
     struct replica_peer *peer = host_peer(host, node);
 
     peer->reach = reach;
+    peer->better_echoes = 0;
     peer->since_ms = host_now(host);
     LIST_FOR_EACH (link, &host->all) {
         const struct leader *leader = CONTAINER_OF(link, struct replica, link)->leader;
@@ -116,9 +133,11 @@ static void wake_stale(struct replica_host *host)
 static void on_beat(struct replica_host *host, struct replica_peer *peer,
                     const struct replica_note *note)
 {
+    const struct replica_note echo = {
+        .kind = NOTE_ECHO, .first = count_reached(host), .value = note->value};
+
     peer->answered_ms = host_now(host);
-    host->events->send(host, peer->node,
-                       &(struct replica_note){.kind = NOTE_ECHO, .value = note->value}, NULL);
+    host->events->send(host, peer->node, &echo, NULL);
 }
 
 /* A time far ahead is of a BEAT from before this machine started. Another shard's clock may be a little ahead. */
@@ -127,6 +146,9 @@ static void on_echo(struct replica_host *host, struct replica_peer *peer,
 {
     if (note->value <= host_now(host) + BEAT_MS)
         peer->echo_ms = MAX(peer->echo_ms, MIN(note->value, host_now(host)));
+    peer->better_echoes = note->first > count_reached(host) ? peer->better_echoes + 1 : 0;
+    if (peer_is_better_connected(peer) && peer->better_echoes % BETTER_ECHOES == 0)
+        replica_host_plan_again(host);
     wake_stale(host);
 }
 

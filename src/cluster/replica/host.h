@@ -24,12 +24,13 @@ struct replica_peer {
     struct list link;
     uint32_t node;
     enum peer_reach reach;
-    uint64_t since_ms;    /* when `reach` last changed */
-    uint64_t echo_ms;     /* when the newest BEAT was sent that it has answered */
-    uint64_t answered_ms; /* when this shard last answered a BEAT of it */
-    uint64_t in_flight;   /* bytes that it was sent and has not acknowledged */
-    uint64_t progress_ms; /* when it last acknowledged some, or owed none */
-    struct list waiting;  /* feeds that wait until `in_flight` falls */
+    uint64_t since_ms;      /* when `reach` last changed */
+    uint64_t echo_ms;       /* when the newest BEAT was sent that it has answered */
+    uint64_t answered_ms;   /* when this shard last answered a BEAT of it */
+    uint64_t in_flight;     /* bytes that it was sent and has not acknowledged */
+    uint64_t progress_ms;   /* when it last acknowledged some, or owed none */
+    uint32_t better_echoes; /* how many of its last answers said that it reaches more nodes */
+    struct list waiting;    /* feeds that wait until `in_flight` falls */
 };
 
 /* All set; called on the host's shard. None of them may call back into a replica, but `plan` and `make_claims`. */

@@ -407,6 +407,8 @@ void leader_look(struct leader *leader)
     handover_to_fuller_copy(leader);
     if (UNLIKELY(leader->replica->unreadable.is_noted))
         handover_for_unreadable(leader);
+    if (UNLIKELY(leader->must_plan))
+        handover_to_better_connected(leader);
     if (leader->handover != HANDOVER_NONE)
         handover_look(leader);
     /* A group must not name a copy whose id is not on the disk. */

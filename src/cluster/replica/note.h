@@ -20,7 +20,7 @@ enum note_kind {
     NOTE_MARK,   /* messages before `first` may be delivered */
     NOTE_SEAL,   /* you have all of round `value`, and `first` bytes so far: sync and answer */
     /* From a follower. */
-    NOTE_ECHO, /* the answer to BEAT, with its value */
+    NOTE_ECHO, /* the answer to BEAT, with its value. first: how many nodes I reach; 0 before version 9 */
     NOTE_SPAN, /* the answer to HELLO: [first, end) have the term `value` ... */
     NOTE_HAS, /* ... I have the messages [first, end); value not 0: the last has `value` - 1 ms left ... */
     NOTE_STATE,   /* ... that was all. first: my copy's id, value: my run, flags */

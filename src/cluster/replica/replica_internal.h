@@ -214,6 +214,8 @@ static inline void replica_mark_dirty(struct replica *replica)
 struct replica_peer *host_peer(struct replica_host *host, uint32_t node);
 void host_add(struct replica_host *host, struct replica *replica);
 uint64_t host_random(struct replica_host *host);
+/* Returns whether that node has reached more nodes than this one for some seconds. */
+bool peer_is_better_connected(const struct replica_peer *peer);
 bool host_is_durable(const struct replica_host *host, lsn_t lsn);
 /* Send `ack` when the log has `lsn`. */
 void host_send_when_durable(struct replica_host *host, uint32_t node,
@@ -280,6 +282,7 @@ bool members_awaits(const struct feed *feed);
 void handover_look(struct leader *leader);
 void handover_to_fuller_copy(struct leader *leader);
 void handover_for_unreadable(struct leader *leader);
+void handover_to_better_connected(struct leader *leader);
 
 /* ---- undelivered.c ---- */
 
