@@ -164,7 +164,7 @@ def what_a_client_wrote_before_it_left_is_taken_when_the_alarm_ends():
 
 
 @check
-def a_drain_keeps_what_a_client_wrote_before_it_left():
+def a_drain_or_a_disabled_plugin_keeps_what_a_client_wrote_before_it_left():
     with Site() as site:
         site.set_alarm()
         for _, publish in (made := publishers(site, b"kept")):
@@ -173,6 +173,7 @@ def a_drain_keeps_what_a_client_wrote_before_it_left():
         for sock, _ in made:
             close(sock)
         await_departed(site, len(made))
+        site.ctl("disable", "rabbitmq_mqtt", "rabbitmq_stomp", "rabbitmq_stream", tool="rabbitmq-plugins")
         site.ctl("drain", tool="rabbitmq-upgrade")
         site.clear_alarm()
         site.ctl("revive", tool="rabbitmq-upgrade")

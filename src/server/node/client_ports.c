@@ -252,7 +252,7 @@ int client_ports_follow(struct node *node, const struct settings *settings,
                         const struct trust_store *store, const char *plugins_file,
                         struct lines *errors)
 {
-    const struct connection_filter orphans = {.is_of_disabled_port = true};
+    const struct connection_filter orphans = {.is_of_disabled_port = true, .spares_departed = true};
     int opened = open_enabled(node, settings, store, plugins_file, false, errors);
     int rc = listeners_update(node);
     uint64_t closed;

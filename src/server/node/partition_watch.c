@@ -68,7 +68,7 @@ static const char *find_isolation(struct partition_watch *watch)
 /* Repeated while clients are left: one that was still logging in is closed by a later call. */
 static void pause_node(struct partition_watch *watch, const char *reason)
 {
-    const struct connection_filter all = {0};
+    const struct connection_filter all = {.spares_departed = true};
     uint64_t closed;
     int rc;
 
