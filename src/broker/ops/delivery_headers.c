@@ -28,7 +28,7 @@ static bool is_reserved(struct str name)
 static bool steers_queue(const struct queue_effective *queue, struct str name)
 {
     return str_equals(name, queue->group_header) || str_equals(name, queue->fair_header) ||
-           str_equals(name, queue->rate_header);
+           str_equals(name, queue->rate_header) || str_equals(name, queue->last_value_header);
 }
 
 /* A subscription knows the name of its queue, which saves the costly search by handle. */
