@@ -2,10 +2,13 @@
 /* All frames have version 1, which every server knows. */
 #include "links/client/stream_requests.h"
 
+#include "base/bug.h"
+
 struct writer stream_frame_begin(uint8_t *bytes, enum rsp_key key)
 {
     struct writer w = writer_of(bytes, STREAM_FRAME_MAX);
 
+    BUG_ON(!bytes, "a stream frame has no buffer");
     rsp_put_header(&w, key, 1, 0);
     return w;
 }
