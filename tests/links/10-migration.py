@@ -143,6 +143,21 @@ def a_full_queue_of_the_other_broker_causes_no_loss_and_no_duplicate():
 
 
 @check
+def a_full_queue_behind_an_alternate_that_only_the_other_broker_has_gets_its_message():
+    here, there = sites()
+    there.fill(there.queue("full", x_max_length=1, x_overflow="reject-publish"), ["first"])
+    there.ch.bind("full", "amq.fanout")
+    there.ch.exchange("inner", arguments={"alternate-exchange": "amq.fanout"})
+    there.ch.rpc("exchange.bind", source="amq.direct", destination="inner", routing_key="k")
+    subscriber = subscribe(there, "amq.direct", "k")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.fill("k", ["second"], "amq.direct")
+    eq(subscriber.delivery().body, b"second")
+    eq(there.bodies("full", 2), ["first", "second"])
+
+
+@check
 def a_refusing_queue_that_is_deleted_causes_no_duplicate():
     here, there = sites()
     there.ch.bind(there.queue("leaves", x_max_length=0, x_overflow="reject-publish"), "amq.headers", league=1)

@@ -93,8 +93,10 @@ static struct topology_targets find_queues(const struct forwarding *forwarding,
     publication_read_address(&publication, true);
     if (publication_input(&publication, &question.input, &refusal) != 0)
         return queues;
-    for (unsigned age = 0; age < snapshots; age++)
+    for (unsigned age = 0; age < snapshots; age++) {
+        question.doubts_dead_ends = age == 0; /* Older snapshots may lack a new binding. */
         topology_route(forwarding_snapshot(forwarding, age), &question, &queues);
+    }
     mem_free((void *)(uintptr_t)question.input.more_keys);
     if (queues.count > 0)
         qsort(queues.all, queues.count, sizeof *queues.all, compare_targets);
@@ -114,7 +116,7 @@ static bool may_have_refused(const struct forwarding *forwarding, struct str nam
     for (unsigned age = 0; age < FORWARDING_SNAPSHOTS; age++) {
         const struct topology_object *queue =
             topology_find(&forwarding_snapshot(forwarding, age)->queues, name);
-        if (queue && (queue->is_down || (queue->has_limit && queue->rejects_overflow)))
+        if (queue && topology_queue_may_refuse(queue))
             return true;
     }
     return false;

@@ -39,6 +39,11 @@ struct topology_object {
     bool rejects_overflow;
 };
 
+static inline bool topology_queue_may_refuse(const struct topology_object *queue)
+{
+    return queue->is_down || (queue->has_limit && queue->rejects_overflow);
+}
+
 struct topology_objects {
     struct topology_object *all;
     size_t count;

@@ -43,6 +43,17 @@ static bool has_void(struct str arguments)
     return false;
 }
 
+/* Only the queues that can refuse a message matter to the caller. */
+static void reach_refusing_queues(struct walk *walk)
+{
+    for (size_t i = 0; i < walk->topology->queues.count; i++) {
+        const struct topology_object *queue = &walk->topology->queues.all[i];
+
+        if (topology_queue_may_refuse(queue))
+            append(walk->queues, (struct topology_target){.name = queue->name});
+    }
+}
+
 static void route_through(struct walk *walk, struct topology_target source)
 {
     const struct topology_question *question = walk->question;
@@ -50,6 +61,7 @@ static void route_through(struct walk *walk, struct topology_target source)
     bool is_predictable = exchange && exchange->type <= EXCHANGE_HEADERS;
     bool may_have_matched = false;
     bool has_matched = false;
+    struct str alternate = {0};
 
     for (uint32_t i = 0; i < walk->topology->bindings.count; i++) {
         const struct topology_binding *binding = &walk->topology->bindings.all[i];
@@ -69,14 +81,17 @@ static void route_through(struct walk *walk, struct topology_target source)
         else
             append(walk->queues, target);
     }
-    if (exchange && !has_matched) {
-        struct str alternate = exchange->has_alternate
-                                   ? exchange->alternate
-                                   : policy_alternate(question->policies, question->view, exchange);
-        if (alternate.len > 0)
-            reach_exchange(
-                walk, (struct topology_target){alternate, source.is_certain && !may_have_matched});
-    }
+    if (has_matched)
+        return;
+    if (exchange)
+        alternate = exchange->has_alternate
+                        ? exchange->alternate
+                        : policy_alternate(question->policies, question->view, exchange);
+    if (alternate.len > 0)
+        reach_exchange(walk,
+                       (struct topology_target){alternate, source.is_certain && !may_have_matched});
+    else if (question->doubts_dead_ends)
+        reach_refusing_queues(walk);
 }
 
 void topology_route(const struct topology *topology, const struct topology_question *question,

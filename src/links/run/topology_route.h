@@ -13,6 +13,8 @@ struct topology_question {
     struct policy_cache *policies;
     struct str exchange;
     struct route_input input;
+    /* An exchange that matches nothing may have an alternate that only the other broker knows. */
+    bool doubts_dead_ends;
 };
 
 struct topology_target {
