@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # x-last-value-key, x-deduplication-window and x-lvc with limits, policies, dead letters, jobs and backups.
 import atexit
+import json
 
 from backups import back_up, ctl
 from configured import Configured
@@ -37,6 +38,19 @@ def wrong_arguments_are_refused():
     for arguments in wrong + [one | {"x-queue-type": "stream"} for one in (LAST, ONCE)]:
         status, _, text = tenant.api.send("PUT", f"/queues/{tenant.name}/q", {"durable": True, "arguments": arguments})
         assert status == 400 and next(iter(arguments)).encode() in text, (arguments, text)
+
+
+@check
+def a_shovel_that_moves_messages_back_makes_no_duplicates_of_them():
+    queue = Queue(ONCE)
+    tenant, parked = queue.tenant, queue.tenant.queue(None)
+    queue.put("kept", 1)
+    for source, target in (queue.name, parked), (parked, queue.name):
+        uri = f"amqp:///{tenant.name}"
+        shovel = {"src-uri": uri, "src-queue": source, "dest-uri": uri, "dest-queue": target, "src-delete-after": 1}
+        ctl(broker.data, "set_parameter", "-p", tenant.name, "shovel", source, json.dumps(shovel))
+        until(lambda: queue.ch.count(target) == 1, "the moved message")
+        until(lambda: source not in ctl(broker.data, "list_parameters", "-p", tenant.name), "the end of the shovel")
 
 
 @check

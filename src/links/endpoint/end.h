@@ -30,6 +30,7 @@ struct parcel {
     const struct intake_router *router; /* If set, it finds the queues of a local destination. */
     bool is_redelivered;
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
+    bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
     bool is_raw_entry; /* Its body is a whole entry of a stream (core/stream/raw_entry.h). */
     bool is_mandatory; /* the destination fails if no queue takes it */

@@ -234,7 +234,7 @@ static void local_publish(struct end *end, const struct parcel *parcel)
         if (parcel->keeps_deaths &&
             table_find(intake.publication.props.headers, STR("x-death"), &(struct table_value){0}))
             image_set_own_deaths(&message, UINT32_MAX);
-        if (parcel->keeps_deaths) /* Only a migration does. */
+        if (parcel->is_moved)
             image_mark_moved(&message);
         (void)intake_publish(session, &intake, &message);
     }

@@ -154,6 +154,7 @@ bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
         parcel->message.properties = rewrite_finish(&bridge->rewrite);
     str_free(self.origin);
     parcel->keeps_deaths = true;
+    parcel->is_moved = true;
     mover_forward(&bridge->mover, parcel, tag);
     return is_whole;
 }

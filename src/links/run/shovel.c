@@ -128,6 +128,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
         return;
     self->length = self->length == 0 ? -1 : self->length;
     change_address(self, parcel);
+    parcel->is_moved = self->limit != UNLIMITED;
     mover_forward(&bridge->mover, parcel, tag);
     on_progress(bridge);
 }
