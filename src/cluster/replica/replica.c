@@ -157,17 +157,15 @@ static void take_lead(struct replica *replica, bool was_claimed)
     undelivered_apply(replica);
     leader_begin(replica);
     restores_end_after_loss(replica, !was_claimed);
-    if (was_claimed && OBEYS(replica, RULE_LOSTID))
-        queue_forget_ids(replica->queue); /* rule 61 */
     consumer_claims_begin(replica->leader);
 }
 
 void replica_set_group(struct replica *replica, const struct replica_group *group)
 {
     bool is_new_epoch = group->epoch > replica->epoch;
-    bool was_claimed =
-        replica->group.claim.is_made && replica->group.claim.node == replica->host->node &&
-        !group->was_handed_over && group_copy_of(&replica->group, replica->host->node) == 0;
+    bool was_claimed = replica->group.claim.is_made && replica->group.claim.node == group->leader &&
+                       !group->was_handed_over &&
+                       group_copy_of(&replica->group, group->leader) == 0;
 
     if (group->revision <= replica->group.revision || replica->queue->state == QUEUE_DELETING)
         return;
@@ -184,6 +182,8 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
         members_follow_group(replica->leader);
     else if (is_new_epoch && names_this_run(replica, &replica->group) && !replica->host->is_stopped)
         take_lead(replica, was_claimed);
+    if (was_claimed && OBEYS(replica, RULE_LOSTID))
+        queue_forget_ids(replica->queue); /* rule 61 */
     replica_mark_dirty(replica);
 }
 
