@@ -28,6 +28,22 @@ def await_replicas(name):
     until(lambda: in_sync(a, name) == "abc", "all replicas")
 
 
+@check
+def jobs_and_moves_wait_for_each_other():
+    for name in "source", "target":
+        a.declare(name, QUORUM)
+        await_replicas(name)
+    api = Api(c.http_port())
+    for node in b, c, a:
+        fill(a, "source", numbers(0, 10))
+        move = begin_move("source", node)
+        eq(len(api.get("/queues/%2F/source/browse")["messages"]), 10)
+        job = api.post("/queues/%2F/source/jobs", {"action": "move", "destination": "target", "rate": 20}, 201)
+        until(lambda: api.get(f"/jobs/{job['id']}")["state"] != "running", "the end of the job")
+        eq([message.body for message in empty(a, "target")], numbers(0, 10))
+        eq(move.result(), 204)
+
+
 def repeat_during_moves(request):
     """Repeats request(client, stream) through each node, while the leader goes round all nodes. A request that begins
     early waits for the whole move, so other round trips come in between."""

@@ -408,7 +408,7 @@ static int work(struct job *job, struct refusal *refusal)
 static void note_end(struct job *job, int rc, const struct refusal *refusal)
 {
     const char *reason = rc == ERR_REFUSED     ? refusal->text
-                         : rc == ERR_NOT_FOUND ? "the queue is gone"
+                         : rc == ERR_NOT_FOUND ? "the queue is gone, or has another leader"
                                                : err_text(rc);
 
     if (rc != 0)

@@ -79,10 +79,10 @@ void object_refuse(struct request *request, int rc, const struct refusal *refusa
 {
     if (rc == ERR_REFUSED)
         refuse_change(request, refusal);
-    else if (rc == ERR_NOT_FOUND)
-        (void)request_finds_vhost(request, request->names[0]);
-    else
+    else if (rc != ERR_NOT_FOUND)
         request_end(request, rc);
+    else if (request_finds_vhost(request, request->names[0]))
+        request_refuse(request, REQUEST_UNAVAILABLE, "The object was deleted or moved meanwhile");
 }
 
 bool object_change_make(struct request *request, const struct object_change *change,

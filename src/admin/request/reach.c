@@ -6,18 +6,26 @@
 #include "admin/request/missing_nodes.h"
 #include "admin/request/operations.h"
 #include "admin/request/relayed_user.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "broker/remote/replicas.h"
+#include "broker/remote/replicas_order.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/peers.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define PATH_MAX_BYTES 4096U
 /* Of one request of a relayed user. */
 #define QUESTIONS_MAX 8U
+#define NO_LEADER "The queue has no leader just now; try again"
+#define LEADER_POLL_US 20000U
+/* A move takes less, and a request must not hold its thread for as long as a failover can take. */
+#define LEADER_PATIENCE_MS 5000U
 
 /* ---- who asks ---- */
 
@@ -184,12 +192,12 @@ static bool take_answer(struct request *request, json_t *answers)
     return answer != NULL;
 }
 
-static const struct queue_record *find_queue(const struct admin_operation *operation,
+static const struct queue_record *find_queue(enum operation_reach reach,
                                              const struct vhost_view *view, struct str name)
 {
     const struct exchange *exchange;
 
-    if (operation->reach != REACH_DELAYED)
+    if (reach != REACH_DELAYED)
         return view_find_queue(view, name);
     exchange = view_find_exchange(view, name);
     return exchange ? delayed_queue_find(view, exchange) : NULL;
@@ -209,7 +217,7 @@ static void find_home(const struct admin_operation *operation, const struct requ
     reclaim_pin(node->reclaim, &pin);
     vhost = catalog_find_vhost(node->catalog, request->names[0]);
     if (vhost)
-        queue = find_queue(operation, catalog_view(vhost), request->names[1]);
+        queue = find_queue(operation->reach, catalog_view(vhost), request->names[1]);
     if (queue && queue_home(queue) != node->home && peer_find(node, queue_home(queue), &facts) &&
         (!must_run || peer_is_heard(node, facts.home)))
         snprintf(name, 256, "%.*s", STR_ARG(facts.name));
@@ -237,6 +245,51 @@ bool reach_pass_on(const struct admin_operation *operation, struct request *requ
     if (!reach_node(operation, request, home))
         request_refuse(request, REQUEST_UNAVAILABLE,
                        "Node '%s', which owns the queue, does not answer", home);
+    return true;
+}
+
+/* ---- a leader that changes ---- */
+
+bool reach_finds_leader(enum operation_reach reach, struct request *request)
+{
+    struct node *node = request->node;
+    const struct vhost *vhost;
+    const struct vhost_view *view;
+    const struct queue_record *queue;
+    struct str replicated = {0};
+    struct reclaim_pin pin;
+    bool is_found = true;
+
+    if (!node->agreed)
+        return true;
+    reclaim_pin(node->reclaim, &pin);
+    vhost = catalog_find_vhost(node->catalog, request->names[0]);
+    view = vhost ? catalog_view(vhost) : NULL;
+    queue = view ? find_queue(reach, view, request->names[1]) : NULL;
+    if (queue && view_find_replicated(view, queue->ref.incarnation)) {
+        replicated = str_dup(queue->name);
+        is_found = queue->ref.slot != LEADERLESS_SLOT;
+    }
+    reclaim_unpin(node->reclaim, &pin);
+    if (replicated.data) {
+        is_found = is_found && replicas_keep_lead(node, request->names[0], replicated);
+        str_free(replicated);
+    }
+    if (!is_found)
+        request_refuse(request, REQUEST_UNAVAILABLE, NO_LEADER);
+    return is_found;
+}
+
+bool reach_awaits_leader(struct request *request, uint64_t began_ms)
+{
+    if (request->status != 503 || request->is_part ||
+        !str_equals(json_text(json_object_get(request->answer, "reason")), STR(NO_LEADER)) ||
+        clock_mono_ms() >= began_ms + LEADER_PATIENCE_MS)
+        return false;
+    usleep(LEADER_POLL_US);
+    json_decref(request->answer);
+    request->answer = NULL;
+    request->status = 0;
     return true;
 }
 

@@ -3,9 +3,7 @@
 #ifndef TOKKI_ADMIN_REACH_H
 #define TOKKI_ADMIN_REACH_H
 
-#include "admin/request/request.h"
-
-struct admin_operation;
+#include "admin/request/operations.h"
 
 /* A node asks another by the way of the tools, and says for whom: "caller=tool", "caller=monitor" (all rows, as over TCP),
  * "caller=user:TAGS:NAME", or "caller=relayed:JSON" (relayed_user.h).
@@ -17,6 +15,10 @@ void reach_take_caller(struct request *request);
 
 /* Before the handler. True: another node has answered the request. */
 bool reach_pass_on(const struct admin_operation *operation, struct request *request);
+/* Returns false, and refuses the request, if the queue of its path is replicated and has no steady leader on this node. */
+bool reach_finds_leader(enum operation_reach reach, struct request *request);
+/* After that refusal, by any node, this pauses and takes the refusal back. Returns whether to handle the request again. */
+bool reach_awaits_leader(struct request *request, uint64_t began_ms);
 /* The same by this node. False: it does not answer, or is none of the cluster's. */
 bool reach_node(const struct admin_operation *operation, struct request *request, const char *node);
 /* The handler is to give all its rows: others have some, too. */

@@ -54,9 +54,8 @@ static void cut_remote_answer(struct request *request)
         page_finish(request);
 }
 
-static void make_answer(void *context, struct request *request)
+static void try_answer(const struct admin_operation *operation, struct request *request)
 {
-    const struct admin_operation *operation = context;
     bool gathers = !request->is_part && reach_gathers(operation, request);
 
     if (reach_pass_on(operation, request)) {
@@ -64,6 +63,8 @@ static void make_answer(void *context, struct request *request)
         cut_remote_answer(request);
         return;
     }
+    if (operation->needs_leader && !reach_finds_leader(operation->reach, request))
+        return;
     request->is_part |= gathers;
     operation->handler(request);
     /* A change may need several permissions, and each time only one is missing. */
@@ -88,6 +89,15 @@ static void make_answer(void *context, struct request *request)
         row_order_apply(request->answer, operation->order);
     if (!request->caller.is_local || request->wants_values)
         page_finish(request);
+}
+
+static void make_answer(void *context, struct request *request)
+{
+    uint64_t began_ms = clock_mono_ms();
+
+    do
+        try_answer(context, request);
+    while (reach_awaits_leader(request, began_ms));
 }
 
 static void answer_as_standby(const struct admin_operation *operation, struct request *request)

@@ -23,6 +23,8 @@
 #define WATCH_MS 200U
 /* A fork looks this often whether a checkpoint is over. That takes long when it waits for a transaction. */
 #define CHECKPOINT_POLL_MS 5U
+/* The slowest job changes one message in a second. */
+#define KEEP_LEAD_MS 1500U
 
 /* Owner: messages_change, on its stack. */
 struct change_call {
@@ -89,6 +91,12 @@ static bool is_of_delayed(const struct message_change *change)
     return change->kind == MESSAGES_DELETE_DELAYED || change->kind == MESSAGES_RELEASE_DELAYED;
 }
 
+static void note_no_leader(struct change_call *ask)
+{
+    refuse(&ask->change->refusal, REFUSAL_RESOURCE_LOCKED,
+           "the leader is changing or lacks its replicas; try again");
+}
+
 static void finish_message(struct change_call *ask, struct chosen_message *chosen, bool is_safe)
 {
     struct queue *queue = queue_of(ask);
@@ -97,8 +105,7 @@ static void finish_message(struct change_call *ask, struct chosen_message *chose
     chosen->publish = 0;
     ask->has_refusal |= !is_safe;
     if (!is_safe && is_of_delayed(ask->change))
-        refuse(&ask->change->refusal, REFUSAL_RESOURCE_LOCKED,
-               "the leader is changing or lacks its replicas; try again");
+        note_no_leader(ask);
     if (queue && is_safe && ask->change->kind == MESSAGES_RESTORE)
         lane_forget(queue_lane(queue, chosen->place.lane), chosen->place.position);
     if (!queue || !picks(ask->change))
@@ -302,8 +309,8 @@ static lsn_t commit_changes(struct queue *queue)
 /* A leader that is new, or has been idle, serves only when it has heard from its replicas. */
 static bool waits_for_replicas(const struct change_call *ask, struct queue *queue)
 {
-    return is_of_delayed(ask->change) && queue_is_live(queue) && !queue_serves(queue) &&
-           queue->host->shard->now_ms < ask->began_ms + REPLICA_PATIENCE_MS;
+    return (is_of_delayed(ask->change) || picks(ask->change)) && queue_is_live(queue) &&
+           !queue_serves(queue) && queue->host->shard->now_ms < ask->began_ms + REPLICA_PATIENCE_MS;
 }
 
 /* A message counts as done when the change is committed, because a crash must not bring back what was cancelled. */
@@ -349,7 +356,9 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
     }
     if (picks(change) && !ask->is_picked) {
         if (!queue_pick(queue, chosen->place)) {
-            chosen->result = CHOSEN_IS_GONE;
+            chosen->result = queue->copy && !queue_serves(queue) ? CHOSEN_STAYS : CHOSEN_IS_GONE;
+            if (chosen->result == CHOSEN_STAYS)
+                note_no_leader(ask);
             ask->next++;
             return true;
         }
@@ -380,6 +389,8 @@ static void go_on(struct call *call, struct shard *shard)
     }
     if (ask->change->is_of_past)
         queue_pin_past(queue);
+    if (queue && queue->copy)
+        (void)replica_keep_lead(replica_of(queue), KEEP_LEAD_MS);
     while (ask->next < ask->change->count) {
         if (waits_for_checkpoint(ask) || waits_for_replicas(ask, queue)) {
             timer_start(&shard->timers, &ask->watch, shard->now_ms + CHECKPOINT_POLL_MS);

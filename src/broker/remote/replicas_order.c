@@ -7,6 +7,8 @@
 #include "broker/state/peers.h"
 #include "io/call.h"
 
+#define KEEP_LEAD_MS 500U
+
 struct queue_call {
     struct call call;
     struct queue_ref queue;
@@ -86,6 +88,8 @@ static enum replica_answer begin(struct broker_shard *here, struct queue *queue,
         return set_syncing(here, queue, order->kind == ORDER_SYNC);
     if (!queue->copy)
         return REPLICA_NO_MEMBER;
+    if (order->kind == ORDER_HAND_OVER && here->shard->now_ms < replica_of(queue)->kept_until_ms)
+        return REPLICA_BUSY;
     return order->kind == ORDER_HAND_OVER ? replica_hand_over(replica_of(queue), order->node)
                                           : delete_member(replica_of(queue), order->node);
 }
@@ -106,6 +110,22 @@ enum replica_answer replicas_order(struct node *node, const struct replica_order
 
     (void)call_queue(node, order->vhost, order->name, &ask, give_order);
     return ask.answer;
+}
+
+static void keep_lead(struct call *call, struct shard *shard)
+{
+    struct queue_call *ask = CONTAINER_OF(call, struct queue_call, call);
+    const struct queue *queue = queue_find(&broker_of(shard)->queues, ask->queue);
+    struct replica *replica = queue ? replica_of(queue) : NULL;
+
+    call_end(call, !replica || replica_keep_lead(replica, KEEP_LEAD_MS) ? 0 : ERR_AGAIN);
+}
+
+bool replicas_keep_lead(struct node *node, struct str vhost, struct str name)
+{
+    struct queue_call ask = {0};
+
+    return call_queue(node, vhost, name, &ask, keep_lead);
 }
 
 /* ---- progress ---- */

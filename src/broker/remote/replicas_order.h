@@ -26,6 +26,9 @@ struct replica_order {
 /* Only begins it: the catalog shows the outcome. Giving an order twice does no harm. */
 enum replica_answer replicas_order(struct node *node, const struct replica_order *order);
 
+/* Calls replica_keep_lead, for long enough to start a job. Returns false if this node does not lead that queue. */
+bool replicas_keep_lead(struct node *node, struct str vhost, struct str name);
+
 /* Fill `out` for each member of `group`. False: this node does not lead that queue. */
 bool replicas_read_progress(struct node *node, struct str vhost, struct str name,
                             const struct replica_group *group,

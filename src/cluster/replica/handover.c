@@ -58,6 +58,8 @@ static bool is_drained(struct leader *leader)
         leader->published_ms = now_ms;
     if (now_ms >= replica->group_ms + DRAIN_MS)
         return true;
+    if (dead_letters_are_of_refusals(replica->queue) && dead_letters_are_in_flight(replica->queue))
+        return false;
     return now_ms >= MAX(leader->published_ms, replica->group_ms) + SILENCE_MS &&
            (keeps_consumers(replica->host) || queue_count(replica->queue).unacked == 0 ||
             now_ms >= leader->handover_ms + ACKS_MS);
@@ -136,6 +138,14 @@ enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
     leader->must_plan = true;
     replica_mark_dirty(replica);
     return REPLICA_BEGUN;
+}
+
+bool replica_keep_lead(struct replica *replica, uint32_t ms)
+{
+    if (!replica->leader || replica->leader->handover != HANDOVER_NONE)
+        return false;
+    replica->kept_until_ms = MAX(replica->kept_until_ms, host_now(replica->host) + ms);
+    return true;
 }
 
 /* A node under maintenance is only better than a node that stops. NULL: there is none. */

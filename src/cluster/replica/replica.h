@@ -39,6 +39,7 @@ struct replica {
 
     uint32_t epoch;          /* the highest that it has accepted */
     uint64_t quiet_until_ms; /* an earlier leader may deliver until then (rule 20) */
+    uint64_t kept_until_ms;  /* replica_keep_lead */
     uint64_t round;          /* the last that it has sealed as a leader */
     uint32_t last_feed;
     bool is_newcomer; /* NOTE_IS_NEWCOMER */
@@ -156,6 +157,9 @@ enum replica_answer replica_remove_member(struct replica *replica, uint32_t node
 enum replica_answer replica_hand_over(struct replica *replica, uint32_t node);
 /* The same, to any member that can. */
 enum replica_answer replica_hand_over_to_any(struct replica *replica);
+/* Positions mean something on one replica only, so an operator's move waits `ms` for whoever works with them. Maintenance and
+ * faults do not wait. Returns false if this replica does not lead, or is handing over already. */
+bool replica_keep_lead(struct replica *replica, uint32_t ms);
 /* sync_queue, or with false cancel_sync_queue. */
 enum replica_answer replica_sync(struct replica *replica, bool is_wanted);
 

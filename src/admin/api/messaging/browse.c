@@ -252,12 +252,12 @@ static const struct admin_operation browse_operations[] = {
           .help =
               "look at messages without taking them; ?from (a position, or end), count, filter, "
               "truncate",
-          .vhost = 1, .reach = REACH_HOME),
+          .vhost = 1, .reach = REACH_HOME, .needs_leader = true),
     ROUTE("GET", "/api/queues/*/*/delayed", browse_delayed_in_queue, FOR_MANAGEMENT,
           .help = "browse the messages that wait for a delivery time or a retry", .vhost = 1,
-          .reach = REACH_HOME),
+          .reach = REACH_HOME, .needs_leader = true),
     ROUTE("GET", "/api/exchanges/*/*/delayed", browse_delayed_in_exchange, FOR_MANAGEMENT,
           .help = "browse the messages that wait in a delayed exchange", .vhost = 1,
-          .reach = REACH_DELAYED),
+          .reach = REACH_DELAYED, .needs_leader = true),
 };
 const struct route_table browse_routes = ROUTE_TABLE(browse_operations);

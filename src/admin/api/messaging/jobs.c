@@ -428,32 +428,32 @@ static const struct admin_operation job_start_operations[] = {
           .help =
               "delete, copy, move or requeue chosen messages: {\"action\": \"move\", \"filter\": "
               "\"text\", \"destination\": \"q\"}",
-          .vhost = 1, .is_parallel = true, .reach = REACH_HOME),
+          .vhost = 1, .is_parallel = true, .reach = REACH_HOME, .needs_leader = true),
     ROUTE("POST", "/api/queues/*/*/return-dead-letters", return_dead_letters, FOR_MANAGEMENT,
           .help = "send dead letters back to where they came from", .vhost = 1, .is_parallel = true,
-          .reach = REACH_HOME),
+          .reach = REACH_HOME, .needs_leader = true),
     ROUTE("POST", "/api/queues/*/*/delayed", change_delayed_in_queue, FOR_MANAGEMENT,
           .help = "delete delayed messages, or deliver them now: {\"action\": \"deliver-now\", "
                   "\"filter\": \"text\"}",
-          .vhost = 1, .is_parallel = true, .reach = REACH_HOME),
+          .vhost = 1, .is_parallel = true, .reach = REACH_HOME, .needs_leader = true),
     ROUTE("POST", "/api/exchanges/*/*/delayed", change_delayed_in_exchange, FOR_MANAGEMENT,
           .help = "delete an exchange's delayed messages, or deliver them now: {\"action\": "
                   "\"delete\", \"filter\": \"text\"}",
-          .vhost = 1, .is_parallel = true, .reach = REACH_DELAYED),
+          .vhost = 1, .is_parallel = true, .reach = REACH_DELAYED, .needs_leader = true),
 };
 const struct route_table job_start_routes = ROUTE_TABLE(job_start_operations);
 
 static const struct admin_operation rewind_operations[] = {
     ROUTE("POST", "/api/queues/*/*/rewind", rewind_queue, FOR_MANAGEMENT,
           .help = "deliver acknowledged messages again: {\"from\": 1769855400, \"to\": 1769856300}",
-          .vhost = 1, .is_parallel = true, .reach = REACH_HOME),
+          .vhost = 1, .is_parallel = true, .reach = REACH_HOME, .needs_leader = true),
 };
 const struct route_table rewind_routes = ROUTE_TABLE(rewind_operations);
 
 static const struct admin_operation fork_operations[] = {
     ROUTE("POST", "/api/queues/*/*/fork", fork_queue, FOR_MANAGEMENT,
           .help = "create a queue with the same messages: {\"destination\": \"orders.debug\"}",
-          .vhost = 1, .reach = REACH_HOME),
+          .vhost = 1, .reach = REACH_HOME, .needs_leader = true),
 };
 const struct route_table fork_routes = ROUTE_TABLE(fork_operations);
 

@@ -165,7 +165,8 @@ static void undo_here(struct request *request, const struct undo_row *row)
     json_t *order = job_request_read_past(request);
     bool is_deleted = row->description.len > 0;
 
-    if (order && (!is_deleted || declare_again(request, row))) {
+    if (order &&
+        (is_deleted ? declare_again(request, row) : reach_finds_leader(REACH_HOME, request))) {
         json_object_set_new(order, "queue_id", json_integer((json_int_t)row->id));
         job_request_start(request, JOB_UNDO, order);
     }

@@ -141,7 +141,8 @@ static bool hand_over_first(struct dead_queue *dead)
         lane_settle_dead_of_copy(lane, position, 1);
         return true;
     }
-    if (UNLIKELY(queue->copy != NULL) && queue->copy->holds_dead_letters)
+    if (UNLIKELY(queue->copy != NULL) && queue->copy->holds_dead_letters &&
+        !dead_letters_are_of_refusals(queue))
         return false;
     if (is_out && request(dead, lane, &run))
         return false;

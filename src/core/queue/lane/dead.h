@@ -91,6 +91,11 @@ void dead_resume_first(struct list *until);
  * its successor does. dead_release ends that. */
 void dead_hold(struct queue *queue);
 void dead_release(struct queue *queue);
+/* A handover does not hold back the dead letters of such a queue, since the successor would deliver a refused message. */
+static inline bool dead_letters_are_of_refusals(const struct queue *queue)
+{
+    return queue->settings.effective.overflow == OVERFLOW_REJECT_PUBLISH_DLX;
+}
 /* Returns whether a dead letter of the queue is published and not yet confirmed. */
 bool dead_letters_are_in_flight(const struct queue *queue);
 
