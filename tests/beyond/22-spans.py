@@ -36,6 +36,7 @@ def spans_join_the_trace():
             ch.publish("", queue, "a", {"message_id": "m", "headers": {"traceparent": header}})
         ch.rpc("tx.commit")
         until(lambda: len(spans) >= 2)
+        spans.sort(key=lambda span: span["name"] != "published")  # In a cluster, each node sends its own.
         eq([(s["name"], s["traceId"], s["parentSpanId"]) for s in spans], [("published", TRACE, PARENT), ("enqueued", TRACE, spans[0]["spanId"])])
         assert {"key": "messaging.message.id", "value": {"stringValue": "m"}} in spans[1]["attributes"]
 

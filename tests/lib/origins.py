@@ -11,6 +11,7 @@ import amqp10_client
 import mqtt_wire
 import stomp_client
 import stream_client
+import three_nodes
 from amqp10_codec import Typed, message
 from harness import until
 from wire import Closed
@@ -116,7 +117,8 @@ def confirmed(cell, exchange, messages, **where):
     return publisher(cell, exchange, messages, "confirm.select", await_confirms(len(messages)), **where)
 
 
-@origin(AMQP - {"nacked"})
+# With moving leaders all queues are mirrored, and the refusal of such a queue fails the commit.
+@origin(AMQP if three_nodes.move_interval() else AMQP - {"nacked"})
 def transaction(cell, exchange, messages):
     return publisher(cell, exchange, messages, "tx.select", lambda channel: channel.rpc("tx.commit"))
 

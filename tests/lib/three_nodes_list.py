@@ -15,7 +15,8 @@ def has_check(test, name):
     """The check of a scenario has the kind of its queues in front of the function's name (beyond.py)."""
     test = pathlib.Path(test)
     scenarios = "".join(path.read_text() for path in test.parent.glob("scenarios/*.py"))
-    return f"def {name}(" in test.read_text() or f"def {name.partition('_')[2]}(" in scenarios
+    scenario = name.partition("_")[2].removesuffix("_after_kill")
+    return f"def {name}(" in test.read_text() or f"def {scenario}(" in scenarios
 
 
 def read(has_moves, path=os.path.join(TESTS, "three-nodes.list")):

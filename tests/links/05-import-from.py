@@ -11,6 +11,10 @@ cable = Cable(other.port)
 IMPORT = ["import-from", f"amqp://127.0.0.1:{cable.port}/", "--management", f"http://127.0.0.1:{other.http_port()}"]
 
 
+def link_parameters(api):
+    return [row for row in api.get("/parameters") if row["component"] != "operator_policy"]
+
+
 @check
 def everything_moves():
     old, long_name = Site(other), "é/ %" * 50
@@ -34,7 +38,7 @@ def everything_moves():
         [("x", "order.new", n) for n in numbers(3000)],
     )
     eq((new.bodies(long_name, 1), new.bodies("safe", 20)), (["long"], numbers(20)))
-    eq((new.api.get("/parameters"), old.ch.count("orders"), old.ch.count("passing")), ([], 0, 1))
+    eq((link_parameters(new.api), old.ch.count("orders"), old.ch.count("passing")), ([], 0, 1))
 
 
 @check
@@ -63,7 +67,7 @@ def consumers_first():
     eq(new.bodies("q", 2), ["early", "late"])
     new.api.put("/users/maker", {"password": "p", "tags": "policymaker"})
     new.api.put(f"/permissions/{new.vhost}/maker", dict.fromkeys(("configure", "write", "read"), ".*"))
-    eq(new.api.as_user("maker", "p").get("/parameters"), [], "the URI has an administrator's password")
+    eq(link_parameters(new.api.as_user("maker", "p")), [], "the URI has an administrator's password")
     assert "1 shovels deleted" in ctl(ours, "import-from", "--stop")
     until(lambda: old.consumers("q") == 0)
 
