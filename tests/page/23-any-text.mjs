@@ -37,6 +37,7 @@ const FORMS = {
   "pages/admin/vhost.jsx": ["vhost's properties", "vhost's limits"],
   "pages/admin/vhosts.jsx": ["Add virtual host"],
   "parts/add_binding.jsx": ["Add binding"],
+  "parts/alter_queue.jsx": ["Alter queue"],
   "parts/get_messages.jsx": ["Get messages"],
   "parts/messages.jsx": ["Copy matching"],
   "parts/publish.jsx": ["publish"],
@@ -133,6 +134,9 @@ check("queues, exchanges, bindings and messages", async ({ open, api }) => {
   await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
   await fillIn(page, { opener: "Publish message", within: /^Payload$/ });
   await page.getByText(`Published to ${TEXT}.`).waitFor();
+  await fillIn(page, { opener: "Alter queue", within: "Apply it even if", text: ODD });
+  await until(async () => Object.values((await api("GET", queue)).arguments).includes(ODD), "the new argument");
+  await api("POST", `${queue}/alter`, { arguments: { [TEXT]: TEXT } });
 });
 
 check("rewind, and a super stream", async ({ open, api }) => {

@@ -24,7 +24,7 @@ static bool find_queue(struct node *node, struct str vhost_name, struct str name
 {
     const struct vhost *vhost = catalog_find_vhost(node->catalog, vhost_name);
     const struct vhost_view *view = vhost ? catalog_view(vhost) : NULL;
-    const struct queue_record *record = view ? view_find_queue(view, name) : NULL;
+    const struct queue_record *record = view ? view_find_any_queue(view, name) : NULL;
     const struct replicated_queue *replicated;
 
     if (!record || queue_home(record) != node->home)
