@@ -130,6 +130,34 @@ def a_promotion_brings_back_everything():
 
 
 @check
+def a_queue_within_its_limit_of_bytes_loses_nothing():
+    large = [bytes(100_000)] * 10
+    with tempfile.TemporaryDirectory() as place, Site(place=place) as node, Standby(place) as standby:
+        node.declare("q", {"x-max-length-bytes": 1_100_000})
+        fill(node, "q", [*large, *numbers(0, 118)])
+        pass_on(node, place, standby)
+        for _ in large:
+            node.take("q")
+        fill(node, "q", large)
+        pass_on(node, place, standby)
+        standby.ctl("promote")
+        eq(len(empty(standby, "q")), 128)
+
+
+@check
+def purged_messages_do_not_count_for_a_limit_of_bytes():
+    large = [bytes(100_000)] * 10
+    with tempfile.TemporaryDirectory() as place, Site(place=place) as node, Standby(place) as standby:
+        node.declare("q", {"x-max-length-bytes": 1_100_000})
+        fill(node, "q", large)
+        node.ctl("purge_queue", "q")
+        fill(node, "q", [*numbers(0, 118), *large])
+        pass_on(node, place, standby)
+        standby.ctl("promote")
+        eq(len(empty(standby, "q")), 128)
+
+
+@check
 def a_drill_runs_no_links_and_leaves_the_place_alone():
     shovel = {"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
     with tempfile.TemporaryDirectory() as place, Site(place=place) as node:

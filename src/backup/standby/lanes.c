@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A message keeps its position, so the rest of a lane's state fits as it is. All messages are in pages, so neither the standby nor
- * its promotion reads or holds the backlog. A chunk without new messages costs no reading at all. */
+ * its promotion reads or holds the backlog. An unchanged chunk costs no reading at all. */
 #include "backup/standby/lanes.h"
 
 #include "base/array.h"
@@ -193,6 +193,31 @@ static struct entry_page describe_page(const struct record_page_entry *entries)
     return page;
 }
 
+/* Gives only the live entries. A page that cannot be read becomes empty, so its messages are copied again. */
+static void read_own_page(struct lane_copier *copier, uint64_t incarnation, uint64_t first,
+                          struct entry_page *page, struct record_page_entry *entries)
+{
+    if (bits_count(&page->live) > 0 &&
+        read_page(copier->target->log, page->id, incarnation, first, entries) != 0)
+        *page = (struct entry_page){0};
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+        if (!bits_has(&page->live, i))
+            entries[i] = (struct record_page_entry){0};
+}
+
+/* page_take() subtracts average sizes. With too high a sum, max-length-bytes would drop messages at the promotion. */
+static void recount_page(struct lane_copier *copier, uint64_t incarnation, uint64_t first,
+                         struct entry_page *page)
+{
+    struct record_page_entry entries[ENTRIES_PER_CHUNK] = {0};
+    struct entry_page exact;
+
+    read_own_page(copier, incarnation, first, page, entries);
+    exact = describe_page(entries);
+    page->body_bytes = exact.body_bytes;
+    page->head_bytes = exact.head_bytes;
+}
+
 /* Writes `page` anew, with the messages that it lacks. After an error it is still valid. */
 static int extend_page(struct lane_copier *copier, uint64_t incarnation, struct source_chunk *chunk,
                        struct entry_page *page)
@@ -203,12 +228,7 @@ static int extend_page(struct lane_copier *copier, uint64_t incarnation, struct 
 
     if (rc != 0)
         return rc;
-    if (bits_count(&page->live) > 0 &&
-        read_page(copier->target->log, page->id, incarnation, chunk->first, entries) != 0)
-        *page = (struct entry_page){0};
-    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
-        if (!bits_has(&page->live, i))
-            entries[i] = (struct record_page_entry){0};
+    read_own_page(copier, incarnation, chunk->first, page, entries);
     wanted = bits_without(&chunk->live, &page->live);
     if (chunk->page != 0)
         rc = read_page(copier->source, chunk->page, incarnation, chunk->first, chunk->entries);
@@ -227,6 +247,8 @@ static int follow_chunk(struct lane_copier *copier, uint64_t incarnation,
     struct entry_bits gone = bits_without(&page->live, &chunk->live);
 
     page_take(page, &gone);
+    if (bits_count(&gone) > 0)
+        recount_page(copier, incarnation, chunk->first, page);
     return bits_count(&page->live) == bits_count(&chunk->live)
                ? 0
                : extend_page(copier, incarnation, chunk, page);
