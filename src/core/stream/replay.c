@@ -13,6 +13,7 @@
 
 struct kept_record {
     uint64_t incarnation;
+    uint64_t sequence;  /* This outlives the payload, which is freed when it is applied. */
     uint64_t id;        /* of the record; of a reference: of the record that it names */
     struct str payload; /* heap; of a reference, later, that of the named record */
     uint32_t order;
@@ -59,6 +60,7 @@ int stream_replay_add(struct stream_replay **replay, uint64_t id, struct str pay
         *replay = mem_alloc_zero(sizeof **replay);
     record = RING_PUSH(&(*replay)->records, struct kept_record);
     *record = (struct kept_record){.incarnation = change.incarnation,
+                                   .sequence = change.sequence,
                                    .id = change.kind == CHANGE_REFERENCE ? change.numbers[0] : id,
                                    .payload = str_dup(payload),
                                    .order = (*replay)->records.count,
@@ -84,11 +86,9 @@ uint64_t stream_replay_last_sequence(const struct stream_replay *replay, uint64_
 {
     for (uint32_t i = replay ? replay->records.count : 0; i-- > 0;) {
         const struct kept_record *record = record_at(replay, i);
-        struct tape_change change;
 
-        if (record->incarnation == incarnation && !record->is_undo &&
-            tape_change_read(record->payload, &change) == 0)
-            return change.sequence;
+        if (record->incarnation == incarnation && !record->is_undo)
+            return record->sequence;
     }
     return 0;
 }
