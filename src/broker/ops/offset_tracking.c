@@ -33,6 +33,7 @@ struct offset_tracker {
     uint64_t delivered_end;
     uint64_t lowest_requeued; /* or STREAM_NONE */
     uint64_t stored_end;      /* the stored offset plus one */
+    bool owes_start;          /* the next store happens even if the end is 0 */
     bool is_cancelled;
     struct timer timer;
 };
@@ -69,6 +70,13 @@ static void set_start(struct subscription *subscription, uint64_t offset)
     subscription->arguments = writer_text(&w);
 }
 
+/* "next" means another place each time, so the first one is stored even if nothing is delivered. */
+static void pin_next(struct consume *consume, const struct stream_facts *facts)
+{
+    set_start(consume->subscription, facts->last_offset + 1);
+    consume->stores_start = true;
+}
+
 struct start_search {
     struct consume *consume;
     operation_step next;
@@ -85,10 +93,12 @@ static void on_stored_offset(struct operation *operation, struct broker_shard *h
     mem_free(operation->context);
     if (operation->refusal.code != REFUSAL_NONE)
         search.consume->operation.refusal = operation->refusal;
-    else if (stored != STREAM_NONE)
+    else if (stored != STREAM_NONE || query->facts.has_offset)
         set_start(subscription, stored + 1);
     else if (!table_find(subscription->arguments, START_ARGUMENT, &given))
         set_start(subscription, 0);
+    else if (given.tag == 'S' && str_equals(given.bytes, STR("next")))
+        pin_next(search.consume, &query->facts);
     search.next(&search.consume->operation, here);
 }
 
@@ -160,9 +170,11 @@ static void store(struct offset_tracker *tracker)
     const struct queue_record *stream =
         view_find_queue(broker_route_view(session->broker, session->vhost), tracker->stream);
 
-    if (end <= tracker->stored_end || !stream || stream->ref.incarnation != tracker->incarnation ||
+    if ((end <= tracker->stored_end && !tracker->owes_start) || !stream ||
+        stream->ref.incarnation != tracker->incarnation ||
         !share_lets_offset_pass(session->vhost, tracker->stream, tracker->tag))
         return;
+    tracker->owes_start = false;
     tracker->stored_end = end;
     publish_offset(tracker, stream->ref);
 }
@@ -208,7 +220,7 @@ static void on_timer(struct timer *timer)
         tracker_free(tracker);
 }
 
-void offset_tracking_begin(struct subscription *subscription)
+void offset_tracking_begin(struct subscription *subscription, bool stores_start)
 {
     struct offset_tracker *tracker = mem_alloc(sizeof *tracker);
 
@@ -220,6 +232,11 @@ void offset_tracking_begin(struct subscription *subscription)
                                        .lowest_requeued = STREAM_NONE};
     timer_init(&tracker->timer, on_timer);
     subscription->session->trackers = subscription->tracker = tracker;
+    if (stores_start) {
+        tracker->delivered_end = (uint64_t)table_number(subscription->arguments, START_ARGUMENT);
+        tracker->owes_start = true;
+        store_soon(tracker);
+    }
 }
 
 void offset_tracking_consumer_ending(const struct subscription *subscription)
@@ -279,6 +296,8 @@ void offset_tracking_delivered(struct subscription *subscription, const struct m
     struct offset_tracker *tracker = subscription->tracker;
     uint64_t offset = read_offsets(message, &tracker->delivered_end);
 
+    if (offset == 0 && tracker->stored_end == 0)
+        tracker->owes_start = true;
     if (tracker->deliveries.count / 2 > subscription->prefetch)
         drop_settled(&tracker->deliveries);
     *RING_PUSH(&tracker->deliveries, struct tracked_delivery) =

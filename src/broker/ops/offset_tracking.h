@@ -16,7 +16,7 @@ bool offset_tracking_is_wanted(const struct consume *consume);
  * operation has a refusal then. */
 void offset_tracking_find_start(struct consume *consume, operation_step next);
 /* The subscription has got its consumer, and no delivery yet. */
-void offset_tracking_begin(struct subscription *subscription);
+void offset_tracking_begin(struct subscription *subscription, bool stores_start);
 /* Sends the session's offsets now, so that its next barrier follows them. */
 void offset_tracking_flush(struct session *session);
 

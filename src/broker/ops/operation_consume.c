@@ -94,7 +94,7 @@ static void consume_finish(struct operation *operation, struct broker_shard *her
     } else {
         join_queue(consume);
         if (offset_tracking_is_wanted(consume))
-            offset_tracking_begin(subscription);
+            offset_tracking_begin(subscription, consume->stores_start);
         event_consumer_created(subscription, consume->exclusive);
     }
     operation_return(operation, here);

@@ -26,6 +26,7 @@ struct consume {
     /* On the way. */
     struct queue_ref queue;
     struct consumer_ref consumer;
+    bool stores_start; /* offset tracking stores where the consumer begins */
     bool lends_places; /* a queue of another node may take its first places at once ... */
     uint32_t places;   /* ... and has taken so many */
 };

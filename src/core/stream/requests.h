@@ -85,6 +85,7 @@ struct stream_facts {
     uint64_t last_chunk;             /* the first offset of that entry's chunk */
     uint64_t last_time_ms;           /* of that chunk */
     uint64_t tracked[TRACKED_KINDS]; /* under the name that was asked for */
+    bool has_offset; /* one is stored; STREAM_NONE then stands for the one before 0 */
 };
 
 #endif

@@ -141,7 +141,12 @@ struct stream_facts stream_facts_of(const struct stream_queue *stream, struct st
 {
     const struct tape *tape = &stream->tape;
     struct stream_facts facts = {
-        STREAM_NONE, STREAM_NONE, tape->committed.last_chunk, STREAM_NONE, {0}};
+        .first_offset = STREAM_NONE,
+        .last_offset = STREAM_NONE,
+        .last_chunk = tape->committed.last_chunk,
+        .last_time_ms = STREAM_NONE,
+        .has_offset = tracking_find(&tape->tracking, TRACKED_OFFSET, name) != NULL,
+    };
 
     if (tape_first_offset(tape) < tape->committed.offset) {
         facts.first_offset = tape_first_offset(tape);

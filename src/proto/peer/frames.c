@@ -268,6 +268,7 @@ void peer_stream_facts_write(struct writer *w, const struct stream_facts *facts)
     writer_u64(w, facts->last_time_ms);
     for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
         writer_u64(w, facts->tracked[kind]);
+    writer_u8(w, facts->has_offset);
 }
 
 struct stream_facts peer_stream_facts_read(struct str text)
@@ -280,6 +281,7 @@ struct stream_facts peer_stream_facts_read(struct str text)
     facts.last_time_ms = cursor_u64(&in);
     for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
         facts.tracked[kind] = cursor_u64(&in);
+    facts.has_offset = cursor_left(&in) > 0 && cursor_u8(&in) != 0; /* Older nodes omit it. */
     return facts;
 }
 

@@ -70,3 +70,16 @@ def offsets_wait_for_the_oldest_delivery(site):
     ch.ack(3)
     await_stored(site, stream, 29)
     ch.close()
+
+
+@scenario
+def next_counts_only_the_first_time(site):
+    from_next = {"x-stream-offset": "next"}
+    for length in 0, 1:
+        stream = declare(site)
+        if length:
+            site.fill(stream, numbers(0, length))
+        reads(site, stream, length, length, **from_next).close()
+        site.fill(stream, numbers(length, 3))
+        for _ in range(2):
+            reads(site, stream, length, 3, **from_next).close()
