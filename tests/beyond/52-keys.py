@@ -54,6 +54,28 @@ def a_shovel_that_moves_messages_back_makes_no_duplicates_of_them():
 
 
 @check
+def a_requeued_value_stays_before_a_newer_one():
+    queue = Queue(LAST | {"x-queue-type": "quorum"})
+    queue.put("old", k=1)
+    held = queue.ch.get(queue.name, no_ack=False)
+    queue.put("new", k=1)
+    queue.ch.send("basic.nack", delivery_tag=held.delivery_tag, requeue=True)
+    until(lambda: queue.ch.count(queue.name) == 2, "the requeue")
+    eq(queue.drain(), ["old", "new"])
+
+
+@check
+def the_dead_letters_of_a_deleted_queue_replace_nothing():
+    target = Queue(LAST)
+    to_target = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target.name}
+    source = target.tenant.queue(to_target | {"x-dead-letter-on-delete": True})
+    for body in "old", "new":
+        offer(target.ch, "", source, body, {"k": 1})
+    target.ch.rpc("queue.delete", queue=source)
+    until(lambda: target.ch.count(target.name) == 2, "both dead letters")
+
+
+@check
 def a_refused_message_replaces_nothing_and_may_come_again():
     queue = Queue(LAST | ONCE | {"x-max-length": 1, "x-overflow": "reject-publish"})
     eq([queue.put("old", 1, k=1), queue.put("new", 2, k=1), queue.put("old", 1, k=1)], ["ack", "nack", "ack"])

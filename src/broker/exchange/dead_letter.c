@@ -371,8 +371,9 @@ static void readdress_amqp10(struct broker_shard *here, const struct publication
 }
 
 static void send_letter(struct broker_shard *here, const struct publication *letter, bool is_new,
-                        struct message *message, bool is_due)
+                        struct message *message, enum queue_death reason)
 {
+    const bool is_due = reason == DEATH_DUE;
     struct dead_letters *letters = service_of(here)->letters;
     struct session *session = &letters->session;
     struct message copy = message_reference(here->shard, message);
@@ -383,7 +384,8 @@ static void send_letter(struct broker_shard *here, const struct publication *let
         image_readdress(here->shard, &here->queues.descriptors, &copy, letter->exchange,
                         letter->routing_key, &letter->props);
     image_set_own_deaths(&copy, is_due ? image_own_deaths(message) : letters->form.own_deaths);
-    if (is_due && image_is_moved(message))
+    /* The letters of a deleted queue are not in the order of their age, so none may replace a last value. */
+    if (is_due ? image_is_moved(message) : death_is_of_queue(reason))
         image_mark_moved(&copy);
     copy.expires_ms = 0;
     copy.state = MESSAGE_READY;
@@ -500,7 +502,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
         add_origin(letters, &origin);
-        send_letter(here, &letter, is_new, message, reason == DEATH_DUE);
+        send_letter(here, &letter, is_new, message, reason);
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable or full */

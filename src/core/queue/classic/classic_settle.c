@@ -96,10 +96,11 @@ static void plan_return(const struct lane *lane, struct settling *settling,
         settling->retries_later || how == QUEUE_SETTLE_FAILED_COUNTED ||
         (tells_returns(queue) && (settling->how != QUEUE_SETTLE_RELEASE || rules->counts_releases));
     settling->retries_later |= settling->until_ms != 0;
-    /* A negative limit is none. A counted failure keeps its place. */
+    /* A negative limit is none. A counted failure keeps its place, and so does a value that may be outdated. */
     settling->goes_last = !is_failure && how >= QUEUE_SETTLE_REQUEUE_LAST &&
                           how <= QUEUE_SETTLE_RELEASE_LAST && queue->ref.type == QUEUE_QUORUM &&
-                          queue->settings.effective.delivery_limit > INT64_MAX;
+                          queue->settings.effective.delivery_limit > INT64_MAX &&
+                          queue->settings.effective.last_value_header.len == 0;
 }
 
 static void settle_entry(struct lane *lane, struct settling *settling, uint64_t position)
