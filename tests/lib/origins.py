@@ -36,6 +36,7 @@ TRAITS = {
     "nacked": "it hears that a full queue has refused a message",
     "rights": "the topic permissions of its user hold at the exchange",
     "new": "interceptors stamp the message on this step",
+    "keyed": "it is no move, so a deduplication window and a last-value key act on its messages",
     "traced": "the firehose shows the queues that get the message",
     "waits": "a pause or a quota makes it wait",
     "refused": "a pause or a quota refuses it",
@@ -45,7 +46,7 @@ TRAITS = {
     "local": "it is on the node of the queues",
 }
 USUAL = {"routed", "ordered", "delay", "memory", "drops", "once", "local"}
-PUBLISHER = USUAL | {"times", "new", "traced", "waits", "blocked"}
+PUBLISHER = USUAL | {"times", "new", "keyed", "traced", "waits", "blocked"}
 CLIENT = PUBLISHER | {"default", "replies", "rights", "nacked"}
 AMQP = CLIENT | {"cc", "bcc"}
 THROUGH_EXCHANGE = PUBLISHER | {"cc", "bcc", "nacked"}
@@ -190,7 +191,7 @@ def mqtt(cell, exchange, messages):
     return send
 
 
-@origin((USUAL | {"times", "new", "traced", "passes", "blocked"}) - {"ordered"})
+@origin((USUAL | {"times", "new", "keyed", "traced", "passes", "blocked"}) - {"ordered"})
 def will(cell, exchange, messages):
     bind_topics(cell, "amq.topic", exchange)
     wills = [(one.key.replace(".", "/"), one.body, 1, False, mqtt_properties(one)) for one in messages]
@@ -291,12 +292,12 @@ def local_shovel(cell, exchange, messages):
     return shovel(cell, exchange, messages, "amqp://")
 
 
-@origin(LINK | {"default", "replies", "rights", "waits"})
+@origin(LINK | {"default", "replies", "rights", "waits", "keyed"})
 def remote_shovel(cell, exchange, messages):
     return shovel(cell, exchange, messages, f"amqp://guest:guest@127.0.0.1:{cell.site.port}")
 
 
-@origin(LINK)
+@origin(LINK | {"keyed"})
 def federation(cell, exchange, messages):
     def is_bound():
         bindings = cell.api.get("/exchanges/upstream/federated/bindings/source")

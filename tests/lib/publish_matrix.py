@@ -302,14 +302,14 @@ def deduplication_in_the_queue(cell):
     cell.gets()
 
 
-@target("ordered", "new")
+@target("ordered", "new", "keyed")
 def deduplication_window(cell):
     send = yield cell.bound(queue_arguments={"x-deduplication-window": 3_600_000}), duplicates(cell)
     send()
     cell.gets()
 
 
-@target("ordered", "new")
+@target("ordered", "new", "keyed")
 def last_values(cell):
     keys = [{"x-k": "a"}, {"x-k": "b"}, {"x-k": "a"}, {"x-k": "b", "x-last-value-remove": "true"}, {}, {}]
     messages = [Message(cell.key, str(i), one) for i, one in enumerate(keys)]

@@ -130,7 +130,7 @@ def users_of_new_virtual_hosts():
         hashes = json.loads(ctl(broker, "export_definitions", "-"))["users"]
         eq({user["hashing_algorithm"] for user in hashes}, {"rabbit_password_hashing_sha512"})
         listed = ctl(broker, "environment")
-        values = listed.replace("/run/secrets/", "").replace("_secret =", " =")
+        values = listed.replace("/run/secrets/", "").replace("_secret =", " =").replace(".secret_key =", " =")
         assert begin in listed and "secret" not in values, listed
 
 

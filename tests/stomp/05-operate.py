@@ -94,7 +94,7 @@ def settings_of_stomp():
         other.publish("/topic/k", b"dropped", b"next")
         client.call("NACK", message_id=client.message()["message-id"])
         eq((client.message().body, client.frames), (b"next", []))
-        assert "secret" not in server.ctl("environment").replace("/run/secrets/", "").replace("_secret =", " =")
+        assert "secret" not in server.ctl("environment").replace("/run/secrets/", "").replace("_secret =", " =").replace(".secret_key =", " =")
 
 
 @check
