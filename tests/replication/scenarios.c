@@ -103,7 +103,7 @@ static const struct scenario scenarios[] = {
      "always 01; block 0 1; deafen 0, block 1 0; deafen 1, heal 0; publish 0; wait 6000"},
     /* A follower is asked to add a member, which then claims the queue. */
     {RULE(GROWOWN), "(a)",
-     "always 012; deafen 1, remove 0 1; block 02 1; deafen 0, add 2 1; deafen 2, block 1 02, heal "
+     "always 012; deafen 1, remove 0 1; block 023 1; deafen 0, add 2 1; deafen 2, block 1 02, heal "
      "1; wait 7000; publish 0"},
     /* The leader adds it, and never hears the outcome. */
     {RULE(GROWSENT), "(a)",

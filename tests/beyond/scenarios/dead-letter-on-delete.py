@@ -47,7 +47,8 @@ def unused_queues_dead_letter_their_messages(site):
     target, ch = site.declare(), site.channel()
     queue = site.declare(into(target))
     site.fill(queue, [b"old"])
-    site.api.put(f"/operator-policies/%2F/{queue}", {"pattern": f"^{queue}$", "definition": {"expires": 1}})
+    expiry = {"pattern": f"^{queue}$", "priority": 1, "definition": {"expires": 1}}
+    site.api.put(f"/operator-policies/%2F/{queue}", expiry)
     eq(letters(site, queue, target, 1), [(b"old", "queue_expired")])
     for name, kind in (("", "exclusive"), (unique(site.kind), "exclusive"), (unique(site.kind), "auto_delete")):
         ch = site.channel()
