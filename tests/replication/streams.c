@@ -214,7 +214,8 @@ bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leade
         struct stream_facts ours = stream_facts_of(stream_of(copy->queue), str_of(name, 1));
         struct stream_facts theirs = stream_facts_of(stream_of(leader->queue), str_of(name, 1));
         ours.first_offset = theirs.first_offset;
-        if (memcmp(&ours, &theirs, sizeof ours) != 0)
+        if (memcmp(&ours, &theirs, offsetof(struct stream_facts, has_offset)) != 0 ||
+            ours.has_offset != theirs.has_offset)
             return false;
     }
     return true;

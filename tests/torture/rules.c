@@ -128,9 +128,37 @@ static bool is_over(const struct sim_queue *queue, uint64_t more, uint64_t more_
            counts.ready_bytes + more_bytes > rules->max_bytes;
 }
 
+/* A queue reads a page for the sizes of its messages before it drops any of them for a limit of bytes. */
+static uint64_t bytes_being_read(const struct queue *queue)
+{
+    const struct lane *lane;
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        const struct entries *entries = &lane->entries;
+
+        for (uint64_t position = entries_next_live(entries, 0); position < entries->tail;
+             position = entries_next_live(entries, chunk_end(position))) {
+            const struct entry_page *page = entries_page(entries, position);
+
+            bytes += page && page->is_loading ? page_ready_bytes(page) : 0;
+        }
+    }
+    return bytes;
+}
+
+static bool awaits_sizes(const struct queue *queue)
+{
+    const struct queue_effective *rules = &queue->settings.effective;
+    struct queue_counts counts = queue_count(queue);
+
+    return counts.ready <= rules->max_length &&
+           counts.ready_bytes - bytes_being_read(queue) <= rules->max_bytes;
+}
+
 void rules_look_at_length(const struct sim *sim, const struct sim_queue *queue)
 {
-    CHECK(sim, !rules_may_cut(queue) || !is_over(queue, 0, 0),
+    CHECK(sim, !rules_may_cut(queue) || !is_over(queue, 0, 0) || awaits_sizes(queue->queue),
           "queue %u is longer than it may be: %llu messages", queue->name,
           (unsigned long long)queue_count(queue->queue).ready);
 }
