@@ -7,7 +7,7 @@
 #include "broker/state/service.h"
 
 #define PRUNE_AT_MIN 256U
-/* Pruning looks at all objects of the node, so each new pair pays for at most this many. */
+/* Removing outdated counters walks all queues and exchanges, so it waits for one new counter for this many of those. */
 #define OBJECTS_PER_PAIR 16U
 
 /* ---- deleted objects ---- */

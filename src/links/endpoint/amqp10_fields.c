@@ -43,7 +43,7 @@ static bool has_own_type(const struct amqp10_value *value)
     }
 }
 
-/* Brokers add these to messages of any protocol. */
+/* Returns whether a broker may have added this name itself, whatever protocol the publisher used. */
 static bool is_added_by_broker(struct str name)
 {
     return is_broker_annotation(name) || str_equals(name, ANNOTATION_RECEIVED_TIME) ||
