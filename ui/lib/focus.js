@@ -24,6 +24,9 @@ function recover() {
 // When the focused control goes or is disabled, the nearest part of the page around it takes the focus.
 export function keepFocus() {
   document.addEventListener("focusin", ({ target }) => {
+    // A timer of an earlier loss would cut the grace of the next one short.
+    clearTimeout(timer);
+    timer = null;
     const around = [];
     for (let part = target; (part = part.parentElement?.closest("form, .acts, section, main"));) around.push(part);
     last = { control: target, around, view: view() };
