@@ -109,6 +109,7 @@ def one_is_closed():
     eq(len(pid.split(".")), 4, "node, start, connection, channel")
     ctl("close_connection", pid.replace(".0>", ".1>"), "a channel's pid")
     ctl("close_connection", "<other@host.1.2.0>", "another node's")
+    ctl("close_connection", f"<other@host.1.{2**64 - 1}.0>", "the ids of a cluster take all 64 bits")
     for wrong in "x", "<x>", "<1.2.3>", pid[:-1], "":
         assert "is not a valid pid" in ctl("close_connection", wrong, "why", code=69)
     other.channel(1)

@@ -3,6 +3,7 @@
 #include "broker/state/pid.h"
 
 #include "base/err.h"
+#include "base/text.h"
 
 #include <stdio.h>
 
@@ -22,17 +23,11 @@ struct str pid_format(const struct node *node, const struct pid *pid, char text[
 /* The number that ends at `*end`, behind a dot; `*end` moves to the dot. */
 static bool take_number(const char *start, const char **end, uint64_t *out)
 {
-    const char *at = *end;
-    uint64_t unit = 1;
+    const char *dot = memrchr(start, '.', (size_t)(*end - start));
 
-    *out = 0;
-    while (at > start && at[-1] >= '0' && at[-1] <= '9' && *end - at < 19) {
-        *out += (uint64_t)(*--at - '0') * unit;
-        unit *= 10;
-    }
-    if (at == *end || at == start || at[-1] != '.')
+    if (!dot || !text_to_number(str_of(dot + 1, (size_t)(*end - dot - 1)), UINT64_MAX, out))
         return false;
-    *end = at - 1;
+    *end = dot;
     return true;
 }
 
