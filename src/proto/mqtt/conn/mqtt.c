@@ -78,6 +78,18 @@ static void send_user_notice(struct broker_shard *here, struct mqtt_service *ser
     operation_send(&notice->operation, here, 0, end_user);
 }
 
+/* A request that precedes this node's own record was meant for the session's former home. If it closed the connection
+ * here, while that record closes the asker's, neither client would stay. */
+static bool asks_this_node(const struct broker_shard *here, const struct vhost *vhost,
+                           const struct setting_change *change)
+{
+    struct session_record record;
+
+    return change->setting.second.len > 0 && change->is_deletion &&
+           session_record_read(catalog_working_view(vhost), change->setting.name, &record) &&
+           record.home == here->node->home;
+}
+
 static void on_changed(struct settings_watcher *watcher, struct broker_shard *here,
                        const struct setting_change *change)
 {
@@ -90,11 +102,11 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
     else if (setting->kind == SETTING_USER && change->is_deletion)
         send_user_notice(here, service, setting->name);
     else if (setting->kind == SETTING_MQTT_SESSION && here->follows_others)
-        send_notice(here, &(struct session_notice){.service = service,
-                                                   .vhost = vhost,
-                                                   .session_key = setting->name,
-                                                   .is_wanted = setting->second.len > 0 &&
-                                                                change->is_deletion});
+        send_notice(here,
+                    &(struct session_notice){.service = service,
+                                             .vhost = vhost,
+                                             .session_key = setting->name,
+                                             .is_wanted = asks_this_node(here, vhost, change)});
 }
 
 /* ---- start and end ---- */

@@ -165,9 +165,9 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
         return stored && !session->is_stored && store(session);
     }
     mqtt_session_wake_in(session, CLAIM_POLL_MS);
-    if (session->has_asked)
+    if (session->asked_home == stored->home)
         return false;
-    session->has_asked = true;
+    session->asked_home = stored->home;
     session_record_ask(session->shard->broker, session->vhost, session->item.key, &operation);
     return true;
 }
