@@ -209,28 +209,41 @@ static void undo_chosen(struct request *request, const struct listing *listing,
             undo_here(request, row_at(listing, i));
 }
 
-static void undelete_queue(struct request *request)
+/* Returns false, and leaves the request unanswered, if no node lists anything to undo. */
+static bool undo_listed(struct request *request)
 {
-    struct listing *listing =
-        request_may_use_queue(request, PERMISSION_READ) ? list(request) : NULL;
+    struct listing *listing = list(request);
     const json_t *chosen;
     json_t *rows;
+    bool is_listed;
 
     if (!listing)
-        return;
+        return true;
     rows = describe(request, listing);
     if (!request->is_part)
         reach_add_rows(request, rows);
     chosen = choose(rows, json_count(request->body, "id"));
-    if (chosen)
+    is_listed = chosen != NULL;
+    if (is_listed)
         undo_chosen(request, listing, chosen);
-    else
+    json_decref(rows);
+    listing_free(listing);
+    return is_listed;
+}
+
+/* Only a leader lists a purge, so during a move no node may have it. The leader therefore has the last word. */
+static void undelete_queue(struct request *request)
+{
+    static const struct admin_operation at_leader = {.method = "POST", .reach = REACH_HOME};
+
+    if (!request_may_use_queue(request, PERMISSION_READ) || undo_listed(request) ||
+        reach_pass_on(&at_leader, request))
+        return;
+    if (reach_finds_leader(REACH_HOME, request) && !undo_listed(request))
         request_refuse(request, REQUEST_NOT_FOUND,
                        "Nothing to undo: no durable classic or quorum queue '%.*s' was purged or "
                        "deleted within the undo window",
                        STR_ARG(request->names[1]));
-    json_decref(rows);
-    listing_free(listing);
 }
 
 /* ---- routes ---- */
