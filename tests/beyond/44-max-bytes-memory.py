@@ -17,6 +17,7 @@ from broker import free_port
 from configured import Configured
 from harness import check, eq, main, until
 from tenants import KIB, MIB, Tenant, fill, offer, resume
+from three_nodes import affordable
 
 MQTT, STOMP, STREAM = free_port(), free_port(), free_port()
 broker = Configured(
@@ -252,7 +253,7 @@ def dead_letters_on_their_way_survive_a_binding_that_makes_them_too_costly():
     tenant = Tenant(broker, 4 * MIB)
     streams, channel = fanout_to_streams(tenant, 220), tenant.channel()
     recent, witness = tenant.exchange("x-recent-history", {"x-recent-history-length": 1}), tenant.queue()
-    for bound in witness, *(tenant.queue({"x-max-length": 0}) for _ in range(2000)):
+    for bound in witness, *(tenant.queue({"x-max-length": 0}) for _ in range(affordable(2000))):
         channel.bind(bound, recent)
     queue = tenant.queue({"x-dead-letter-exchange": recent})
     for _ in range(90):

@@ -312,7 +312,10 @@ def job(cell, path, exchange, count, **order):
     def send():
         number = cell.api.post(path, {"destination": {"exchange": exchange}, **order})["id"]
         ended = until(lambda: (row := cell.api.get(f"/jobs/{number}"))["state"] != "running" and row, "the job's end")
-        if ended["messages_done"] != count:
+        # A job that waits for an alarm to end lets its queue's leader move, and must then be started again.
+        if three_nodes.move_interval() and ended["messages_done"] == 0 and "leader" in ended["reason"]:
+            send()
+        elif ended["messages_done"] != count:
             raise Refused(ended)
 
     return send

@@ -42,6 +42,11 @@ def move_interval():
     return float(os.environ.get("TOKKI_TEST_MOVE_LEADERS", "0"))
 
 
+def affordable(count):
+    """How many of so many queues a test declares one by one. Each takes a cluster several syncs on each node."""
+    return min(count, 100) if "TOKKI_TEST_THREE_NODES" in os.environ else count
+
+
 def note(event):
     """Counts an event for the runner's summary. All processes of a run append to one file."""
     with open(os.environ["TOKKI_TEST_THREE_NODES"], "a") as events:

@@ -3,9 +3,10 @@
 from harness import check, eq, unique
 from mqtt_brokers import MqttNode, run
 from mqtt_wire import PUBREC
+from three_nodes import affordable
 
 # So many copies take the exchange several turns.
-QUEUES, MESSAGES = 400, 250
+QUEUES, MESSAGES = affordable(400), 250
 KINDS = {"x-recent-history": {}, "x-message-deduplication": {"x-cache-size": 10}}
 b = MqttNode()
 
