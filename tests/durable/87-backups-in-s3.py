@@ -29,8 +29,9 @@ def noise(count, size=10_000):
     return [os.urandom(size) for _ in range(count)]
 
 
-def filled(count=10, **keys):
-    node = Site(options=["--undo-window=0"], **keys)
+def filled(count=10, segment="16MiB", **keys):
+    """The segments are large, because compaction would give old messages new bytes at a moment of its own."""
+    node = Site(options=["--undo-window=0", f"--log-segment-size={segment}"], **keys)
     node.declare("q")
     node.sent = noise(count)
     fill(node, "q", node.sent)
@@ -49,19 +50,22 @@ def refusal(node, place):
 @check
 def only_what_is_new_is_sent_and_restore_chooses_by_time():
     with filled(300) as node:
-        place, more, entries = store.place(), noise(50), noise(100)
+        place, more, entries = store.place(), noise(50), noise(5, 200_000)
         node.declare("log", streams.arguments_of(segment=200_000))
-        fill(node, "log", entries)
-        assert back_up(node, place)["bytes_copied"] > 4_000_000
+        for entry in entries:
+            fill(node, "log", [entry])
+        # An entry that a backup finds in the message store is sent again when it has moved into the stream's file.
+        until(lambda: node.api.get("/queues/%2F/log")["segments"] == len(entries), "the stream's files")
+        assert (sent := back_up(node, place)["bytes_copied"]) > 4_000_000, sent
         first = int(time.time())
         until(lambda: time.time() >= first + 1)
         node.crash()
         fill(node, "q", more)
-        assert back_up(node, place)["bytes_copied"] < 2_000_000
-        eq(counts(place), {"q": 350, "log": 100})
+        assert (sent := back_up(node, place)["bytes_copied"]) < 700_000, sent
+        eq(counts(place), {"q": 350, "log": 5})
         with restored(place) as copy:
             assert bodies(take(copy.channel(), "q")) == node.sent + more
-            assert [body for _, body in streams.read(copy.channel(), "log", "first", 100)] == entries
+            assert [body for _, body in streams.read(copy.channel(), "log", "first", 5)] == entries
             assert "before it was reset or restored" in refusal(copy.broker, place)
         empty(node, "q")
         ctl(node.data, "restore", place, "--queue", "^q", "--at", f"@{first}")
@@ -69,6 +73,21 @@ def only_what_is_new_is_sent_and_restore_chooses_by_time():
         assert "the oldest is of" in ctl("nowhere", "verify-backup", place, "--at", "1d", code=65)
         ctl("nowhere", "verify-backup", place, "--definitions", f"{files.name}/d.json")
         eq(len(json.loads(Path(files.name, "d.json").read_text())["queues"]), 2)
+
+
+@check
+def a_segment_whose_end_was_consumed_is_not_sent_again_after_a_restart():
+    with filled(0, "1MiB") as node:
+        for body in noise(8, 100_000):
+            fill(node, "q", [body])
+        node.declare("gone")
+        for body in noise(4, 60_000):
+            fill(node, "gone", [body])
+        back_up(node, place := store.place())
+        node.ctl("delete_queue", "gone")
+        node.crash()
+        assert (sent := back_up(node, place)["bytes_copied"]) < 300_000, sent
+        eq(counts(place), {"q": 8})
 
 
 @check
@@ -94,7 +113,7 @@ def passing_faults_are_retried():
     with filled(100, keep=1) as node, proxy.faulty(fault):
         place = store.place()
         back_up(node, place)
-        assert back_up(node, place)["bytes_copied"] < 300_000
+        assert (sent := back_up(node, place)["bytes_copied"]) < 300_000, sent
         eq(counts(place), {"q": 100})
         eq(len(store.objects(place, "part-")), 1)
 
@@ -192,7 +211,7 @@ def pruning_spares_what_a_restore_reads():
 
 @check
 def damage_is_found_and_sent_anew():
-    with filled(200) as node:
+    with filled(200, "1MiB") as node:
         back_up(node, place := store.place())
         sizes = store.objects(place, "data-")
         second, first = sorted(sizes, key=sizes.get)[-2:]

@@ -202,11 +202,19 @@ static void drop_small_tail(const struct backup_ranges *wanted, struct backup_ra
     }
 }
 
+/* Only the last segment of the log is ever written. The pieces are sorted by name. */
+static bool is_closed_segment(const struct manifest *manifest, const struct backup_piece *piece)
+{
+    return has_stem(piece, "segment-") && piece + 1 < manifest->pieces + manifest->count &&
+           has_stem(piece + 1, "segment-");
+}
+
 static int share_piece(struct upload *upload, const struct backup_piece *piece,
                        struct backup_ranges *shared)
 {
     const struct backup_piece *old = manifest_find(&upload->base, piece->name, piece->is_head);
     const struct backup_ranges *wanted = &piece->ranges;
+    bool may_grow = !is_closed_segment(&upload->snapshot.manifest, piece);
     size_t next = 0;
 
     for (size_t i = 0; old && old->version == piece->version && i < old->ranges.count; i++) {
@@ -219,8 +227,9 @@ static int share_piece(struct upload *upload, const struct backup_piece *piece,
             continue;
         /* After a restart, what stands behind the needed end may yet be written again. */
         if (!upload->is_same_run)
-            rc = range_end(range) > ranges_end(wanted) ? ERR_NOT_FOUND
-                                                       : compare_range(upload, piece, range);
+            rc = may_grow && range_end(range) > ranges_end(wanted)
+                     ? ERR_NOT_FOUND
+                     : compare_range(upload, piece, range);
         if (rc == 0)
             ranges_push(shared, *range);
         else if (rc != ERR_NOT_FOUND)
