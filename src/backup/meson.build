@@ -22,6 +22,7 @@ sources += files(
   'reading.c',
   'repository/download.c',
   'repository/index.c',
+  'repository/lineage.c',
   'repository/ownership.c',
   'repository/prune.c',
   'repository/repository.c',

@@ -150,9 +150,10 @@ int snapshot_take(struct snapshot *snapshot, uint64_t generation)
     rc = pin(snapshot, &pinned, &end);
     snapshot->manifest.generation = generation;
     snapshot->manifest.about =
-        json_pack("{s:s, s:s, s:o, s:I, s:s*, s:O*}", "node", order->node_name, "program",
+        json_pack("{s:s, s:s, s:o, s:I, s:I, s:s*, s:O*}", "node", order->node_name, "program",
                   TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
-                  (json_int_t)clock_wall_ms(), "set", order->set, "nodes", order->nodes);
+                  (json_int_t)clock_wall_ms(), "end", (json_int_t)end, "set", order->set, "nodes",
+                  order->nodes);
     if (rc == 0)
         rc = measure_whole_files(snapshot, &pinned);
     if (rc == 0)

@@ -3,6 +3,7 @@
 # timeout: 240
 import json
 import os
+import shutil
 import tempfile
 import time
 
@@ -127,6 +128,40 @@ def a_promotion_brings_back_everything():
         with standby.visit() as ch:
             assert streams.read(ch, "log", "first", 810) == list(enumerate(streams.entries(0, 810)))
         check_state(standby)
+
+
+@check
+def a_restart_costs_no_new_download_unless_the_disk_went_back():
+    place, backlog = store.place(), [os.urandom(100_000) for _ in range(40)]
+    with Site(options=["--undo-window=0"]) as node, Standby(place) as standby:
+
+        def leave_segment():
+            node.declare("gone")
+            fill(node, "gone", [bytes(100_000)] * 12)
+            node.ctl("delete_queue", "gone")
+
+        node.declare("q")
+        fill(node, "q", backlog)
+        leave_segment()
+        for _ in range(2):  # The second round empties the standby's cache.
+            pass_on(node, place, standby)
+        leave_segment()
+        node.kill()
+        shutil.copytree(node.data, older := f"{node.directory}/older", ignore=shutil.ignore_patterns("*.sock"))
+        node.start()
+        fill(node, "q", [b"forgotten"])
+        leave_segment()
+        assert (size := pass_on(node, place, standby)) < 2_500_000, size
+        node.kill()
+        shutil.rmtree(node.data)
+        os.rename(older, node.data)
+        node.start()
+        for _ in range(2):
+            leave_segment()
+        fill(node, "q", [b"in its place"])
+        back_up(node, place)
+        standby.ctl("promote")
+        assert bodies(empty(standby, "q")) == [*backlog, b"in its place"]
 
 
 @check

@@ -11,6 +11,7 @@
 #include "backup/owner.h"
 #include "backup/plan.h"
 #include "backup/repository/index.h"
+#include "backup/repository/lineage.h"
 #include "backup/repository/sender.h"
 #include "backup/snapshot.h"
 #include "backup/view.h"
@@ -239,28 +240,13 @@ static int share_piece(struct upload *upload, const struct backup_piece *piece,
     return 0;
 }
 
-/* The log continues that of the base if it still has the base's last bytes, since batches carry their time and sequence. */
-static bool has_end_of_base(struct upload *upload)
-{
-    const struct backup_piece *last = NULL;
-    const struct backup_piece *own;
-
-    for (size_t i = 0; i < upload->base.count; i++)
-        if (has_stem(&upload->base.pieces[i], "segment-"))
-            last = &upload->base.pieces[i];
-    own = last ? manifest_find(&upload->snapshot.manifest, last->name, false) : NULL;
-    return own && last->ranges.count > 0 &&
-           compare_range(upload, own, &last->ranges.all[last->ranges.count - 1]) == 0;
-}
-
 static bool agrees_with_base(const struct upload *upload, const char *name)
 {
     return strcmp(manifest_text(&upload->base, name),
                   manifest_text(&upload->snapshot.manifest, name)) == 0;
 }
 
-/* `is_base_whole`: the base has lost no object. */
-static int share(struct upload *upload, bool is_base_whole)
+static int share(struct upload *upload)
 {
     struct snapshot *snapshot = &upload->snapshot;
     struct manifest *manifest = &snapshot->manifest;
@@ -276,8 +262,9 @@ static int share(struct upload *upload, bool is_base_whole)
     if (rc != 0)
         return rc;
     continues =
-        upload->is_same_run || (is_base_whole && !snapshot->has_found_difference &&
-                                !log_recovers(snapshot->node->log) && has_end_of_base(upload));
+        upload->is_same_run || (!snapshot->has_found_difference &&
+                                lineage_continues(snapshot->order->data_dir, &upload->base));
+    lineage_note(snapshot->order->data_dir, manifest);
     json_object_set_new(manifest->about, "lineage",
                         json_string(continues ? manifest_text(&upload->base, "lineage")
                                               : manifest_text(manifest, "run")));
@@ -375,14 +362,14 @@ static int check_messages(struct snapshot *snapshot)
 }
 
 /* Streams come first, because retention waits for all of them. */
-static int send_snapshot(struct upload *upload, bool is_base_whole)
+static int send_snapshot(struct upload *upload)
 {
     struct snapshot *snapshot = &upload->snapshot;
     int rc = snapshot_take(snapshot, snapshot->order->number);
 
     if (rc == 0) {
         complete_plan(snapshot);
-        rc = share(upload, is_base_whole);
+        rc = share(upload);
     }
     if (rc == 0 && (!upload->is_same_run || snapshot->order->verifies))
         rc = check_messages(snapshot);
@@ -418,16 +405,14 @@ static int send_manifest(struct upload *upload, json_t **claims)
 
 static int send_part(struct upload *upload, json_t **claims)
 {
-    uint64_t base_bytes;
     int rc = repository_open(&upload->repository, upload->failure);
 
     if (rc == 0)
         rc = read_base(upload);
-    base_bytes = manifest_bytes(&upload->base);
-    if (rc == 0 && base_bytes > 0)
+    if (rc == 0 && upload->base.count > 0)
         rc = drop_lost_ranges(upload);
     if (rc == 0)
-        rc = send_snapshot(upload, manifest_bytes(&upload->base) == base_bytes);
+        rc = send_snapshot(upload);
     if (rc == 0)
         rc = send_manifest(upload, claims);
     if (rc == ERR_STOPPED && upload->lacks_room)

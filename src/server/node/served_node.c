@@ -2,6 +2,7 @@
 /* The order in which a node comes to life. */
 #include "server/node/served_node.h"
 
+#include "backup/repository/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
 #include "base/err.h"
@@ -157,6 +158,8 @@ static int load(struct node *node, const struct settings *settings, const struct
     struct log_events events;
     int rc = node_recover_checked(node, &seat->check, &error);
 
+    if (rc == 0)
+        rc = lineage_check(settings->data_dir, node->log);
     if (rc == 0) {
         rescue_last_write(node->log, settings->data_dir);
         node_log_events(node, &events);
