@@ -16,6 +16,7 @@ sources += files(
   'objects/patience.c',
   'objects/s3_access.c',
   'objects/s3_reply.c',
+  'objects/s3_signature.c',
   'objects/s3_store.c',
   'owner.c',
   'plan.c',

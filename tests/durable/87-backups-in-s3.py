@@ -15,6 +15,7 @@ from broker import TokkiMQ
 from certificates import Authority
 from damage import flip
 from durable import Node, Publisher, take
+from fake_clock import HOUR, start_with_clock
 from harness import check, eq, main, skip, until
 from mount import Mount
 from replicated import bodies, empty, fill
@@ -142,7 +143,7 @@ def lasting_faults_are_named():
         for fault, words in (
             (without("If-Match"), "does not support conditional writes"),
             (without("If-None-Match"), "does not support conditional writes"),
-            (lambda request: request.headers.replace_header("X-Amz-Date", "20200101T000000Z"), "clock differs"),
+            (lambda request: request.headers.replace_header("X-Amz-Date", "20200101T000000Z"), "TooSkewed"),
             (lambda _: s3.error(301, "PermanentRedirect"), "Check the region"),
             (lambda _: (200, {}, b"<html>"), "not from S3"),
         ):
@@ -159,6 +160,18 @@ def lasting_faults_are_named():
             assert "AccessDenied" in ctl(f"{node.directory}/new", "restore", place, "--recover", code=69)
         with proxy.faulty(lambda request: request.command != "GET" and s3.error(403, "AccessDenied")):
             eq(counts(place), {"q": 10})
+
+
+@check
+def a_skewed_clock_is_corrected_for():
+    with start_with_clock(Site(starts=False, keep=1), -30 * HOUR) as node:
+        node.declare("q")
+        back_up(node, place := store.place())
+        node.await_log("clock differs from the store's")
+        node.clock.set(HOUR)
+        node.publish("q", b"kept")
+        back_up(node, place)
+        eq((counts(place), len(store.objects(place, "part-"))), ({"q": 1}, 1))
 
 
 @check

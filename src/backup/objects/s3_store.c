@@ -2,20 +2,21 @@
 /* A prefix in an S3 bucket as an object store. Objects are far below the 5 GB of one PUT, so there are no multipart uploads.
  *
  * libcurl 7.88 signs a query as it stands, and does not send x-amz-content-sha256. So queries are written in their canonical
- * form, and that header is ours. It mishandles a date header of ours, so a skewed clock is reported and not compensated. */
+ * form, and that header is ours. */
 #include "backup/objects/object_store.h"
 
 #include "backup/objects/s3_access.h"
 #include "backup/objects/s3_reply.h"
+#include "backup/objects/s3_signature.h"
 #include "backup/owner.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/percent.h"
 
 #include <errno.h>
-#include <openssl/sha.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define CONNECT_MS 5000U
@@ -24,7 +25,9 @@
 /* The pause between tries doubles, so all pauses together last 3 to 6 s. */
 #define TRIES 7U
 #define FIRST_PAUSE_MS 50U
-#define HEADERS_MAX 5U
+#define HEADERS_MAX (5U + S3_SIGNATURE_HEADERS)
+/* Stores accept a difference of 5 minutes or more, so a smaller one is not the cause of a refusal. */
+#define HARMLESS_SKEW_S 240
 
 struct s3_store {
     struct object_store store;
@@ -34,6 +37,7 @@ struct s3_store {
     struct s3_address address;
     struct patience patience;
     struct http_client *client;
+    _Atomic int64_t skew_s; /* This machine's clock is so far ahead of the store's. */
 };
 
 /* One request with its retries. Freed by: call_fini. */
@@ -44,6 +48,7 @@ struct s3_call {
     struct str body;
     const struct object_version *expected;
     struct arena texts;
+    int64_t skew_s; /* The last try was corrected by so much. */
     struct http_signed signing;
     struct http_reply reply;
 };
@@ -61,16 +66,23 @@ static void call_fini(struct s3_call *call)
 
 /* ---- one try ---- */
 
-static void write_headers(struct s3_call *call, const char *token, const char *headers[HEADERS_MAX])
+/* libcurl does not sign a request that has an Authorization header. */
+static void write_headers(const struct s3_store *self, struct s3_call *call, const char *url,
+                          const struct s3_credentials *credentials,
+                          const char *headers[HEADERS_MAX])
 {
-    uint8_t hash[SHA256_DIGEST_LENGTH];
-    char hex[2 * sizeof hash + 1];
+    const char *hash = s3_hash(&call->texts, call->body);
+    const char *token = credentials->token;
     size_t count = 0;
 
-    (void)SHA256((const uint8_t *)call->body.data, call->body.len, hash);
-    for (size_t i = 0; i < sizeof hash; i++)
-        (void)snprintf(hex + 2 * i, 3, "%02x", hash[i]);
-    headers[count++] = arena_print(&call->texts, "x-amz-content-sha256: %s", hex).data;
+    call->skew_s = self->skew_s;
+    if (call->skew_s != 0) {
+        s3_sign(&(struct s3_signed_request){call->method, url, hash, self->address.region,
+                                            credentials, (int64_t)clock_wall_s() - call->skew_s},
+                &call->texts, headers);
+        count = S3_SIGNATURE_HEADERS;
+    }
+    headers[count++] = arena_print(&call->texts, "x-amz-content-sha256: %s", hash).data;
     if (token[0] != '\0')
         headers[count++] = arena_print(&call->texts, "x-amz-security-token: %s", token).data;
     if (call->body.data)
@@ -102,7 +114,7 @@ static int send_call(struct s3_store *self, struct s3_call *call, struct backup_
         arena_print(&call->texts, "%s%s%s", address->bucket_url, call->name ? address->prefix : "?",
                     call->name ? call->name : call->query)
             .data;
-    write_headers(call, credentials.token, headers);
+    write_headers(self, call, request.url, &credentials, headers);
     call->signing = (struct http_signed){
         .scope = arena_print(&call->texts, "aws:amz:%s:s3", address->region).data,
         .key_id = credentials.key_id,
@@ -139,17 +151,35 @@ static int code_of(const struct s3_call *call, const char *code)
     return status == 403 ? -EACCES : -ECOMM;
 }
 
-static int judge_reply(const struct s3_call *call, struct backup_failure *failure)
+/* Returns whether the call was signed for a wrong time. Later tries and calls then use the store's. */
+static bool corrects_clock(struct s3_store *self, const struct s3_call *call, uint64_t store_s)
+{
+    int64_t skew_s = (int64_t)clock_wall_s() - (int64_t)store_s;
+
+    if (llabs(skew_s - call->skew_s) <= HARMLESS_SKEW_S)
+        return false;
+    self->skew_s = skew_s;
+    if (llabs(skew_s) > HARMLESS_SKEW_S)
+        log_warn_rarely(
+            "this machine's clock differs from the store's. Requests allow for that, but "
+            "the times and ages of backups do not, so set it right",
+            "path='%s' ahead_s=%lld", self->place, (long long)skew_s);
+    return true;
+}
+
+static int judge_reply(struct s3_store *self, const struct s3_call *call,
+                       struct backup_failure *failure)
 {
     const struct http_reply *reply = &call->reply;
     uint64_t store_s = s3_reply_read_time(call->signing.date, "%a, %d %b %Y %H:%M:%S");
     struct s3_error error;
     bool has_error = s3_reply_read_error(str_of(reply->body, reply->len), &error);
 
-    if (strcmp(error.code, "RequestTimeTooSkewed") == 0 && store_s != 0)
-        return backup_fail(failure, -ECOMM,
+    /* Not every store says RequestTimeTooSkewed, so the dates decide and not the code. */
+    if (reply->status == 403 && store_s != 0 && corrects_clock(self, call, store_s))
+        return backup_fail(failure, ERR_AGAIN,
                            "this machine's clock differs from the store's by %lld s; set it right",
-                           (long long)clock_wall_s() - (long long)store_s);
+                           (long long)self->skew_s);
     if (has_error || reply->status / 100 != 2)
         return backup_fail(failure, code_of(call, error.code), "the store answers %ld %s%s%s%s",
                            reply->status, error.code, has_error ? ": " : "", error.message,
@@ -180,7 +210,7 @@ static int perform(struct s3_store *self, struct s3_call *call, struct backup_fa
          try++) {
         rc = send_call(self, call, failure);
         if (rc == 0)
-            rc = judge_reply(call, failure);
+            rc = judge_reply(self, call, failure);
         if (rc == ERR_AGAIN && try < TRIES)
             pause_after_try(self, try);
     }
