@@ -241,14 +241,20 @@ static int extend_page(struct lane_copier *copier, uint64_t incarnation, struct 
     return rc;
 }
 
-static int follow_chunk(struct lane_copier *copier, uint64_t incarnation,
-                        struct source_chunk *chunk, struct entry_page *page)
+static void keep_only(struct lane_copier *copier, uint64_t incarnation, uint64_t first,
+                      const struct entry_bits *kept, struct entry_page *page)
 {
-    struct entry_bits gone = bits_without(&page->live, &chunk->live);
+    struct entry_bits gone = bits_without(&page->live, kept);
 
     page_take(page, &gone);
     if (bits_count(&gone) > 0)
-        recount_page(copier, incarnation, chunk->first, page);
+        recount_page(copier, incarnation, first, page);
+}
+
+static int follow_chunk(struct lane_copier *copier, uint64_t incarnation,
+                        struct source_chunk *chunk, struct entry_page *page)
+{
+    keep_only(copier, incarnation, chunk->first, &chunk->live, page);
     return bits_count(&page->live) == bits_count(&chunk->live)
                ? 0
                : extend_page(copier, incarnation, chunk, page);
@@ -302,6 +308,118 @@ static void add_page(struct copied_lane *lane, size_t *capacity, const struct re
     lane->pages[lane->count++] = *page;
 }
 
+/* ---- a new leader ---- */
+
+#define NOWHERE UINT64_MAX
+
+/* Finds the messages of one replica among the copies that were made of another. Both have them in the same order. */
+struct translation {
+    struct lane_copier *copier;
+    const struct recovered_queue *model;
+    const struct copied_lane *old;
+    size_t next;         /* The old pages before this one are done with. */
+    uint64_t read_first; /* `entries` are those of the old page at this position. */
+    struct record_page_entry entries[ENTRIES_PER_CHUNK];
+};
+
+static uint64_t old_position(const struct translation *self, uint64_t position)
+{
+    const struct span *span = spans_at(&self->model->spans, position);
+    uint64_t sequence = span ? span_sequence(span, position) : 0;
+
+    if (!span || span->term == 0 || sequence >= span->end)
+        return NOWHERE;
+    for (uint32_t i = 0; i < self->old->spans.count; i++) {
+        const struct span *old = &self->old->spans.items[i];
+
+        if (old->term == span->term && old->first <= sequence && sequence < old->end)
+            return span_position(old, sequence);
+    }
+    return NOWHERE;
+}
+
+/* The result is empty if no old page begins at `first`. */
+static struct entry_page old_page(struct translation *self, uint64_t first)
+{
+    const struct copied_lane *old = self->old;
+
+    while (self->next < old->count && old->pages[self->next].first < first)
+        self->next++;
+    if (self->next == old->count || old->pages[self->next].first != first)
+        return (struct entry_page){0};
+    return old->pages[self->next].page;
+}
+
+static struct record_page_entry old_entry(struct translation *self, uint64_t position)
+{
+    uint64_t first = position - position % ENTRIES_PER_CHUNK;
+
+    if (first != self->read_first) {
+        struct entry_page page = old_page(self, first);
+
+        read_own_page(self->copier, self->model->incarnation, first, &page, self->entries);
+        self->read_first = first;
+    }
+    return self->entries[position - first];
+}
+
+/* Replicas mostly have the same positions, and then the old page is neither read nor written. */
+static struct entry_page translate_chunk(struct translation *self, const struct source_chunk *chunk)
+{
+    struct record_page_entry entries[ENTRIES_PER_CHUNK] = {0};
+    uint64_t incarnation = self->model->incarnation;
+    uint64_t positions[ENTRIES_PER_CHUNK];
+    struct entry_bits unmoved = {0};
+    struct entry_page page;
+    bool has_moved = false;
+
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
+        positions[i] = bits_has(&chunk->live, i) ? old_position(self, chunk->first + i) : NOWHERE;
+        if (positions[i] == chunk->first + i)
+            bits_set(&unmoved, i);
+        else
+            has_moved |= positions[i] != NOWHERE;
+    }
+    if (!has_moved) {
+        page = bits_count(&unmoved) > 0 ? old_page(self, chunk->first) : (struct entry_page){0};
+        keep_only(self->copier, incarnation, chunk->first, &unmoved, &page);
+        return page;
+    }
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+        if (positions[i] != NOWHERE)
+            entries[i] = old_entry(self, positions[i]);
+    page = describe_page(entries);
+    if (bits_count(&page.live) > 0)
+        page.id = stage_page(&self->copier->target->stage, incarnation, chunk->first, entries,
+                             ENTRIES_PER_CHUNK);
+    return page;
+}
+
+/* Keeps the copies that the new origin has too, at its positions. After an error `lane` is unchanged. */
+static int change_origin(struct lane_copier *copier, const struct recovered_queue *model,
+                         struct origin origin, struct copied_lane *lane)
+{
+    struct translation translation = {
+        .copier = copier, .model = model, .old = lane, .read_first = NOWHERE};
+    struct copied_lane changed = {.origin = origin.id};
+    struct model_walk walk = {.model = model};
+    struct source_chunk chunk;
+    size_t capacity = 0;
+    int rc = 0;
+
+    while (rc == 0 && origin.is_replica && lane->spans.count > 0 && next_chunk(&walk, &chunk)) {
+        add_page(&changed, &capacity,
+                 &(struct recovered_page){chunk.first, translate_chunk(&translation, &chunk)});
+        rc = target_keep_pace(copier->target, copier->failure);
+    }
+    copied_lane_fini(rc == 0 ? lane : &changed);
+    if (rc == 0)
+        *lane = changed;
+    return rc;
+}
+
+/* ---- a round ---- */
+
 /* No message is added to a page, so the lane goes on behind its last one. */
 static void write_state(struct target *target, const struct recovered_queue *model,
                         const struct copied_lane *lane)
@@ -316,17 +434,18 @@ static void write_state(struct target *target, const struct recovered_queue *mod
     state_write_paged_model(&target->state, &state);
 }
 
-int lane_copy(struct lane_copier *copier, const struct recovered_queue *model, uint64_t origin,
-              struct copied_lane *lane)
+static int follow_lane(struct lane_copier *copier, const struct recovered_queue *model,
+                       struct copied_lane *lane)
 {
     const struct copied_lane old = *lane;
-    size_t next = old.origin == origin ? 0 : old.count;
+    size_t next = 0;
     struct model_walk walk = {.model = model};
     struct source_chunk chunk;
     size_t capacity = 0;
     int rc = 0;
 
-    *lane = (struct copied_lane){.origin = origin};
+    lane->pages = NULL;
+    lane->count = 0;
     while (rc == 0 && next_chunk(&walk, &chunk)) {
         struct recovered_page page = {.first = chunk.first};
 
@@ -342,6 +461,25 @@ int lane_copy(struct lane_copier *copier, const struct recovered_queue *model, u
     if (rc == 0)
         write_state(copier->target, model, lane);
     return rc;
+}
+
+int lane_copy(struct lane_copier *copier, const struct recovered_queue *model, struct origin origin,
+              struct copied_lane *lane)
+{
+    int rc = lane->origin == origin.id ? 0 : change_origin(copier, model, origin, lane);
+
+    if (rc != 0)
+        return rc;
+    lane->spans.count = 0;
+    for (uint32_t i = 0; origin.is_replica && i < model->spans.count; i++)
+        spans_push(&lane->spans, &model->spans.items[i]);
+    return follow_lane(copier, model, lane);
+}
+
+void copied_lane_fini(struct copied_lane *lane)
+{
+    mem_free(lane->pages);
+    mem_free(lane->spans.items);
 }
 
 void lane_copier_fini(struct lane_copier *copier)

@@ -6,12 +6,15 @@
 #include "backup/repository/download.h"
 #include "backup/standby/target.h"
 
-/* The pages that the target has of one lane, committed or not. Freed by: mem_free of `pages`. */
+/* The pages that the target has of one lane, committed or not. Freed by: copied_lane_fini. */
 struct copied_lane {
     uint64_t origin; /* target_origin */
     struct recovered_page *pages;
     size_t count;
+    struct spans spans; /* of the origin, if that is a replica; they are not stored */
 };
+
+void copied_lane_fini(struct copied_lane *lane);
 
 /* The copying from one part of a backup. The caller fills the first four members. Freed by: lane_copier_fini. */
 struct lane_copier {
@@ -28,7 +31,7 @@ struct lane_copier {
 
 /* Brings `lane` up to `model`, and adds it to the target's next state. After an error `lane` has what was copied so far. */
 MUST_CHECK int lane_copy(struct lane_copier *copier, const struct recovered_queue *model,
-                         uint64_t origin, struct copied_lane *lane);
+                         struct origin origin, struct copied_lane *lane);
 void lane_copier_fini(struct lane_copier *copier);
 
 #endif

@@ -62,7 +62,7 @@ static bool keeps_if_in_round(void *context, struct id_slot slot)
 
     if (copy->round == merge->round)
         return true;
-    mem_free(copy->lane.pages);
+    copied_lane_fini(&copy->lane);
     mem_free(copy->stream.segments.items);
     mem_free(copy);
     return false;
@@ -77,7 +77,7 @@ static void adopt(struct merge *merge, struct contents *own)
         if (!lane)
             continue;
         copy_of(merge, lane->incarnation)->lane =
-            (struct copied_lane){lane->sequence, lane->pages, lane->page_count};
+            (struct copied_lane){lane->sequence, lane->pages, lane->page_count, {0}};
         lane->pages = NULL;
         lane->page_count = 0;
     }
@@ -87,7 +87,7 @@ static void adopt(struct merge *merge, struct contents *own)
         if (!tape)
             continue;
         copy_of(merge, tape->incarnation)->stream =
-            (struct copied_stream){tape->sequence, tape->first_number, tape->segments};
+            (struct copied_stream){tape->sequence, tape->first_number, tape->segments, 0};
         tape->segments = (struct ring){0};
     }
 }
@@ -165,8 +165,16 @@ static void write_catalog(struct merge_round *round)
 
 /* ---- queues ---- */
 
+static struct origin origin_of(const struct manifest *manifest, uint64_t incarnation,
+                               uint64_t copy_id)
+{
+    return (struct origin){target_origin(manifest_text(manifest, "lineage"), copy_id),
+                           manifest_of_queue(manifest, "epochs", incarnation) != NULL};
+}
+
 static int take_lanes(struct merge *merge, struct lane_copier *copier,
-                      const struct recovery *recovery, const char *lineage, uint64_t incarnation)
+                      const struct recovery *recovery, const struct manifest *manifest,
+                      uint64_t incarnation)
 {
     const struct recovered_queue *first = recovery_find(recovery, incarnation);
     int rc = 0;
@@ -175,14 +183,14 @@ static int take_lanes(struct merge *merge, struct lane_copier *copier,
         const struct recovered_queue *lane = recovery_find(recovery, incarnation | i << LANE_SHIFT);
 
         if (lane)
-            rc = lane_copy(copier, lane, target_origin(lineage, lane->copy_id),
+            rc = lane_copy(copier, lane, origin_of(manifest, incarnation, lane->copy_id),
                            &add_to_round(merge, lane->incarnation)->lane);
     }
     return rc;
 }
 
 static int take_stream(struct merge_round *round, const struct contents *contents,
-                       struct tape *tape, uint64_t origin)
+                       struct tape *tape, struct origin origin)
 {
     const struct stream_copier copier = {&round->merge->target, log_disk(contents->log),
                                          &round->copier, round->failure};
@@ -203,7 +211,6 @@ static int take_part(struct merge_round *round, size_t index)
     const struct backup *backup = &round->download->backup;
     const struct backup_part *part = &backup->parts[index];
     const struct contents *contents = round->contents[index];
-    const char *lineage = manifest_text(part->manifest, "lineage");
     struct merge *merge = round->merge;
     struct lane_copier copier = {.target = &merge->target,
                                  .source = contents->log,
@@ -218,15 +225,18 @@ static int take_part(struct merge_round *round, size_t index)
             is_in_round(merge, queue->incarnation))
             continue;
         rc = queue->tape
-                 ? take_stream(round, contents, queue->tape, target_origin(lineage, queue->copy_id))
-                 : take_lanes(merge, &copier, &contents->recovery, lineage, queue->incarnation);
+                 ? take_stream(round, contents, queue->tape,
+                               origin_of(part->manifest, queue->incarnation, queue->copy_id))
+                 : take_lanes(merge, &copier, &contents->recovery, part->manifest,
+                              queue->incarnation);
     }
     for (size_t i = 0; i < contents->recovery.queue_capacity && rc == 0; i++) {
         const struct recovered_queue *model = contents->recovery.queues[i];
 
         if (model && stands_alone(model) && backup_holds(backup, part, model->incarnation) &&
             !is_in_round(merge, model->incarnation))
-            rc = take_lanes(merge, &copier, &contents->recovery, lineage, model->incarnation);
+            rc =
+                take_lanes(merge, &copier, &contents->recovery, part->manifest, model->incarnation);
     }
     if (copier.damaged > 0)
         log_warn_rarely("the standby lacks messages that were damaged before their backup. Check "
@@ -250,7 +260,7 @@ static int take_new_streams(struct merge_round *round)
         if (!tape || is_in_round(round->merge, tape->incarnation))
             continue;
         tape_reset(tape, 0, 0);
-        rc = take_stream(round, contents, tape, target_origin("", 0));
+        rc = take_stream(round, contents, tape, (struct origin){.id = target_origin("", 0)});
     }
     return rc;
 }

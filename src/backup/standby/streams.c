@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A committed file only grows, as on a broker. Files of another origin get numbers that no earlier file of the stream had, so the
+/* A committed file only grows, as on a broker. Files with other chunks get numbers that no earlier file of the stream had, so the
  * committed state stays whole until the next one replaces it. */
 #include "backup/standby/streams.h"
 
@@ -24,6 +24,26 @@ static bool is_beginning_of(const struct copied_stream *stream, const struct tap
                own->end.position <= other->end.position;
     }
     return fits;
+}
+
+/* Returns the term that the tape has for the last chunk of `stream`; 0 if it has none. */
+static uint64_t term_at_end(const struct copied_stream *stream, const struct tape *tape)
+{
+    uint32_t count = stream->segments.count;
+    uint64_t end = count > 0 ? segment_at(stream, count - 1)->end.position : 0;
+
+    for (uint32_t i = tape->terms.count; i-- > 0;)
+        if (tape_term(tape, i)->position < end)
+            return tape_term(tape, i)->term;
+    return 0;
+}
+
+/* Two replicas that have the same term at a position have the same chunks up to there. */
+static bool has_same_chunks(const struct copied_stream *stream, const struct tape *tape,
+                            struct origin origin)
+{
+    return stream->origin == origin.id ||
+           (origin.is_replica && stream->term != 0 && stream->term == term_at_end(stream, tape));
 }
 
 static int copy_bytes(const struct stream_copier *copier, const struct copy_end *from,
@@ -60,14 +80,14 @@ static int extend_file(const struct stream_copier *copier, struct archive_file f
     return copy_finish(&to, rc, copier->failure);
 }
 
-int stream_copy(const struct stream_copier *copier, struct tape *tape, uint64_t origin,
+int stream_copy(const struct stream_copier *copier, struct tape *tape, struct origin origin,
                 struct copied_stream *stream)
 {
-    for (;
-         stream->segments.count > 0 && (stream->origin != origin || !is_beginning_of(stream, tape));
+    for (; stream->segments.count > 0 &&
+           (!has_same_chunks(stream, tape, origin) || !is_beginning_of(stream, tape));
          stream->first_number++)
         ring_pop(&stream->segments);
-    stream->origin = origin;
+    stream->origin = origin.id;
     for (uint32_t i = 0; i < tape->segments.count; i++) {
         struct tape_segment *segment = tape_segment(tape, i);
         bool is_new = i == stream->segments.count;
@@ -81,12 +101,13 @@ int stream_copy(const struct stream_copier *copier, struct tape *tape, uint64_t 
         segment->number = stream->first_number + i;
         *(is_new ? RING_PUSH(&stream->segments, struct tape_segment) : segment_at(stream, i)) =
             *segment;
+        stream->term = origin.is_replica ? term_at_end(stream, tape) : 0;
     }
     tape->first_number = stream->first_number;
     /* A replay ignores these records, because their sequences are below that of any committed state. */
     tape->sequence = 0;
     tape_restage(tape, &copier->target->stage);
-    tape->sequence = origin;
+    tape->sequence = origin.id;
     streams_write_tape(&copier->target->state, tape);
     return tape->fresh.count > 0 ? target_keep_pace(copier->target, copier->failure) : 0;
 }

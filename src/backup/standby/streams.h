@@ -11,6 +11,7 @@ struct copied_stream {
     uint64_t origin; /* target_origin */
     uint64_t first_number;
     struct ring segments; /* of struct tape_segment */
+    uint64_t term;        /* of the last chunk in these files, if the origin is a replica; or 0 */
 };
 
 /* All is borrowed. */
@@ -23,7 +24,7 @@ struct stream_copier {
 
 /* Brings `stream` up to `tape`, and adds it to the target's next state. From then on `tape` describes the target's files and
  * records. After an error `stream` has what was copied so far. */
-MUST_CHECK int stream_copy(const struct stream_copier *copier, struct tape *tape, uint64_t origin,
-                           struct copied_stream *stream);
+MUST_CHECK int stream_copy(const struct stream_copier *copier, struct tape *tape,
+                           struct origin origin, struct copied_stream *stream);
 
 #endif

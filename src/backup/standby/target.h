@@ -35,4 +35,10 @@ void target_abandon(struct target *target);
  * of the lane or stream, which may begin anywhere, so that it is committed together with the messages. */
 uint64_t target_origin(const char *lineage, uint64_t copy_id);
 
+/* Where a round takes a lane or a stream from. */
+struct origin {
+    uint64_t id;     /* target_origin */
+    bool is_replica; /* Its messages have names that all replicas share. */
+};
+
 #endif
