@@ -21,6 +21,7 @@ sources += files(
   'owner.c',
   'plan.c',
   'reading.c',
+  'repository/carry.c',
   'repository/download.c',
   'repository/index.c',
   'repository/lineage.c',
