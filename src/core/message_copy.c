@@ -37,6 +37,21 @@ struct message_copy *message_copy_new(struct str image, uint16_t names_len, uint
     return copy;
 }
 
+struct message_copy *message_copy_with(const struct message_copy *copy, struct str properties)
+{
+    struct message_copy *other = mem_alloc(sizeof *other + copy->exchange.len +
+                                           copy->routing_key.len + properties.len + copy->body.len);
+    char *at = (char *)other->bytes;
+
+    other->exchange = str_place(copy->exchange, &at);
+    other->routing_key = str_place(copy->routing_key, &at);
+    other->properties = str_place(properties, &at);
+    other->body = str_place(copy->body, &at);
+    other->body_bytes = copy->body_bytes;
+    other->room = 0;
+    return other;
+}
+
 void message_copy_add(struct message_copy *copy, struct str bytes)
 {
     size_t len = MIN((uint64_t)bytes.len, copy->room);

@@ -20,6 +20,9 @@ struct message_copy {
  * its image: message_copy_add its parts, in their order. */
 MUST_CHECK struct message_copy *message_copy_new(struct str image, uint16_t names_len,
                                                  uint64_t body_max);
+/* Returns a new copy with other properties. `copy` has all the parts that it asked for. */
+MUST_CHECK struct message_copy *message_copy_with(const struct message_copy *copy,
+                                                  struct str properties);
 void message_copy_add(struct message_copy *copy, struct str bytes);
 /* Add part `i` of a chained body in memory. False: nothing is missing. Thread: the message's shard. */
 bool message_copy_part(struct message_copy *copy, const struct message *message, uint32_t i);

@@ -7,6 +7,8 @@
 #include "broker/ops/streams.h"
 #include "broker/session/access.h"
 #include "broker/state/delayed_queue.h"
+#include "core/amqp10/annotate.h"
+#include "core/image_limits.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -14,6 +16,12 @@
 #include "core/queue/features/remains.h"
 
 #define TIMEOUT_MS 30000U
+
+/* What consumers have attached to a message of the batch or of the page. */
+struct attachment {
+    struct queue_place place;
+    struct str annotations; /* heap */
+};
 
 /* Owner: who asked, or when he has given up the call. Freed by: its owner. */
 struct browse_call {
@@ -31,6 +39,8 @@ struct browse_call {
     uint64_t *ends; /* to be filled; heap, or NULL */
     uint32_t count;
     struct browsed_message batch[BROWSE_BATCH];
+    uint32_t attachment_count;
+    struct attachment attachments[BROWSE_BATCH];
 };
 
 static void free_batch(struct browsed_message *batch, uint32_t count)
@@ -44,6 +54,8 @@ static void on_given_up(struct call *call)
     struct browse_call *ask = CONTAINER_OF(call, struct browse_call, call);
 
     free_batch(ask->batch, ask->count);
+    for (uint32_t i = 0; i < ask->attachment_count; i++)
+        str_free(ask->attachments[i].annotations);
     mem_free(ask->ends);
     mem_free(ask);
 }
@@ -74,6 +86,16 @@ static void add_entry(struct browse_call *ask, struct broker_shard *here,
     ask->next_part = 0;
 }
 
+static void note_attachment(struct browse_call *ask, const struct queue *queue,
+                            struct queue_place place)
+{
+    struct str annotations = queue_annotations_at(queue, place);
+
+    if (annotations.len > 0)
+        ask->attachments[ask->attachment_count++] =
+            (struct attachment){place, str_dup(annotations)};
+}
+
 static void note_page(struct browse_call *ask, const struct queue *queue,
                       const struct queue_sight *sight)
 {
@@ -87,9 +109,12 @@ static void note_page(struct browse_call *ask, const struct queue *queue,
         .unacked = ask->scope.is_past ? (struct entry_bits){{0}} : page->unacked,
         .redelivered = page->redelivered,
     };
-    for (uint32_t i = 0; page->holds && i < ENTRIES_PER_CHUNK; i++)
-        ask->page.due_ms[i] =
-            queue_due_at(queue, (struct queue_place){ask->place.lane, ask->page.first + i});
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
+        struct queue_place place = {ask->place.lane, ask->page.first + i};
+
+        ask->page.due_ms[i] = page->holds ? queue_due_at(queue, place) : 0;
+        note_attachment(ask, queue, place);
+    }
 }
 
 static void copy_part(struct browse_call *ask, struct broker_shard *here)
@@ -114,6 +139,7 @@ static bool add_next(struct browse_call *ask, struct broker_shard *here, const s
     if (sight.entry) {
         add_entry(ask, here, &sight);
         ask->batch[ask->count - 1].due_ms = queue_due_at(queue, ask->place);
+        note_attachment(ask, queue, ask->place);
         ask->place.position++;
         return true;
     }
@@ -278,6 +304,30 @@ static void cut_batch(struct browsing *browsing)
     }
 }
 
+/* As with a dead letter, the annotations are left out if no queue would take the message with them. */
+static void annotate(struct browsed_message *message, struct str annotations)
+{
+    struct message_copy *plain = message->copy;
+    struct str properties = amqp10_annotate_properties(plain->properties, annotations);
+
+    if (properties.data && properties.len <= IMAGE_ANNOTATED_MAX) {
+        message->copy = message_copy_with(plain, properties);
+        mem_free(plain);
+    }
+    str_free(properties);
+}
+
+static void apply_attachment(const struct browsing *browsing, const struct attachment *attachment)
+{
+    for (uint32_t i = 0; i < browsing->count; i++) {
+        struct browsed_message *message = &browsing->batch[i];
+
+        if (message->copy && message->place.lane == attachment->place.lane &&
+            message->place.position == attachment->place.position)
+            annotate(message, attachment->annotations);
+    }
+}
+
 /* Takes what the shard has found. */
 static void take_batch(struct browsing *browsing, struct browse_call *ask)
 {
@@ -299,6 +349,8 @@ static void take_batch(struct browsing *browsing, struct browse_call *ask)
     if (browsing->ends)
         cut_batch(browsing);
     browse_read_bodies(browsing);
+    for (uint32_t i = 0; i < ask->attachment_count; i++)
+        apply_attachment(browsing, &ask->attachments[i]);
 }
 
 int browse_next(struct browsing *browsing)

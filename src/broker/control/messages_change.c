@@ -14,6 +14,7 @@
 #include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
 #include "broker/state/delayed_queue.h"
+#include "broker/state/peers.h"
 #include "broker/state/queue_names.h"
 #include "cluster/replica/replica.h"
 
@@ -317,6 +318,7 @@ static bool waits_for_replicas(const struct change_call *ask, struct queue *queu
 static void change_delayed(struct change_call *ask, struct queue *queue)
 {
     struct chosen_message *chosen = &ask->change->list[ask->next++];
+    const struct node *node = ask->session.broker->node;
     bool deletes = ask->change->kind == MESSAGES_DELETE_DELAYED;
     lsn_t lsn;
 
@@ -328,6 +330,8 @@ static void change_delayed(struct change_call *ask, struct queue *queue)
     if (!(deletes ? queue_delete_delayed(queue, chosen->place)
                   : queue_release_delayed(queue, chosen->place)))
         return;
+    if (!deletes)
+        queue_note_release(queue, chosen->place, peer_has_disk_alarm(node, node->home));
     lsn = commit_changes(queue);
     if (lsn == 0) {
         finish_message(ask, chosen, true);

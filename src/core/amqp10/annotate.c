@@ -107,23 +107,63 @@ static struct str merge_origin(struct writer w, const struct amqp10_value *newer
     return writer_text(&w);
 }
 
+static uint32_t growth_by(struct str annotations)
+{
+    return (AMQP10_TO_FIELD_GROWTH + 1) * (uint32_t)annotations.len + FIXED_BYTES;
+}
+
+/* Returns the heap memory that `out` points into, or NULL if the properties are malformed. */
+static uint8_t *merge_properties(struct str properties, struct str annotations,
+                                 struct content_props *out)
+{
+    size_t half = properties.len + growth_by(annotations);
+    struct amqp10_value map = amqp10_decode(annotations);
+    uint8_t *bytes;
+
+    if (content_props_parse(properties, out) != 0)
+        return NULL;
+    bytes = mem_alloc(2 * half);
+    out->flags |= CONTENT_HAS_HEADERS;
+    out->headers = merge_headers(writer_of(bytes, half), &map, out->headers);
+    if (out->origin.len > 0)
+        out->origin = merge_origin(writer_of(bytes + half, half), &map, out->origin);
+    return bytes;
+}
+
 void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
                      struct str annotations)
 {
-    uint32_t more_bytes = (AMQP10_TO_FIELD_GROWTH + 1) * (uint32_t)annotations.len + FIXED_BYTES;
-    size_t half = message_properties(message).len + more_bytes;
-    struct amqp10_value map = amqp10_decode(annotations);
     struct content_props props;
     uint8_t *bytes;
 
     message_separate(shard, descriptors, message);
-    if (content_props_parse(message_properties(message), &props) != 0)
+    bytes = merge_properties(message_properties(message), annotations, &props);
+    if (!bytes)
         return;
-    bytes = mem_alloc(2 * half);
-    props.flags |= CONTENT_HAS_HEADERS;
-    props.headers = merge_headers(writer_of(bytes, half), &map, props.headers);
-    if (props.origin.len > 0)
-        props.origin = merge_origin(writer_of(bytes + half, half), &map, props.origin);
-    image_replace_properties(shard, descriptors, message, &props, more_bytes);
+    image_replace_properties(shard, descriptors, message, &props, growth_by(annotations));
     mem_free(bytes);
+}
+
+struct str amqp10_annotate_properties(struct str properties, struct str annotations)
+{
+    size_t room = properties.len + growth_by(annotations);
+    struct content_props props;
+    uint8_t *bytes = merge_properties(properties, annotations, &props);
+    struct writer w;
+
+    if (!bytes)
+        return (struct str){0};
+    w = writer_of(mem_alloc(room), room);
+    content_props_write(&w, &props);
+    mem_free(bytes);
+    return writer_text(&w);
+}
+
+void amqp10_put_delivery_time(struct writer *w, uint64_t unix_ms)
+{
+    size_t mark = amqp10_begin(w, AMQP10_MAP);
+
+    amqp10_put_symbol(w, STR("x-opt-delivery-time"));
+    amqp10_put_number(w, AMQP10_LONG, unix_ms);
+    amqp10_end(w, mark, 2);
 }

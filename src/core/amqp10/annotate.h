@@ -25,5 +25,9 @@ uint64_t amqp10_delivery_delay_ms(struct str annotations);
 /* Give `message` an image of its own with these valid annotations. Thread: the shard that it is on. */
 void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
                      struct str annotations);
+/* Returns these flags and values with valid annotations, on the heap. The result has no data if they are malformed. */
+struct str amqp10_annotate_properties(struct str properties, struct str annotations);
+/* Writes annotations that have only this x-opt-delivery-time. */
+void amqp10_put_delivery_time(struct writer *w, uint64_t unix_ms);
 
 #endif

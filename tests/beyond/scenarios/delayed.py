@@ -93,3 +93,18 @@ def delivery_delay_becomes_a_time(site):
     site.fill(queue, [b"soon"], **{"x-opt-delivery-delay": 50})
     headers = until(lambda: ch.get(queue), "the message").props["headers"]
     assert "x-opt-delivery-delay" not in headers and headers["x-opt-delivery-time"] >= began_ms + 49, headers
+
+
+@scenario
+def jobs_keep_a_message_delivered_early(site):
+    moved, purged, target = (site.declare() for _ in range(3))
+    for queue in moved, purged:
+        site.fill(queue, [b"early", b"stays"], **{"x-opt-delivery-delay": HOUR_MS})
+        site.ctl("deliver_delayed", queue, "--filter", "body=early")
+    site.channel().rpc("queue.purge", queue=purged)
+    yield
+    site.ctl("move_messages", moved, target)
+    site.expect(target, [b"early"])
+    site.ctl("undelete_queue", purged)
+    site.expect(purged, [b"early"])
+    eq(payloads(waiting(site, purged)), ["stays"])

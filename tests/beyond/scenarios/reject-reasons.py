@@ -2,7 +2,7 @@
 # A consumer attaches headers to a delivery. Redeliveries and the dead letter have them.
 import re
 
-from beyond import scenario
+from beyond import BACKLOG, scenario
 from harness import eq, until
 from replicated import empty, numbers
 
@@ -58,3 +58,24 @@ def attached_headers_cannot_steer(site):
         until(lambda: ch.get(queue, no_ack=False), "the message")
         text = re.compile(f".*{cause}.*")
         ch.refused(406, text, "queue.declare", queue=f"amq.header.{name}", passive=True, arguments=arguments)
+
+
+@scenario
+def jobs_keep_attached_headers(site):
+    queue, target, ch = site.declare(), site.declare(), site.channel()
+    site.fill(queue, BACKLOG[:300])
+    ch.consume(queue)
+    ch.deliveries(300)
+    for tag in 1, 200:
+        attach(ch, f"{tag}.x-reason={tag}")
+    ch.close()
+    site.fill(queue, [b"last"])
+    yield
+    site.ctl("fork_queue", queue, fork := f"{queue}.fork")
+    site.ctl("move_messages", queue, target, "--filter", "header.x-reason=1")
+    site.channel().rpc("queue.delete", queue=queue)
+    site.ctl("undelete_queue", queue)
+    for name, tags in (fork, [1, 200]), (target, [1]), (queue, [200]):
+        reasons = {one.props["headers"].get("x-reason"): one.body for one in empty(site.node, name)}
+        reasons.pop(None, None)
+        eq(reasons, {str(tag): BACKLOG[tag - 1] for tag in tags})

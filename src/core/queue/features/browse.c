@@ -115,6 +115,12 @@ uint64_t queue_due_at(const struct queue *queue, struct queue_place place)
                : 0;
 }
 
+struct str queue_annotations_at(const struct queue *queue, struct queue_place place)
+{
+    return return_counts_annotations(queue_lane(queue, place.lane)->entries.returns,
+                                     place.position);
+}
+
 void queue_ends(const struct queue *queue, uint64_t ends[QUEUE_LANES_MAX])
 {
     for (uint32_t i = 0; i < QUEUE_LANES_MAX && queue_lane(queue, i); i++)

@@ -45,6 +45,9 @@ bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
 /* Returns when the message is due, in Unix milliseconds, or 0 if it is not delayed. */
 uint64_t queue_due_at(const struct queue *queue, struct queue_place place);
 
+/* Returns what consumers have attached to the message (classic/annotations.h). It is borrowed, and mostly empty. */
+struct str queue_annotations_at(const struct queue *queue, struct queue_place place);
+
 /* The position behind the last message of each lane. */
 #define QUEUE_LANES_MAX 256U
 void queue_ends(const struct queue *queue, uint64_t ends[QUEUE_LANES_MAX]);

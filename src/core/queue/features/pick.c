@@ -2,6 +2,8 @@
 /* lane->dead counts what was picked, too: dispatch then knows that there may be messages from `next` on that are not ready. */
 #include "core/queue/features/pick.h"
 
+#include "core/amqp10/annotate.h"
+#include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
 
 bool queue_pick(struct queue *queue, struct queue_place place)
@@ -67,4 +69,19 @@ bool queue_release_delayed(struct queue *queue, struct queue_place place)
     flush_held(lane, &(struct held_run){place.position, queue->host->shard->now_ms, 1, true});
     lane_release_range(lane, place.position, place.position + 1);
     return true;
+}
+
+/* No header causes the wait for a retry, unless the consumer has chosen its time. */
+void queue_note_release(struct queue *queue, struct queue_place place, bool has_disk_alarm)
+{
+    const struct lane *lane = queue_lane(queue, place.lane);
+    bool is_retry = return_counts_get(lane->entries.returns, place.position) > 0;
+    uint8_t bytes[64];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    if (queue->is_hidden || (is_retry && lane_retry_time_ms(lane, place.position) == 0))
+        return;
+    amqp10_put_delivery_time(&w, stage_wall_ms(queue->host->stage, queue->host->shard->now_ms));
+    queue_annotate(queue, position_with_lane(lane, place.position), writer_text(&w),
+                   has_disk_alarm);
 }

@@ -23,5 +23,8 @@ void queue_return_key(struct queue *queue, struct queue_place place, const struc
 /* These delete a delayed message, or make it ready now. The queue must serve. They return false if no message waits there. */
 bool queue_delete_delayed(struct queue *queue, struct queue_place place);
 bool queue_release_delayed(struct queue *queue, struct queue_place place);
+/* Sets the x-opt-delivery-time of a released message to now, so that a move or an undo does not delay it again.
+ * `has_disk_alarm` is that of queue_annotate. */
+void queue_note_release(struct queue *queue, struct queue_place place, bool has_disk_alarm);
 
 #endif
