@@ -94,6 +94,7 @@ sources += files(
   'node/volumes.c',
   'ops/congestion.c',
   'ops/deleted_letters.c',
+  'ops/letter_duties.c',
   'ops/delivery_headers.c',
   'ops/divided_all.c',
   'ops/divided_follow.c',

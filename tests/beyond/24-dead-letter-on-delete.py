@@ -3,12 +3,11 @@
 from beyond import BACKLOG, OPTIONS, Site
 from cluster import Node
 from harness import check, eq, main, until
+from last_letters import KEPT, RULES
 from replicated import PERSISTENT, bodies, empty, fill, numbers
 
 node = Node("a", options=["--shards=2", *OPTIONS])
 site = Site("paged", node, node)
-RULES = {"dead-letter-exchange": "amq.direct", "dead-letter-on-delete": True, "dead-letter-strategy": "at-least-once"}
-ARGUMENTS = {f"x-{key}": value for key, value in RULES.items()}
 
 
 def unsent():
@@ -23,7 +22,7 @@ def bind_target(key):
 
 @check
 def a_crash_in_the_middle_loses_nothing():
-    queue = site.declare(ARGUMENTS)
+    queue = site.declare(KEPT)
     target = bind_target(queue)
     site.fill(queue, numbers(0, 10_000))
     site.channel().rpc("queue.delete", queue=queue)
@@ -55,7 +54,7 @@ def an_auto_delete_queue_keeps_its_priorities_and_the_rules_of_its_policy():
 @check
 def transient_messages_come_back_from_the_disk_in_order():
     ch = site.channel()
-    queue = ch.queue(exclusive=True, arguments=ARGUMENTS)
+    queue = ch.queue(exclusive=True, arguments=KEPT)
     target = bind_target(queue)
     fill(node, queue, BACKLOG, {})
     ch.c.end()
@@ -69,7 +68,7 @@ def an_operator_or_the_end_of_the_vhost_discards_them():
     site.api.put("/vhosts/short")
     for vhost in ("/", "short"):
         ch = site.channel(vhost=vhost)
-        ch.rpc("queue.declare", queue=f"in {vhost}", durable=True, arguments=ARGUMENTS)
+        ch.rpc("queue.declare", queue=f"in {vhost}", durable=True, arguments=KEPT)
         ch.publish("", f"in {vhost}", b"stuck", PERSISTENT)
         ch.rpc("queue.delete", queue=f"in {vhost}")
     eq(unsent(), {"in /": 1, "in short": 1})
@@ -82,7 +81,7 @@ def an_operator_or_the_end_of_the_vhost_discards_them():
 @check
 def the_node_stops_with_unsent_letters():
     ch = site.channel()
-    site.fill(ch.queue(exclusive=True, arguments=ARGUMENTS), [b"stuck"])
+    site.fill(ch.queue(exclusive=True, arguments=KEPT), [b"stuck"])
     eq(node.stop(), [])
 
 

@@ -35,6 +35,7 @@ for key, bound in BOUNDS.items():
             ("PUT", "/policies/%2F/p", policy),
             ("POST", "/definitions/%2F", {"policies": [policy | {"name": "p"}]}),
         ]
+WAYS.append(("PUT", "/queues/%2F/saved", {"durable": True, "arguments": {"x-dead-letter-on-delete": True}}))
 
 
 def upgrade(node):

@@ -185,6 +185,24 @@ static bool must_be_whole(const struct sim_copy *copy)
            (copy_leads(copy) && epoch_of(copy) == copy->of->group.epoch);
 }
 
+/* Rule 60: when such a copy has sent its last dead letters, the others drop theirs. */
+static void check_has_all(const struct sim_copy *copy)
+{
+    struct content content;
+
+    if (!copy->queue || !copy->queue->copy ||
+        !copy->of->settings.effective.dead_letters_on_delete ||
+        !replica_has_all(replica_of(copy->queue), group_copy_of(&copy->of->group, copy->node->id)))
+        return;
+    copy_read(copy, &content);
+    for (uint32_t i = 1; i <= copy->of->count; i++) {
+        const struct fate *fate = &copy->of->fates[i];
+
+        CHECK_FATE(copy, fate, content.has[i] || !is_owed(copy, fate),
+                   "(i) a copy that lacks a message would speak for all last dead letters");
+    }
+}
+
 /* The leader comes first. */
 void check_copies(struct sim *sim, struct sim_queue *queue)
 {
@@ -193,6 +211,7 @@ void check_copies(struct sim *sim, struct sim_queue *queue)
             &sim->nodes[(queue->group.leader + i) % sim->node_count].copies[queue->id];
         if (must_be_whole(copy))
             check_whole(copy);
+        check_has_all(copy);
     }
 }
 

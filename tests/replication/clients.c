@@ -350,13 +350,18 @@ void client_bury_letters(struct sim_copy *copy)
         settle(copy, take_oldest(&copy->letters), QUEUE_SETTLE_DEAD);
 }
 
-/* Invariant (a) sees to it that a message leaves only after its dead letter. Here no client holds any, and targets work. */
+/* Invariant (a) sees to it that a message leaves only after its dead letter. So all copies in sync have the stuck ones. */
 void client_check_last_letters(struct sim_copy *copy)
 {
     struct queue_counts counts = queue_count(copy->queue);
 
     check_copies(copy->node->sim, copy->of);
-    CHECK(copy->node->sim, counts.ready + counts.delayed + counts.dead == 0,
+    CHECK(copy->node->sim,
+          copy->queue->has_expired ||
+              !copy->node->replicas.events->has_consumer_claims(&copy->node->replicas),
+          "(i) q%u n%u does not know why its queue ends", copy->of->id, copy->node->id);
+    CHECK(copy->node->sim,
+          copy->of->has_stuck_letters || counts.ready + counts.delayed + counts.dead == 0,
           "(i) q%u n%u ends before its last dead letters are safe", copy->of->id, copy->node->id);
 }
 

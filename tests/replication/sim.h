@@ -86,6 +86,7 @@ struct sim_queue {
     bool had_majority;    /* in sync, at some time */
     bool is_deleted;
     bool has_lost_ending_leader;
+    bool has_stuck_letters; /* no target takes its last dead letters */
     bool was_sync_cancelled;
     bool is_converting; /* it is to become a quorum queue */
     struct sim_sender senders[SENDERS_MAX];

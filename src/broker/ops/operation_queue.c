@@ -509,12 +509,15 @@ static int check_deprecated(const struct queue_declare *declare, const struct li
 /* An older node would accept these arguments and ignore them. */
 static int check_keys_are_known(struct queue_declare *declare, const struct node *node)
 {
-    if (!effective_has_keys(&declare->settings.effective) ||
+    const struct queue_effective *effective = &declare->settings.effective;
+
+    if ((!effective_has_keys(effective) && !effective->dead_letters_on_delete) ||
         !peers_have_older(node, PEER_VERSION_0_12))
         return 0;
     return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
-                  "x-deduplication-window or x-last-value-key needs version 0.12.0 on all nodes: "
-                  "upgrade the cluster first");
+                  "%s needs version 0.12.0 on all nodes: upgrade the cluster first",
+                  effective_has_keys(effective) ? "x-deduplication-window or x-last-value-key"
+                                                : "x-dead-letter-on-delete");
 }
 
 static int declare_check_new(struct queue_declare *declare, const struct node *node)

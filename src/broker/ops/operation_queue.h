@@ -4,6 +4,7 @@
 #define TOKKI_BROKER_OPERATION_QUEUE_H
 
 #include "broker/commit/operation.h"
+#include "broker/ops/deleted_letters.h"
 
 struct queue_declare {
     struct operation operation;
@@ -46,8 +47,8 @@ struct queue_delete {
     /* On the way. */
     struct queue_ref queue;
     struct queue *dying;
-    struct str description; /* of a queue that another node has deleted (undo.h) */
-    bool was_led_here;      /* likewise */
+    struct str description;    /* of a queue that another node has deleted (undo.h) */
+    struct deletion_role role; /* likewise */
 };
 
 struct queue_purge {

@@ -13,6 +13,7 @@
 #include "broker/metadata/ephemeral.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
+#include "broker/ops/letter_duties.h"
 #include "broker/ops/operation_audit.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
@@ -110,7 +111,14 @@ static void delete_committed(struct operation *operation, struct broker_shard *h
 static void delete_applied(struct operation *operation, struct broker_shard *here,
                            const struct catalog_result *result)
 {
+    const struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    const struct letter_duties duties = {
+        here->node, delete->vhost, broker_view(here, delete->vhost), delete->queue.incarnation};
+
     (void)result;
+    if (!delete->dying
+             ->sends_last_letters) /* Another node may have begun to delete the queue, too. */
+        letter_duty_end(&duties, here->node->home);
     operation_after_commit(operation, here, delete_committed);
 }
 
@@ -144,6 +152,16 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
     ephemeral_propose_deletion(operation, here, &command, delete_applied);
 }
 
+/* A follower may have left the set in sync without knowing it. */
+static struct deletion_role role_of_decider(const struct node *node, const struct queue *queue)
+{
+    const struct replica *replica = replica_of(queue);
+
+    return (struct deletion_role){
+        .decides = true,
+        .synced_copy = replica && replica->leader ? group_copy_of(&replica->group, node->home) : 0};
+}
+
 /* Step 1 is done: go on with 2. */
 static void delete_decided(struct queue_delete *delete, struct broker_shard *here,
                            struct queue *queue)
@@ -153,8 +171,11 @@ static void delete_decided(struct queue_delete *delete, struct broker_shard *her
 
     if (record && record->ref.incarnation == queue->ref.incarnation) {
         struct str description = undo_describe(here->node, delete->vhost, view, record);
-        undo_prepare(queue, description, true);
+        undo_prepare(queue, description, role_of_decider(here->node, queue));
         str_free(description);
+    } else if (
+        !view->deleted) { /* Another node was faster, and delete_follow will leave the queue to this request. */
+        undo_prepare(queue, STR(""), (struct deletion_role){.leads = queue->state == QUEUE_LIVE});
     }
     delete->dying = queue;
     delete->queue = queue->ref;
@@ -418,19 +439,21 @@ static void delete_follow(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
-    undo_prepare(queue, delete->description, delete->was_led_here);
+    undo_prepare(queue, delete->description, delete->role);
     delete->dying = queue;
     queue_begin_delete(queue);
     operation_send(operation, here, CATALOG_SHARD, delete_committed);
 }
 
 /* The catalog decides, because this node's replica may not have seen the last group yet. */
-static bool is_led_here(const struct node *node, const struct vhost_view *view,
-                        uint64_t incarnation)
+static struct deletion_role role_of_follower(const struct node *node, const struct vhost_view *view,
+                                             uint64_t incarnation)
 {
     const struct replicated_queue *queue = view_find_replicated(view, incarnation);
 
-    return !queue || queue->group.leader == node->home;
+    return (struct deletion_role){.leads = !queue || queue->group.leader == node->home,
+                                  .synced_copy =
+                                      queue ? group_copy_of(&queue->group, node->home) : 0};
 }
 
 void queues_delete_by_others(struct broker_shard *here, const struct catalog_command *command)
@@ -438,7 +461,7 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
     const struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, command->vhost);
     struct queue_ref own[CATALOG_RECORD_QUEUES_MAX];
     struct str descriptions[CATALOG_RECORD_QUEUES_MAX];
-    bool was_led_here[CATALOG_RECORD_QUEUES_MAX];
+    struct deletion_role roles[CATALOG_RECORD_QUEUES_MAX];
     struct catalog_result result;
     size_t count = 0;
 
@@ -448,8 +471,8 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
             view_find_any_queue(catalog_working_view(vhost), id->name);
         if (queue && queue->ref.incarnation == id->incarnation &&
             slot_find(here->node, catalog_working_view(vhost), queue, &own[count])) {
-            was_led_here[count] =
-                is_led_here(here->node, catalog_working_view(vhost), id->incarnation);
+            roles[count] =
+                role_of_follower(here->node, catalog_working_view(vhost), id->incarnation);
             descriptions[count++] =
                 undo_describe(here->node, vhost, catalog_working_view(vhost), queue);
         }
@@ -457,7 +480,7 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
     catalog_apply(here->node->catalog, command, &result);
     for (size_t i = 0; i < count; i++) {
         struct queue_delete request = {
-            .queue = own[i], .description = descriptions[i], .was_led_here = was_led_here[i]};
+            .queue = own[i], .description = descriptions[i], .role = roles[i]};
         struct queue_delete *delete =
             operation_new(here, &request, sizeof request, descriptions[i].len);
         operation_keep(&delete->operation, &delete->description);
@@ -566,6 +589,8 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint3
     }
     if (lost.count > 0)
         delete_lost(here, &lost);
+    if (home != here->node->home)
+        letter_duties_forget_node(here->node, vhost, home);
 }
 
 /* In a cluster a proposal changes nothing at once, so the walk goes on over the same view. */
@@ -739,7 +764,8 @@ static void decide_batch(struct exclusive_queues_delete *delete, uint32_t count)
         struct queue *queue = CONTAINER_OF(link, struct queue, exclusive);
         delete->dying[i] = queue;
         delete->ids[i] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
-        undo_prepare(queue, STR(""), !catalog_view(delete->vhost)->deleted);
+        undo_prepare(queue, STR(""),
+                     (struct deletion_role){.decides = !catalog_view(delete->vhost)->deleted});
         queue_begin_delete(queue);
     }
 }

@@ -6,10 +6,9 @@
 #include "broker/policy/arguments.h"
 #include "broker/session/far.h"
 #include "broker/metadata/slots.h"
-#include "broker/ops/deleted_letters.h"
+#include "broker/ops/letter_duties.h"
 #include "broker/ops/undo_internal.h"
 #include "cluster/replica/replica.h"
-#include "core/queue/features/last_letters.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "core/recovery/restore.h"
@@ -210,11 +209,11 @@ static bool is_worth_keeping(const struct queue *queue)
     return has_room_for(queue);
 }
 
-void undo_prepare(struct queue *queue, struct str description, bool sends_letters)
+void undo_prepare(struct queue *queue, struct str description, struct deletion_role role)
 {
     bool keeps = description.len > 0 && queue_undo_window_ms(queue) > 0 && is_worth_keeping(queue);
 
-    if (sends_letters && deleted_letters_begin(queue, keeps ? description : STR("")))
+    if (deleted_letters_begin(queue, keeps ? description : STR(""), role))
         return;
     if (keeps)
         remains_begin(queue, description);
@@ -252,10 +251,12 @@ static bool was_deleted(const struct node *node, struct str vhost_name, struct s
     return vhost && (!record || record->ref.incarnation != incarnation);
 }
 
-static int restore_one(struct node *node, const struct recovery *recovery,
-                       const struct recovered_queue *model, struct log_error *error)
+/* `deleted_s` is 0 if the log does not know of the deletion. */
+static int restore_one(struct node *node, const struct recovery *recovery, uint64_t incarnation,
+                       struct str description, uint32_t deleted_s, struct log_error *error)
 {
-    struct queue_ref ref = {.incarnation = model->incarnation, .is_durable = true};
+    const struct recovered_queue *model = recovery_find(recovery, incarnation);
+    struct queue_ref ref = {.incarnation = incarnation, .is_durable = true};
     struct queue_settings settings = {.durable = true};
     struct str vhost;
     struct str name;
@@ -263,17 +264,16 @@ static int restore_one(struct node *node, const struct recovery *recovery,
     struct queue *queue;
     int rc;
 
-    if (!table_find_longstr(model->description, STR("vhost"), &vhost) ||
-        !table_find_longstr(model->description, STR("name"), &name) ||
-        !table_find_longstr(model->description, STR("arguments"), &arguments) ||
+    if (!table_find_longstr(description, STR("vhost"), &vhost) ||
+        !table_find_longstr(description, STR("name"), &name) ||
+        !table_find_longstr(description, STR("arguments"), &arguments) ||
         !was_deleted(node, vhost, name, ref.incarnation))
         return 0;
     ref.shard = node_place_queue(node, name);
     if (slot_take(node, ref.shard, &ref.slot) != 0)
         return 0;
     atomic_fetch_sub(&node->queue_counts[ref.shard], 1);
-    settings.level =
-        (uint8_t)compatibility_from_number(table_number(model->description, STR("level")));
+    settings.level = (uint8_t)compatibility_from_number(table_number(description, STR("level")));
     arguments_apply(arguments, &settings);
     settings.effective.undo_window_ms =
         policy_queue_effective(&node->brokers[ref.shard]->policies,
@@ -283,22 +283,51 @@ static int restore_one(struct node *node, const struct recovery *recovery,
     queue = queue_new(&node->brokers[ref.shard]->queues, ref, vhost, name, &settings);
     queue_table_set(queue->host->table, ref.slot, queue);
     shard_current = queue->host->shard;
-    rc = restore_queue(queue, recovery, node->log, error);
-    remains_restore(queue, model->description, model->deleted_s);
+    rc = model && model->headless != 0 ? 0 : restore_queue(queue, recovery, node->log, error);
+    remains_restore(queue, description, deleted_s != 0 ? deleted_s : past_now_s(queue->host));
     deleted_letters_restore(queue);
     undo_keep(queue);
     return rc;
 }
 
+static bool has_remains(const struct recovered_queue *model)
+{
+    return model && model->deleted_s != 0 && model->headless == 0;
+}
+
+/* These queues were deleted while this node was down, or before its disk had the record of their remains. */
+static int restore_by_duties(struct node *node, const struct recovery *recovery,
+                             const struct vhost *vhost, struct log_error *error)
+{
+    const struct setting *duty;
+    struct hamt_iter iter;
+    int rc = 0;
+
+    settings_iter_init(&iter, catalog_view(vhost)->settings, SETTING_LAST_LETTERS);
+    while (rc == 0 && (duty = setting_next(&iter))) {
+        uint64_t incarnation = letter_duty_queue(duty, node->home);
+
+        if (incarnation != 0 && !has_remains(recovery_find(recovery, incarnation)))
+            rc = restore_one(node, recovery, incarnation, duty->value, 0, error);
+    }
+    return rc;
+}
+
 int undo_restore(struct node *node, const struct recovery *recovery, struct log_error *error)
 {
+    const struct vhost *vhost;
+    struct hamt_iter iter;
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < recovery->queue_capacity; i++) {
         const struct recovered_queue *model = recovery->queues[i];
-        if (model && model->deleted_s != 0 && model->headless == 0)
-            rc = restore_one(node, recovery, model, error);
+        if (has_remains(model))
+            rc = restore_one(node, recovery, model->incarnation, model->description,
+                             model->deleted_s, error);
     }
+    hamt_iter_init(&iter, catalog_vhosts(node->catalog));
+    while (rc == 0 && (vhost = catalog_next_vhost(&iter)))
+        rc = restore_by_duties(node, recovery, vhost, error);
     return rc;
 }
 
@@ -325,11 +354,10 @@ static void add_row(struct listing *listing, const struct queue *queue)
     };
     if (!queue->sends_last_letters || can_be_undone(queue))
         *(struct undo_row *)listing_add(listing) = row;
-    if (!queue->sends_last_letters || last_letters_count(queue) == 0)
-        return;
     row.id = row.left_s = 0;
-    row.messages = last_letters_count(queue);
-    *(struct undo_row *)listing_add(listing) = row;
+    row.messages = deleted_letters_count(queue);
+    if (row.messages > 0)
+        *(struct undo_row *)listing_add(listing) = row;
 }
 
 int undo_list(struct node *node, struct listing **out)
@@ -356,6 +384,8 @@ static void forget(struct call *call, struct shard *shard)
 
         if (goes_on_sending)
             queue->settings.effective.undo_window_ms = 0;
+        else if (queue_is_remains(queue))
+            deleted_letters_discard(queue);
         if (!queue_is_remains(queue) || goes_on_sending)
             queue_forget_purged(queue);
         else if (remains_of(queue)->deleted_s != 0)

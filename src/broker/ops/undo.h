@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_UNDO_H
 #define TOKKI_BROKER_UNDO_H
 
+#include "broker/ops/deleted_letters.h"
 #include "broker/stats/listing.h"
 #include "core/recovery/recovery.h"
 
@@ -19,9 +20,8 @@ void undo_adapt_window(struct node *node);
  * with "source", "routing_key" and "arguments". Without data: such a queue is not kept. */
 struct str undo_describe(const struct node *node, const struct vhost *vhost,
                          const struct vhost_view *view, const struct queue_record *record);
-/* Step 1. The queue gets remains (remains_of) if this node will keep it. `description` is borrowed.
- * `sends_letters`: it is up to this node to follow x-dead-letter-on-delete (deleted_letters.h). */
-void undo_prepare(struct queue *queue, struct str description, bool sends_letters);
+/* Step 1. The queue gets remains (remains_of) if this node will keep it. `description` is borrowed. */
+void undo_prepare(struct queue *queue, struct str description, struct deletion_role role);
 /* Step 2, in place of slot_give. */
 void undo_keep_slot(struct node *node, struct queue_ref queue);
 /* Step 3, in place of queue_free. */

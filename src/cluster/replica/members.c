@@ -192,6 +192,14 @@ static bool has_news(struct leader *leader)
     return has_some;
 }
 
+/* Rule 60. The nodes that know the claims of consumers can read this flag, too. */
+static bool must_tell_expiry(const struct replica *replica)
+{
+    return replica->queue->has_expired &&
+           replica->queue->settings.effective.dead_letters_on_delete &&
+           replica->host->events->has_consumer_claims(replica->host);
+}
+
 void members_look(struct leader *leader)
 {
     struct replica *replica = leader->replica;
@@ -206,6 +214,7 @@ void members_look(struct leader *leader)
     if (leader->must_plan)
         change_list(leader, &next);
     next.is_ending = leader->wants_end;
+    next.has_expired = next.is_ending && must_tell_expiry(replica);
     next.is_moving = leader->handover >= HANDOVER_DRAINING;
     if (next.revision == 0 || !group_equals(&next, &replica->group))
         replica_propose(replica, &next);

@@ -174,6 +174,8 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
         replica->delivered_epoch = MAX(replica->delivered_epoch, replica->group.epoch);
     replica->group = *group;
     replica->group_ms = host_now(replica->host);
+    if (group->has_expired || !names_this_run(replica, group))
+        replica->queue->has_expired = group->has_expired;
     forget_proposal(replica);
     replica_accept_epoch(replica, group->epoch);
     if (replica->leader && !names_this_run(replica, &replica->group))
@@ -310,6 +312,12 @@ bool replica_is_new(const struct replica *replica)
 bool replica_may_lack_transient(const struct replica *replica)
 {
     return replica->is_newcomer && group_copy_of(&replica->group, replica->host->node) != 0;
+}
+
+bool replica_has_all(const struct replica *replica, uint64_t synced_copy)
+{
+    return synced_copy != 0 && synced_copy == replica->queue->copy_id && !replica->is_newcomer &&
+           !replica->may_be_old && !replica_was_damaged(replica);
 }
 
 bool replica_end(struct replica *replica)

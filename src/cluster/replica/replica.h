@@ -100,6 +100,10 @@ bool replica_is_new(const struct replica *replica);
  * the transient messages that it has lost would pass for acknowledged ones. */
 bool replica_may_lack_transient(const struct replica *replica);
 
+/* Rule 60: returns true only if this replica has every confirmed message that was not dropped. `synced_copy` is
+ * group_copy_of for this node, in the newest group. */
+bool replica_has_all(const struct replica *replica, uint64_t synced_copy);
+
 /* What the cluster has agreed on. An older or equal revision is ignored; revisions may be left out. */
 void replica_set_group(struct replica *replica, const struct replica_group *group);
 void replica_set_policy(struct replica *replica, const struct replica_policy *policy);

@@ -131,6 +131,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return 9;
     case CATALOG_SETTING_PUT:
     case CATALOG_SETTING_DELETE:
+        if (command->setting.kind >= SETTING_LAST_LETTERS)
+            return 9;
         if (command->setting.kind >= SETTING_QUEUE)
             return 6;
         if (command->setting.kind >= SETTING_MQTT_SESSION)

@@ -36,6 +36,7 @@ struct replica_group {
     bool is_moving;       /* the leader is about to hand the queue over: publishers wait */
     bool was_handed_over; /* the last leader had stopped before this epoch began */
     bool is_ending;       /* a leader has decided to delete the queue */
+    bool has_expired;     /* x-expires is the cause, which its last dead letters must tell */
     bool is_growing;      /* it was born short, and gets a member on each node that arrives */
     struct group_claim claim;
     uint32_t count;

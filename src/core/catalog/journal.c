@@ -212,7 +212,7 @@ void journal_unbind(const struct catalog *catalog, const struct vhost *vhost,
 /* A node's log is of what it has by itself. Which other nodes there are, the cluster's agreement tells at each start. */
 static bool is_logged(enum setting_kind kind)
 {
-    return kind != SETTING_CLUSTER_NODE;
+    return kind != SETTING_CLUSTER_NODE && kind != SETTING_LAST_LETTERS;
 }
 
 void journal_setting_put(const struct catalog *catalog, const struct vhost *vhost,

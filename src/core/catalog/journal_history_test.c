@@ -105,7 +105,7 @@ static void assert_same_settings(const struct setting_set *from, const struct se
     struct hamt_iter iter;
     const struct setting *setting;
     for (unsigned kind = 0; kind < SETTING_KINDS; kind++) {
-        if (kind == SETTING_CLUSTER_NODE) {
+        if (kind == SETTING_CLUSTER_NODE || kind == SETTING_LAST_LETTERS) {
             assert_int_equal(to->kinds[kind].entries.count, 0); /* never in the log */
             continue;
         }

@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "core/table.h"
 
 /* Key of a setting: u8 length of the name, the name, the second name. */
 #define KEY_MAX (1 + 2 * UINT8_MAX)
@@ -114,7 +115,17 @@ static bool is_of_user(enum setting_kind kind)
            kind == SETTING_PERMISSION || kind == SETTING_TOPIC_PERMISSION;
 }
 
-static enum catalog_status check_put(const struct catalog *catalog,
+/* Returns whether the queue of a SETTING_LAST_LETTERS exists. */
+static bool has_its_queue(const struct vhost *vhost, const struct catalog_setting *command)
+{
+    struct cursor name = cursor_of_str(command->name);
+    struct catalog_queue_id id = {.incarnation = cursor_u64(&name)};
+
+    return vhost && table_find_longstr(command->value, STR("name"), &id.name) &&
+           queue_find_id(vhost->working, &id);
+}
+
+static enum catalog_status check_put(const struct catalog *catalog, const struct vhost *vhost,
                                      const struct catalog_setting *command,
                                      const struct setting *present)
 {
@@ -122,6 +133,9 @@ static enum catalog_status check_put(const struct catalog *catalog,
     if (is_of_user(command->kind) &&
         !settings_find(of_node, SETTING_USER, command->name, str_of(NULL, 0)))
         return CATALOG_NO_USER;
+    if (command->kind == SETTING_LAST_LETTERS && !catalog->replaying &&
+        !has_its_queue(vhost, command))
+        return CATALOG_MISSING;
     if (!present)
         return command->condition == SETTING_MUST_EXIST ? CATALOG_MISSING : CATALOG_DONE;
     if (command->condition == SETTING_MUST_BE_NEW || str_equals(present->value, command->value))
@@ -146,7 +160,7 @@ void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
     const struct setting_set *settings = *working_place(catalog, vhost);
     BUG_ON(command->value.len > SETTING_VALUE_MAX, "setting of %zu bytes", command->value.len);
     out->setting = settings_find(settings, command->kind, command->name, command->second);
-    out->status = check_put(catalog, command, out->setting);
+    out->status = check_put(catalog, vhost, command, out->setting);
     if (out->status != CATALOG_DONE)
         return;
     observe_setting(catalog, vhost, CATALOG_SETTING_PUT, command);

@@ -33,8 +33,11 @@ enum setting_kind {
         16, /* name: queue_setting_name; deleted with the queue (broker/policy/queue_controls.h) */
     SETTING_BIOGRAPHY =
         17, /* name: "vhost", "queue" or "user", second: which one (broker/events/biography.h) */
+    /* name: queue_setting_name, second: a node (broker/ops/letter_duties.h). It is not in the log. It can be put only
+     * while the queue of its entry "name" exists, and outlasts that queue. */
+    SETTING_LAST_LETTERS = 18,
 };
-#define SETTING_KINDS 18U /* numbers are below */
+#define SETTING_KINDS 19U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
@@ -42,14 +45,14 @@ enum setting_kind {
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
     return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
-           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_BIOGRAPHY);
+           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_LAST_LETTERS);
 }
 
 static inline bool setting_kind_has_second(enum setting_kind kind)
 {
     return kind == SETTING_TOPIC_PERMISSION || kind == SETTING_PARAMETER ||
            kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED ||
-           kind == SETTING_BIOGRAPHY;
+           kind == SETTING_BIOGRAPHY || kind == SETTING_LAST_LETTERS;
 }
 
 /* One setting. Immutable. Owner: the catalog. Freed by: the catalog, by way of reclaim. */

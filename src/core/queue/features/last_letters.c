@@ -5,14 +5,20 @@
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
 
-uint64_t last_letters_count(const struct queue *queue)
+bool last_letters_are_wanted(const struct queue *queue)
 {
     const struct queue_effective *effective = &queue->settings.effective;
+
+    return effective->dead_letters_on_delete && effective->dead_letter_exchange.data &&
+           !queue->is_hidden;
+}
+
+uint64_t last_letters_count(const struct queue *queue)
+{
     const struct lane *lane;
     uint64_t count = 0;
 
-    if (!effective->dead_letters_on_delete || !effective->dead_letter_exchange.data ||
-        queue->is_hidden)
+    if (!last_letters_are_wanted(queue))
         return 0;
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         count += lane->ready + lane->unacked - lane->retired;

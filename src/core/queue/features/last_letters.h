@@ -6,9 +6,12 @@
 #include "core/queue/model/queue.h"
 
 /* They go the way of all dead letters (lane/dead.h), from the queue's remains (remains.h). So the deletion waits for no target,
- * and a start goes on with what is left. Remains are not replicated, so a leader sends what it can before the deletion.
+ * and a start goes on with what is left. Replicas do not learn which letters the remains of another node have sent,
+ * so a leader sends what it can before the deletion.
  * Thread: the queue's shard. */
 
+/* Returns whether a deletion of the queue dead-letters its messages. */
+bool last_letters_are_wanted(const struct queue *queue);
 /* Returns how many messages a deletion would have to dead-letter, or still has to. */
 uint64_t last_letters_count(const struct queue *queue);
 /* Gives up the ready and the delayed messages. Consumers can still settle theirs. */
