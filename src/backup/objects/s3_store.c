@@ -66,7 +66,6 @@ static void call_fini(struct s3_call *call)
 
 /* ---- one try ---- */
 
-/* libcurl does not sign a request that has an Authorization header. */
 static void write_headers(const struct s3_store *self, struct s3_call *call, const char *url,
                           const struct s3_credentials *credentials,
                           const char *headers[HEADERS_MAX])
@@ -120,6 +119,9 @@ static int send_call(struct s3_store *self, struct s3_call *call, struct backup_
         .key_id = credentials.key_id,
         .secret = credentials.secret,
         .stall_s = STALL_S};
+    /* With credentials and our signature, libcurl would hold the body back for a negotiation. */
+    if (call->skew_s != 0)
+        call->signing = (struct http_signed){.stall_s = STALL_S};
     http_reply_fini(&call->reply);
     call->reply = (struct http_reply){.most = OBJECT_BYTES_MAX};
     rc = http_client_send_signed(self->client, &request, &call->signing, &call->reply);
