@@ -187,6 +187,7 @@ int copy_more(struct copier *copier, const struct copy_end *from, const struct c
     return rc;
 }
 
+/* Scheduled backups read this way all day, beside the log's syncs. So the steps are small at any rate. */
 int copy_to_memory(struct copier *copier, const struct copy_end *from, struct backup_range *range,
                    uint8_t *data, struct backup_failure *failure)
 {
@@ -196,8 +197,9 @@ int copy_to_memory(struct copier *copier, const struct copy_end *from, struct ba
     while (done.bytes < range->bytes && rc == 0) {
         struct step step = {0};
 
-        rc = read_step(copier, from, copier->buffers[0], &done, range->bytes - done.bytes, &step,
-                       failure);
+        rc =
+            read_step(copier, from, copier->buffers[0], &done,
+                      MIN(range->bytes - done.bytes, (uint64_t)LIMITED_STEP_BYTES), &step, failure);
         if (step.data)
             memcpy(data + (step.offset - range->offset), step.data, step.bytes);
     }
