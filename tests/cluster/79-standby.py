@@ -5,7 +5,8 @@ import time
 
 import s3
 import streams
-from backups import counts
+from backups import backs_up, counts, listing, restored
+from exchange_state import declare_exchange, history, publish
 from harness import check, eq, main, until
 from replicated import PERSISTENT, QUORUM, bodies, empty, fill, in_sync, mirror, numbers, send, shows
 from standby import Site, Standby
@@ -42,12 +43,19 @@ def the_standby_follows_all_nodes():
     with b.visit() as ch:
         ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
     fill(b, "", [b"tomorrow"], {**PERSISTENT, "headers": {"x-delay": 86_400_000}}, "later")
+    declare_exchange(a, "recent", "x-recent-history", {"x-recent-history-length": 2})
+    for node in a, b, c:
+        publish(node, "recent", node.name)
     c.lasting("sleeper").subscribe("news/#").disconnect()
     client = b.client()
     client.publish("news/a", "waits", retain=True)
     client.disconnect()
     standby.await_newer(time.time())
     eq({counts(PLACE)[name] for name in ("quorum-a", "plain-c", "log")}, {300})
+    (holder,) = (row["node"] for row in listing(PLACE) if row["name"] == "recent")
+    with restored(PLACE, "--from-node", holder) as copy:
+        (ch := copy.channel()).bind(queue := ch.queue(), "recent")
+        eq(ch.drain(queue), [b.name, c.name])
 
 
 @check
@@ -66,6 +74,7 @@ def the_promoted_standby_has_every_message_and_grows():
     standby.ctl("promote")
     eq((bodies(empty(standby, "plain-b")), bodies(empty(standby, "plain-c"))), (numbers(0, 310), numbers(1, 310)))
     eq(standby.api.get("/exchanges/%2F/later")["messages_delayed"], 1)
+    eq(history(standby, "recent"), [b.name, c.name])
     sleeper, newcomer = standby.lasting("sleeper"), standby.client()
     sleeper.gets("waits")
     newcomer.subscribe("news/#").gets("waits")
@@ -76,7 +85,8 @@ def the_promoted_standby_has_every_message_and_grows():
         until(lambda name=name: in_sync(t, name) == "stu", f"the replicas of {name}", 60)
     for name in "quorum-a", "quorum-b", "log":
         shows(t, name, online="stu")
-    t.ctl("backup", PLACE)
+    until(lambda: backs_up(t, PLACE), "a backup of the new site", 60)
+    eq(history(t, "recent"), [b.name, c.name])
     eq(standby.halt(), [])
     for name in REPLICATED:
         send(t, name, [b"new"])

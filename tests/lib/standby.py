@@ -51,4 +51,7 @@ class Standby(Site):
         return json.loads(Api(self.http_port(), None).send("GET", "/health/checks/standby")[2])
 
     def await_newer(self, moment):
-        until(lambda: self.health().get("backup_time_ms", 0) >= int(moment * 1000), "the standby's backup", 90)
+        try:
+            until(lambda: self.health().get("backup_time_ms", 0) >= int(moment * 1000), "the standby's backup", 90)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {re.findall(rb'reason=.*', self.log())[-3:]}") from None

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A carried part is a new manifest with the objects of an old one. So pruning, holds and the node's next backup treat it
- * like any other part. */
+/* A carried part is a new manifest with the objects of an old one. So pruning, holds and the node's next backup treat
+ * it like any other part. */
 #include "backup/repository/carry.h"
 
 #include "backup/backup.h"
@@ -120,7 +120,7 @@ static int add_parts(struct carrying *self, const struct kept_backup *last)
     return rc;
 }
 
-/* A message that has moved into a missing queue since the last backup is only in that backup, which is therefore spared. */
+/* A message that has moved into a missing queue since the last backup is only in that backup, so that is spared. */
 static json_t *describe(const struct carrying *self, const struct kept_backup *last,
                         const char *title)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A file of the data directory says, for the last runs of the node, where the log ended at their last backup. An older
- * copy of the directory has an older file. The log itself cannot tell, because it frees the bytes that a backup has seen. */
+ * copy of the directory has an older file. The log itself cannot tell, because it frees what a backup has seen. */
 #include "backup/repository/lineage.h"
 
 #include "backup/directory.h"

@@ -412,6 +412,9 @@ static int change_origin(struct lane_copier *copier, const struct recovered_queu
                  &(struct recovered_page){chunk.first, translate_chunk(&translation, &chunk)});
         rc = target_keep_pace(copier->target, copier->failure);
     }
+    /* The round may read these pages, and a read waits until its record is written. */
+    if (changed.count > 0)
+        log_submit(copier->target->stage.stream);
     copied_lane_fini(rc == 0 ? lane : &changed);
     if (rc == 0)
         *lane = changed;

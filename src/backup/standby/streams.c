@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A committed file only grows, as on a broker. Files with other chunks get numbers that no earlier file of the stream had, so the
- * committed state stays whole until the next one replaces it. */
+/* A committed file only grows, as on a broker. Files with other chunks get numbers that no earlier file of the stream
+ * had, so the committed state stays whole until the next one replaces it. */
 #include "backup/standby/streams.h"
 
 #include "base/err.h"
