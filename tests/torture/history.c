@@ -237,6 +237,8 @@ void history_run(uint64_t seed, bool is_verbose)
         bits_flip_each_kind(&sim);
     if (hits(&sim, 1, 4))
         damage_each_way(&sim);
+    if (hits(&sim, 1, 3))
+        delayed_run(&sim);
     torture_counts.lives += sim.lives;
     disk_free(sim.disk);
     spill_fini(&sim);

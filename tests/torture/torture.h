@@ -502,6 +502,9 @@ void past_prepare_remains(struct sim *sim, struct queue *queue);
 /* In good order; or with `is_crash` without a record. */
 void past_end_remains(struct sim *sim, bool is_crash);
 
+/* delayed.c: a short history of one queue with delayed messages. */
+void delayed_run(struct sim *sim);
+
 /* last_letters.c: sim->remains, which `queue` was, dead-letters its messages. */
 void last_letters_begin(struct sim *sim, const struct sim_queue *queue);
 void last_letters_take(struct sim *sim, const struct message *message, uint64_t position);
