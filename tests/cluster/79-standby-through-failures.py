@@ -64,11 +64,16 @@ def a_new_leader_costs_no_new_download():
     assert (size := pass_on()) > 9_000_000, size
     for name in "shifted", "same", "log":
         lead(b, name)
+    # The standby reads the last objects of each node, so these are filled with bytes that compress.
+    b.declare("padding", QUORUM)
+    until(lambda: in_sync(a, "padding") == "abc", "the replicas", 60)
+    fill(b, "padding", [bytes(100_000)] * 12)
+    b.ctl("delete_queue", "padding")
     for name in "shifted", "same":
         eq(b.take(name), BACKLOG[0])
         send(b, name, [b"new"])
     await_files(b)
-    assert (size := pass_on()) < 2_900_000, size
+    assert (size := pass_on()) < 2_500_000, size
 
 
 @check
