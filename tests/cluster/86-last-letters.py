@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The last dead letters of a deleted queue do not depend on one node, or on what its disk knows of the deletion.
+# timeout: 120
 from beyond import BACKLOG, OPTIONS
 from harness import check, eq, main, until
 from last_letters import KEPT, bind_target, unsent

@@ -350,7 +350,7 @@ void client_bury_letters(struct sim_copy *copy)
         settle(copy, take_oldest(&copy->letters), QUEUE_SETTLE_DEAD);
 }
 
-/* Invariant (a) sees to it that a message leaves only after its dead letter. So all copies in sync have the stuck ones. */
+/* Invariant (a) sees to it that a message leaves only after its dead letter. So copies in sync keep stuck ones. */
 void client_check_last_letters(struct sim_copy *copy)
 {
     struct queue_counts counts = queue_count(copy->queue);
