@@ -589,7 +589,7 @@ void get_start(struct broker_shard *here, const struct get *request)
                               &operation->refusal) != 0)
         operation_return(operation, here);
     else
-        operation_send(operation, here, get->queue.shard, get_look);
+        failover_send(operation, here, get->queue, get_look);
 }
 
 /* ---- direct reply-to ---- */

@@ -566,7 +566,7 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
     } else if (queue) {
         declare->queue = queue->ref;
-        operation_send(operation, here, queue->ref.shard, declare_count);
+        failover_send(operation, here, queue->ref, declare_count);
     } else {
         operation_send(operation, here, CATALOG_SHARD, declare_propose);
     }
@@ -727,5 +727,5 @@ void queue_purge_start(struct broker_shard *here, const struct queue_purge *requ
                               &operation->refusal) != 0)
         operation_return(operation, here);
     else
-        operation_send(operation, here, purge->queue.shard, purge_drop);
+        failover_send(operation, here, purge->queue, purge_drop);
 }

@@ -365,7 +365,7 @@ void queue_delete_start(struct broker_shard *here, const struct queue_delete *re
         delete_none(operation, here);
     } else {
         delete->queue = queue->ref;
-        operation_send(operation, here, queue->ref.shard, delete_decide);
+        failover_send(operation, here, queue->ref, delete_decide);
     }
 }
 

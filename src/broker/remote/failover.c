@@ -23,6 +23,14 @@ static const struct replicated_queue *find_queue(struct broker_shard *here,
     return view_find_replicated(broker_view(here, errand->vhost), errand->queue->incarnation);
 }
 
+void failover_send(struct operation *operation, struct broker_shard *here, struct queue_ref queue,
+                   operation_step step)
+{
+    senders_catch_up(here, queue.incarnation);
+    failover_release(here);
+    operation_send(operation, here, queue.shard, step);
+}
+
 /* ---- giving up ---- */
 
 static void give_up(struct broker_shard *here, const struct queue_errand *errand)
@@ -134,9 +142,7 @@ static bool go_on(struct broker_shard *here, const struct queue_errand *errand)
         *errand->queue = queue->placement.leader;
     else if (!queue && errand->queue->shard == node_link_shard(here->node))
         *errand->queue = (struct queue_ref){.shard = here->shard->id, .slot = LEADERLESS_SLOT};
-    senders_catch_up(here, errand->queue->incarnation);
-    failover_release(here);
-    operation_send(errand->operation, here, errand->queue->shard, errand->step);
+    failover_send(errand->operation, here, *errand->queue, errand->step);
     return true;
 }
 

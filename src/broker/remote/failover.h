@@ -63,6 +63,9 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
 void failover_release(struct broker_shard *here);
 /* The same, and refuse those that have waited too long. */
 void failover_release_all(struct broker_shard *here);
+/* Sends a request to its queue, behind the publishes that this shard has kept for a new leader. */
+void failover_send(struct operation *operation, struct broker_shard *here, struct queue_ref queue,
+                   operation_step step);
 /* Must those who publish to a leaderless queue wait? The shard has another turn after that ends. */
 bool failover_holds_much(const struct broker_shard *here);
 /* Does the session publish to a replicated queue, and is too much held or kept already? */
