@@ -50,10 +50,13 @@ static void declare_attach(struct operation *operation, struct broker_shard *her
     if (queue) {
         queue_attach(queue);
         /* Exclusive queues live on their owner's shard, so this is the owner's thread. */
-        if (declare->exclusive && operation->by.connection)
+        if (declare->exclusive && operation->by.connection) {
             list_push_back(&operation->by.connection->exclusive_queues, &queue->exclusive);
-        else if (declare->exclusive) /* agreed after its declare had timed out: it has no owner */
+            operation->by.connection->had_auto_delete |= queue->settings.auto_delete;
+        } else if (declare->exclusive) {
+            /* agreed after its declare had timed out: it has no owner */
             queue_delete_idle(queue);
+        }
     }
     operation_return(operation, here);
 }

@@ -788,6 +788,9 @@ static void delete_all_begin(struct operation *operation, struct broker_shard *h
             break;
     }
     if (count == 0) {
+        /* An automatic deletion waits for no other node, but the client may declare the name there next. */
+        if (delete->connection->had_auto_delete && here->node->agreed && !here->shard->stopping)
+            agreed_hold_answer(operation, atomic_load(&here->node->catalog_place));
         operation_return(operation, here);
         return;
     }

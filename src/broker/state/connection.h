@@ -57,6 +57,7 @@ struct connection {
     struct connection_safety safety;
     bool has_departed;    /* its client has left, and its publishes wait (limits/departed.h) */
     bool is_broadcasting; /* its input waits for its last publish (session/broadcast.h) */
+    bool had_auto_delete; /* one of its exclusive queues may have ended by itself */
     uint32_t session_count;
     uint32_t channel_count; /* the sessions that users see as channels */
     uint32_t
