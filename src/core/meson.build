@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of core/: the broker model; the lists are explained in the root meson.build.
 
-sources += files('compatibility.c', 'content.c', 'death.c', 'history.c', 'image.c', 'lane_key.c', 'memory_record.c', 'message.c', 'mqtt_names.c', 'message_copy.c', 'message_key.c', 'pace.c', 'receipt.c', 'record.c', 'refusal.c', 'stage.c', 'story.c', 'table.c', 'table_equals.c', 'table_number.c', 'table_text.c', 'table_write.c', 'validation.c')
+sources += files('compatibility.c', 'content.c', 'death.c', 'history.c', 'image.c', 'lane_key.c', 'long_key.c', 'memory_record.c', 'message.c', 'mqtt_names.c', 'message_copy.c', 'message_key.c', 'pace.c', 'receipt.c', 'record.c', 'refusal.c', 'stage.c', 'story.c', 'table.c', 'table_equals.c', 'table_number.c', 'table_text.c', 'table_write.c', 'validation.c')
 
 unit_tests += {
   'core-content': files('content_test.c'),

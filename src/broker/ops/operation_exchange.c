@@ -17,6 +17,7 @@
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "broker/state/peers.h"
+#include "core/long_key.h"
 #include "core/table.h"
 
 /* ---- declare ---- */
@@ -599,8 +600,8 @@ static int bind_check(struct bind *bind, struct broker_shard *here)
             0 ||
         bind_check_owner(bind, view) != 0)
         return ERR_REFUSED;
-    if (source &&
-        check_topic(by, bind->vhost, PERMISSION_READ, source, bind->routing_key, refusal) != 0)
+    if (source && check_topic(by, bind->vhost, PERMISSION_READ, source,
+                              long_key_whole(bind->routing_key, bind->arguments), refusal) != 0)
         return ERR_REFUSED;
     return source && !bind->is_unbind ? bind_check_type(bind, view, source) : 0;
 }

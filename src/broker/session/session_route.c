@@ -6,6 +6,7 @@
 #include "broker/session/access.h"
 #include "broker/session/outbox.h"
 #include "broker/session/session.h"
+#include "core/long_key.h"
 #include "core/table.h"
 
 static struct str cached_key(const struct route_cache *cache)
@@ -179,7 +180,8 @@ static int check_keys(const struct session *session, const struct exchange *exch
     if (is_unasked(session))
         return 0;
     for (uint32_t i = 0; i <= input->more_key_count; i++) {
-        struct str key = i == 0 ? input->routing_key : input->more_keys[i - 1];
+        struct str key = i == 0 ? long_key_whole(input->routing_key, input->properties->hidden)
+                                : input->more_keys[i - 1];
         if (check_topic(by, session->vhost, PERMISSION_WRITE, exchange, key, refusal) == 0)
             continue;
         rc = ERR_REFUSED;

@@ -3,6 +3,7 @@
 #include "core/routing/topic.h"
 
 #include "base/bug.h"
+#include "core/long_key.h"
 #include "core/routing/route_internal.h"
 #include "core/routing/topic_internal.h"
 
@@ -235,13 +236,17 @@ static struct topic_place *pattern_own(const struct edit *edit, struct topic_nod
     return &node->place;
 }
 
+static struct topic_words pattern_of(const struct binding *binding)
+{
+    return topic_words_of(long_key_whole(binding->routing_key, binding->arguments));
+}
+
 static void topic_bind(struct exchange *exchange, const struct edit *edit,
                        const struct binding *binding)
 {
     struct topic_node *root = root_own(edit, exchange->state.topic);
     exchange->state.topic = root;
-    struct topic_place *end =
-        pattern_own(edit, root, topic_words_of(binding->routing_key), exchange->hash_seed);
+    struct topic_place *end = pattern_own(edit, root, pattern_of(binding), exchange->hash_seed);
     dest_set_add(place_here(end), edit, &binding->target);
 }
 
@@ -281,8 +286,7 @@ static void topic_unbind(struct exchange *exchange, const struct edit *edit,
                          const struct binding *binding)
 {
     struct topic_node *root = root_own(edit, exchange->state.topic);
-    unbind_below(edit, root, topic_words_of(binding->routing_key), exchange->hash_seed,
-                 binding->target.mark);
+    unbind_below(edit, root, pattern_of(binding), exchange->hash_seed, binding->target.mark);
     exchange->state.topic = root;
     if (!place_is_empty(&root->place))
         return;

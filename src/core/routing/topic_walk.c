@@ -5,6 +5,8 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "core/content.h"
+#include "core/long_key.h"
 
 /* Matching keeps the set of nodes reached after i words. Each node has one parent, so it is reached
  * at one i only, except below a `#`. A `#` node, once entered, stays (it takes any number of words):
@@ -148,11 +150,19 @@ static void advance_all(struct walk *walk, uint64_t hash, struct str key)
         advance(walk, scratch->sticky.nodes[i], hash, key);
 }
 
+static inline struct str key_of(const struct route_input *input, struct route_result *out)
+{
+    if (LIKELY(input->routing_key.len < SHORT_FORM_MIN) || !input->properties)
+        return input->routing_key;
+    out->steps += input->properties->hidden.len / ROUTE_BYTES_PER_STEP;
+    return long_key_find(input->routing_key, input->properties->hidden);
+}
+
 HOT void topic_route(const struct vhost_view *view, const struct exchange *exchange,
                      const struct route_input *input, struct route_result *out)
 {
     struct topic_scratch *scratch = &out->scratch->topic;
-    struct walk walk = {scratch, out, topic_words_of(input->routing_key)};
+    struct walk walk = {scratch, out, topic_words_of(key_of(input, out))};
     struct topic_word word;
 
     (void)view;

@@ -54,6 +54,8 @@ static void put_marks(struct writer *w, const struct mqtt_marks *marks)
     if (marks->retain)
         table_put_bool(w, RETAIN, true);
     put_bytes(w, TOPIC, marks->topic);
+    if (marks->long_key.len > 0)
+        table_put_longstr(w, LONG_KEY_FIELD, marks->long_key);
     put_bytes(w, PUBLISHER, marks->publisher);
     put_bytes(w, RETAINED_FOR, marks->retained_for);
 }
@@ -95,7 +97,7 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
         map_correlation(property->bytes, headers, out);
         return true;
     case MQTT_RESPONSE_TOPIC:
-        if (!mqtt_topic_to_key(property->bytes, false, &key))
+        if (property->bytes.len > UINT8_MAX || !mqtt_topic_to_key(property->bytes, false, &key))
             return false;
         table_put_longstr(headers, HEADER_REPLY_TOPIC, mqtt_name_str(&key));
         return mqtt_key_keeps_topic(property->bytes);

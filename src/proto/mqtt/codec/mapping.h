@@ -16,6 +16,7 @@
 struct mqtt_marks {
     uint64_t qos2_token; /* not 0: published with QoS 2; identifies the message after a reconnect */
     struct str topic;    /* when the routing key does not translate back to it */
+    struct str long_key; /* when the routing key is its short form; only written, not read */
     struct str publisher;    /* its session's key, when it has a subscription with No Local */
     struct str retained_for; /* a retained message: the key of the new subscription that gets it */
     bool retain;             /* the publisher's flag */
@@ -23,7 +24,7 @@ struct mqtt_marks {
     struct str client_id;
 };
 
-/* Bytes that mqtt_map_to_amqp needs in its writer, beside those of marks->client_id. */
+/* Bytes that mqtt_map_to_amqp needs in its writer, beside those of the texts in its marks. */
 size_t mqtt_map_to_amqp_room(const struct mqtt_message *message);
 /* Fill `out`, which borrows from `message` and `w`. The properties have passed mqtt_properties_check. */
 void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_marks *marks,

@@ -2,6 +2,7 @@
 /* Checking, translating and matching topics. */
 #include "proto/mqtt/codec/topic.h"
 
+#include "base/mem.h"
 #include "base/text.h"
 #include "proto/mqtt/codec/wire.h"
 
@@ -53,7 +54,7 @@ struct str mqtt_shared_filter(struct str shared)
 /* ---- translation ---- */
 
 /* Copy `name`. If it begins like "spBv1" and `from`, `to` replaces that separator. */
-static bool copy_sparkplug(struct str name, struct str from, struct str to, struct mqtt_name *out)
+static void copy_sparkplug(struct writer *w, struct str name, struct str from, struct str to)
 {
     size_t start = strlen("spBv");
     size_t end = start;
@@ -61,24 +62,67 @@ static bool copy_sparkplug(struct str name, struct str from, struct str to, stru
     if (str_starts_with(name, STR("spAv")) || str_starts_with(name, STR("spBv")))
         while (end < name.len && isdigit((unsigned char)name.data[end]))
             end++;
-    if (end == start || !str_starts_with(str_of(name.data + end, name.len - end), from))
-        return mqtt_name_join(out, name, STR(""), STR(""));
-    return mqtt_name_join(out, str_of(name.data, end), to,
-                          str_of(name.data + end + from.len, name.len - end - from.len));
+    if (end > start && str_starts_with(str_of(name.data + end, name.len - end), from)) {
+        writer_bytes(w, name.data, end);
+        writer_str(w, to);
+        name = str_of(name.data + end + from.len, name.len - end - from.len);
+    }
+    writer_str(w, name);
+}
+
+static inline void write_key(struct writer *w, struct str topic, bool sparkplug)
+{
+    if (sparkplug)
+        copy_sparkplug(w, topic, STR("."), STR("___"));
+    else
+        writer_str(w, topic);
+    for (uint8_t *at = w->start, *end = w->pos; at < end; at++) {
+        if (*at == '/')
+            *at = '.';
+        else if (*at == '+')
+            *at = '*';
+    }
+}
+
+static COLD struct str new_key(struct str topic, bool sparkplug)
+{
+    size_t room = topic.len + strlen("___");
+    struct writer w = writer_of(mem_alloc(room), room);
+
+    write_key(&w, topic, sparkplug);
+    return writer_text(&w);
+}
+
+static COLD bool shorten_topic(struct str topic, bool sparkplug, struct mqtt_name *out)
+{
+    struct str whole = new_key(topic, sparkplug);
+    bool is_usable = !long_key_has_too_many_words(whole);
+
+    out->len = (uint8_t)long_key_shorten(whole, out->text).len;
+    str_free(whole);
+    return is_usable;
 }
 
 bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out)
 {
-    bool fits = sparkplug ? copy_sparkplug(topic, STR("."), STR("___"), out)
-                          : mqtt_name_join(out, topic, STR(""), STR(""));
+    struct writer w = writer_of(out->text, sizeof out->text);
 
-    for (size_t i = 0, len = out->len; i < len; i++) {
-        if (out->text[i] == '/')
-            out->text[i] = '.';
-        else if (out->text[i] == '+')
-            out->text[i] = '*';
+    write_key(&w, topic, sparkplug);
+    out->len = (uint8_t)writer_len(&w);
+    return LIKELY(!w.failed) || shorten_topic(topic, sparkplug, out);
+}
+
+/* A stored key may be older than the setting for Sparkplug, so both translations are tried. */
+struct str mqtt_long_key(struct str topic, struct str key)
+{
+    for (unsigned sparkplug = 0; mqtt_key_is_shortened(key) && sparkplug < 2; sparkplug++) {
+        struct str whole = new_key(topic, sparkplug == 1);
+
+        if (long_key_has_short_form(whole, key))
+            return whole;
+        str_free(whole);
     }
-    return fits;
+    return str_of(NULL, 0);
 }
 
 HOT bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out)
@@ -93,7 +137,9 @@ HOT bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out
     }
     if (UNLIKELY(sparkplug)) {
         struct mqtt_name plain = *out;
-        (void)copy_sparkplug(mqtt_name_str(&plain), STR("___"), STR("."), out);
+        struct writer w = writer_of(out->text, sizeof out->text);
+        copy_sparkplug(&w, mqtt_name_str(&plain), STR("___"), STR("."));
+        out->len = (uint8_t)writer_len(&w);
     }
     return is_plain || mqtt_is_text(mqtt_name_str(out));
 }

@@ -4,6 +4,7 @@
 #define TOKKI_MQTT_TOPIC_H
 
 #include "base/str.h"
+#include "core/long_key.h"
 #include "core/mqtt_names.h"
 
 /* The translation is RabbitMQ's: '/' becomes '.', and '+' becomes '*'. A dot in a topic stays a dot, so for routing it
@@ -28,15 +29,24 @@ bool mqtt_topic_is_valid(struct str topic);
 /* Of "$share/group/filter" the filter; empty when the group is invalid. */
 struct str mqtt_shared_filter(struct str shared);
 
-/* For topics and filters. False: the key would be too long. */
+/* For topics and filters. A long key comes in its short form (core/long_key.h). False: it has too many levels. */
 MUST_CHECK bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out);
+/* Is this key of a topic or filter a short form? */
+static inline bool mqtt_key_is_shortened(struct str key)
+{
+    return UNLIKELY(key.len >= SHORT_FORM_MIN) && memchr(key.data, '/', key.len);
+}
+
+/* Returns the whole key of a topic whose `key` is a short form, on the heap. For other topics it has no data. */
+MUST_CHECK struct str mqtt_long_key(struct str topic, struct str key);
 /* False: `key` (at most 255 bytes) is not text. */
 MUST_CHECK bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out);
 
 /* Does the topic's key translate back to the topic? */
 static inline bool mqtt_key_keeps_topic(struct str topic)
 {
-    return !memchr(topic.data, '.', topic.len) && !memchr(topic.data, '+', topic.len);
+    return topic.len <= UINT8_MAX && !memchr(topic.data, '.', topic.len) &&
+           !memchr(topic.data, '+', topic.len);
 }
 
 /* A leading wildcard does not match such a topic or key. As in RabbitMQ, it matches the others that begin with '$'. */

@@ -122,9 +122,14 @@ int mqtt_yield(struct mqtt_conn *conn);
 /* May the user publish (PERMISSION_WRITE) or subscribe (PERMISSION_READ) with `key`? 0, ERR_AGAIN or ERR_REFUSED. */
 MUST_CHECK int mqtt_check_topic(struct mqtt_conn *conn, enum permission what, struct str key,
                                 struct refusal *refusal);
+/* The same for publishing to a topic whose `key` may be a short form. */
+MUST_CHECK int mqtt_check_publish(struct mqtt_conn *conn, struct str topic, struct str key,
+                                  struct refusal *refusal);
 /* The same of a queue, with the refusal in the request. */
 MUST_CHECK int mqtt_check_queue(struct mqtt_conn *conn, enum permission what, struct str name);
 enum mqtt_reason mqtt_reason_of(const struct refusal *refusal);
+
+#define MQTT_LONG_TOPIC_TOO_EARLY "a topic above 255 bytes needs all nodes of the cluster upgraded"
 
 /* ---- handlers, each in the file of its name ---- */
 

@@ -104,7 +104,7 @@ static int prepare_will(struct mqtt_conn *conn, const struct mqtt_connect *conne
         return 0;
     if ((fault = mqtt_check_message(conn, &connect->will, &key)))
         return mqtt_fail_for(conn, fault);
-    rc = mqtt_check_topic(conn, PERMISSION_WRITE, mqtt_name_str(&key), &refusal);
+    rc = mqtt_check_publish(conn, connect->will.topic, mqtt_name_str(&key), &refusal);
     if (rc == 0)
         conn->request->will = mqtt_message_pack(&connect->will);
     if (conn->request->will.len + conn->client_id.len > SESSION_WILL_MAX)

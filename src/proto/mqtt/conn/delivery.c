@@ -12,6 +12,11 @@
 
 /* ---- subscriptions ---- */
 
+static struct str whole_key(const struct mqtt_delivery *delivery)
+{
+    return long_key_whole(message_routing_key(delivery->message), delivery->props.hidden);
+}
+
 static bool is_own(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
 {
     return str_equals(delivery->marks.publisher, conn->session_key);
@@ -53,7 +58,7 @@ static bool merge_options(const struct mqtt_conn *conn, const struct mqtt_delive
 {
     struct match match = {.conn = conn, .delivery = delivery, .options = options};
 
-    mqtt_filters_match(&conn->filters, message_routing_key(delivery->message), merge_one, &match);
+    mqtt_filters_match(&conn->filters, whole_key(delivery), merge_one, &match);
     return match.is_found;
 }
 
@@ -151,7 +156,7 @@ static void put_subscription_ids(const struct mqtt_conn *conn, const struct mqtt
         mqtt_property_put_number(w, MQTT_SUBSCRIPTION_ID, delivery->source->options.id);
     if (delivery->source->is_shared || conn->filters.with_id == 0)
         return;
-    mqtt_filters_match(&conn->filters, message_routing_key(delivery->message), put_subscription_id,
+    mqtt_filters_match(&conn->filters, whole_key(delivery), put_subscription_id,
                        &(struct match){.conn = conn, .delivery = delivery, .ids = w});
 }
 

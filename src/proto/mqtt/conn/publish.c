@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "broker/commit/late_publish.h"
+#include "broker/state/hidden_headers.h"
 #include "proto/mqtt/store/message.h"
 
 /* ---- checks ---- */
@@ -31,7 +32,10 @@ const struct mqtt_fault *mqtt_check_message(const struct mqtt_conn *conn,
     if (!mqtt_topic_is_valid(message->topic))
         return MQTT_FAULT(MQTT_BAD_TOPIC, "the topic is empty, has a wildcard or is not UTF-8");
     if (!mqtt_topic_to_key(message->topic, conn->shard->settings->sparkplug, key))
-        return MQTT_FAULT(MQTT_BAD_TOPIC, "the topic is longer than 255 bytes");
+        return MQTT_FAULT(MQTT_BAD_TOPIC, "the topic has more than 256 levels");
+    if (mqtt_key_is_shortened(mqtt_name_str(key)) &&
+        !hidden_headers_allow(conn->client.broker->node))
+        return MQTT_FAULT(MQTT_BAD_TOPIC, MQTT_LONG_TOPIC_TOO_EARLY);
     if (message->properties.len > MQTT_PROPERTIES_MAX)
         return MQTT_FAULT(MQTT_TOO_LARGE, "the properties are larger than 32 KiB");
     if (message->payload.len > node_limits(conn->client.broker->node)->message_max_bytes)
@@ -75,7 +79,7 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
 static int prepare(struct mqtt_conn *conn, const struct mqtt_message *message, struct str key,
                    struct refusal *refusal)
 {
-    int rc = mqtt_check_topic(conn, PERMISSION_WRITE, key, refusal);
+    int rc = mqtt_check_publish(conn, message->topic, key, refusal);
 
     if (rc == 0 && message->retain && !conn->has_retained && conn->shard->settings->keeps_retained)
         rc = retain(conn, message, key, refusal);

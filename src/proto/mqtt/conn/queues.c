@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/queues.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
@@ -182,6 +183,11 @@ static const struct binding *walk_next(struct binding_walk *walk)
     return binding;
 }
 
+static struct str key_of(const struct binding *binding)
+{
+    return long_key_whole(binding->routing_key, binding->arguments);
+}
+
 static struct mqtt_options options_of(const struct binding *binding, enum mqtt_queue kind)
 {
     struct mqtt_options options = mqtt_options_read(binding->arguments);
@@ -198,7 +204,7 @@ void mqtt_bindings_load(struct mqtt_conn *conn)
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++)
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));)
-            mqtt_filters_append(&conn->filters, binding->routing_key, options_of(binding, kind));
+            mqtt_filters_append(&conn->filters, key_of(binding), options_of(binding, kind));
     mqtt_filters_sort(&conn->filters);
 }
 
@@ -221,7 +227,7 @@ int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
         while (rc == 0 && (binding = walk_next(&walk))) {
             if (seen++ < request->checked_bindings)
                 continue;
-            rc = mqtt_check_topic(conn, PERMISSION_READ, binding->routing_key, &request->refusal);
+            rc = mqtt_check_topic(conn, PERMISSION_READ, key_of(binding), &request->refusal);
             request->checked_bindings += rc == 0;
         }
     }
@@ -237,26 +243,33 @@ static int start_bind(struct mqtt_conn *conn, struct bind *request)
     return ERR_AGAIN;
 }
 
-/* The queue tells QoS 0 and 1, so most bindings need no arguments. */
-static struct str arguments_for(const struct mqtt_options *options, uint8_t room[MQTT_OPTIONS_ROOM])
+/* The queue tells QoS 0 and 1, so most bindings need no arguments. The caller frees the result. */
+static struct str new_arguments(struct str key, const struct mqtt_options *options)
 {
-    struct writer w = writer_of(room, MQTT_OPTIONS_ROOM);
+    size_t room = MQTT_OPTIONS_ROOM + LONG_KEY_FIELD_BYTES + key.len;
+    struct writer w = writer_of(mem_alloc(room), room);
 
     if (options->qos == 2 ||
         !mqtt_options_equal(*options, (struct mqtt_options){.qos = options->qos}))
         mqtt_options_write(&w, options);
+    if (key.len > UINT8_MAX)
+        table_put_longstr(&w, LONG_KEY_FIELD, key);
     return writer_text(&w);
 }
 
 static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
 {
-    uint8_t room[MQTT_OPTIONS_ROOM];
-    struct bind request = {.routing_key = key, .arguments = arguments_for(options, room)};
+    char room[UINT8_MAX];
+    struct bind request = {.routing_key = long_key_shorten(key, room),
+                           .arguments = new_arguments(key, options)};
     struct mqtt_name name;
+    int rc;
 
     request.destination = mqtt_queue_name(conn->session_key, conn->session->record.variant,
                                           mqtt_queue_for(options->qos), &name);
-    return start_bind(conn, &request);
+    rc = start_bind(conn, &request);
+    str_free(request.arguments);
+    return rc;
 }
 
 /* What a session has bound with one key. */
@@ -270,9 +283,13 @@ static const struct binding *find_own(const struct mqtt_conn *conn, const struct
                                       struct str key, const struct mqtt_options *options)
 {
     const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(options->qos));
-    uint8_t room[MQTT_OPTIONS_ROOM];
+    struct str arguments = new_arguments(key, options);
+    char room[UINT8_MAX];
+    const struct binding *binding =
+        queue ? binding_find(exchange, queue, long_key_shorten(key, room), arguments) : NULL;
 
-    return queue ? binding_find(exchange, queue, key, arguments_for(options, room)) : NULL;
+    str_free(arguments);
+    return binding;
 }
 
 /* Finds the bindings that the connection expects. Returns false unless the exchange confirms that there are no others:
@@ -307,7 +324,7 @@ static struct bound search_bound(const struct mqtt_conn *conn, struct str key,
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));) {
-            if (!str_equals(binding->routing_key, key))
+            if (!str_equals(key_of(binding), key))
                 continue;
             if (wanted && mqtt_options_equal(*wanted, options_of(binding, kind)))
                 bound.has_wanted = true;
@@ -330,7 +347,7 @@ int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, const struct mqtt_
     if (!bound.stale)
         return 0;
     return start_bind(conn, &(struct bind){.destination = bound.stale->destination,
-                                           .routing_key = key,
+                                           .routing_key = bound.stale->routing_key,
                                            .arguments = bound.stale->arguments,
                                            .is_unbind = true});
 }

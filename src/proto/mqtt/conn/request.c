@@ -75,6 +75,16 @@ int mqtt_check_topic(struct mqtt_conn *conn, enum permission what, struct str ke
                                                                      : ask_or_refuse(conn, refusal);
 }
 
+int mqtt_check_publish(struct mqtt_conn *conn, struct str topic, struct str key,
+                       struct refusal *refusal)
+{
+    struct str long_key = mqtt_long_key(topic, key);
+    int rc = mqtt_check_topic(conn, PERMISSION_WRITE, long_key.data ? long_key : key, refusal);
+
+    str_free(long_key);
+    return rc;
+}
+
 int mqtt_check_queue(struct mqtt_conn *conn, enum permission what, struct str name)
 {
     struct refusal *refusal = &conn->request->refusal;

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/state/hidden_headers.h"
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/conn/sys.h"
@@ -24,7 +25,8 @@
 struct wish {
     struct str filter;
     struct mqtt_options options;
-    struct str key;
+    struct str key;      /* whole: one of the next two */
+    struct str long_key; /* heap; it has no data for a filter of the usual length */
     struct mqtt_name key_text;
     bool is_shared;
 };
@@ -104,6 +106,15 @@ static int find_retained(struct mqtt_conn *conn, const struct wish *wish)
     return 0;
 }
 
+static bool matches_topic(const struct wish *wish, struct str topic, struct str key)
+{
+    struct str long_key = mqtt_long_key(topic, key);
+    bool matches = mqtt_key_matches(wish->key, long_key.data ? long_key : key);
+
+    str_free(long_key);
+    return matches;
+}
+
 /* Returns its size. */
 static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
                           const struct queue_ref *queue, struct str key)
@@ -112,7 +123,7 @@ static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
     struct str packed = retained_get(conn->client.broker, conn->channel.vhost, key, &ttl_ms);
     struct mqtt_message message;
 
-    if (mqtt_message_unpack(packed, &message) && mqtt_key_matches(wish->key, key)) {
+    if (mqtt_message_unpack(packed, &message) && matches_topic(wish, message.topic, key)) {
         struct message image = mqtt_message_image(conn->shard, &message, key,
                                                   &(struct mqtt_marks){.retained_for = wish->key});
         image.expires_ms = ttl_ms > 0 ? conn->client.broker->shard->now_ms + ttl_ms : 0;
@@ -256,7 +267,10 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
     if (!mqtt_topic_to_key(filter, conn->shard->settings->sparkplug, &out->key_text) ||
         (out->is_shared && !mqtt_share_queue_name(out->filter, &queue)))
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "the topic filter is too long");
-    out->key = mqtt_name_str(&out->key_text);
+    out->long_key = mqtt_long_key(filter, mqtt_name_str(&out->key_text));
+    if (out->long_key.data && !hidden_headers_allow(conn->client.broker->node))
+        return refuse(refusal, REFUSAL_SYNTAX_ERROR, MQTT_LONG_TOPIC_TOO_EARLY);
+    out->key = out->long_key.data ? out->long_key : mqtt_name_str(&out->key_text);
     return 0;
 }
 
@@ -349,13 +363,16 @@ static int begin(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 int mqtt_on_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
     struct cursor in = cursor_of_str(packet->body);
-    struct wish wish;
+    struct wish wish = {0};
+    bool must_wait;
 
     if (!conn->request)
         return begin(conn, packet);
     cursor_bytes(&in, packet->body.len - conn->request->packet.filters.len);
-    if (read_wish(conn, &in, packet->type, &wish) == 0 &&
-        take_steps(conn, packet->type, &wish) == ERR_AGAIN)
+    must_wait = read_wish(conn, &in, packet->type, &wish) == 0 &&
+                take_steps(conn, packet->type, &wish) == ERR_AGAIN;
+    str_free(wish.long_key);
+    if (must_wait)
         return ERR_AGAIN;
     if (conn->client.state != CLIENT_OPEN)
         return ERR_REFUSED;

@@ -38,9 +38,13 @@ static int check(const struct mqtt_session *session, struct refusal *refusal)
     rc = check_permission(by, session->vhost, PERMISSION_WRITE, "exchange", shard->exchange,
                           refusal);
     if (rc == 0 && exchange && mqtt_message_unpack(session->record.will, &will) &&
-        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key))
-        rc = check_topic(by, session->vhost, PERMISSION_WRITE, exchange, mqtt_name_str(&key),
-                         refusal);
+        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key)) {
+        struct str long_key = mqtt_long_key(will.topic, mqtt_name_str(&key));
+
+        rc = check_topic(by, session->vhost, PERMISSION_WRITE, exchange,
+                         long_key.data ? long_key : mqtt_name_str(&key), refusal);
+        str_free(long_key);
+    }
     identity_fini(&user);
     return rc;
 }

@@ -108,11 +108,14 @@ void mqtt_filters_fini(struct mqtt_filters *filters)
  *
  * The search builds the filters that could match, level by level, and leaves a path with which no key begins. */
 
+/* A path is longer than the key by a '*' for each empty level, and by ".#". */
+#define PATH_EXTRA_BYTES (LONG_KEY_WORDS_MAX + 2U)
+
 struct search {
     const struct mqtt_filters *filters;
     mqtt_filter_visit *visit;
     void *context;
-    char path[2 * UINT8_MAX + 1]; /* the beginning of a key, a dot, a level */
+    char *path; /* the beginning of a key, a dot, a level */
 };
 
 static void search_from(struct search *search, size_t len, struct str rest);
@@ -154,7 +157,12 @@ static void search_from(struct search *search, size_t len, struct str rest)
 void mqtt_filters_match(const struct mqtt_filters *filters, struct str key,
                         mqtt_filter_visit *visit, void *context)
 {
-    search_from(&(struct search){.filters = filters, .visit = visit, .context = context}, 0, key);
+    char stack[UINT8_MAX + PATH_EXTRA_BYTES];
+    char *path = key.len <= UINT8_MAX ? stack : mem_alloc(key.len + PATH_EXTRA_BYTES);
+
+    search_from(&(struct search){filters, visit, context, path}, 0, key);
+    if (path != stack)
+        mem_free(path);
     for (uint32_t i = 0; filters->with_inner_hash > 0 && i < filters->count; i++)
         if (filters->all[i].has_inner_hash && mqtt_key_matches(filters->all[i].key, key))
             visit(context, &filters->all[i]);

@@ -23,7 +23,11 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
 {
     struct message_draft draft = {
         .exchange = shard->exchange, .routing_key = key, .body = message->payload};
-    size_t room = mqtt_map_to_amqp_room(message) + marks->client_id.len;
+    struct str long_key =
+        mqtt_key_is_shortened(key) ? mqtt_long_key(message->topic, key) : str_of(NULL, 0);
+    /* A long key comes with its topic, which is no longer. */
+    size_t room = mqtt_map_to_amqp_room(message) + marks->client_id.len + marks->retained_for.len +
+                  2 * long_key.len;
     uint8_t stack[STACK_BYTES];
     uint8_t *bytes = 2 * room <= sizeof stack ? stack : mem_alloc(2 * room);
     struct writer values = writer_of(bytes, room);
@@ -36,6 +40,7 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
         marks->qos2_token = ++shard->last_token | TOKEN_BEGINS_BATCH;
     if (!mqtt_key_keeps_topic(message->topic))
         marks->topic = message->topic;
+    marks->long_key = long_key;
     mqtt_map_to_amqp(message, marks, &values, &props);
     if (props.hidden.len > 0)
         choose_form(shard->broker->node, &props);
@@ -49,6 +54,8 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
     image = image_new(shard->broker->shard, &shard->broker->queues.descriptors, &draft);
     if (message->qos > 0)
         image.flags |= MESSAGE_PERSISTENT;
+    if (UNLIKELY(long_key.data != NULL))
+        str_free(long_key);
     if (bytes != stack)
         mem_free(bytes);
     return image;

@@ -278,14 +278,26 @@ static void count_change(struct retained_index *index, struct node *node, const 
     share_recount_kind(share_of(node, vhost), SHARE_RETAINED, bytes_before, index->bytes);
 }
 
+/* The head has room for any topic and its properties. The result is that of mqtt_long_key. */
+static struct str long_key_of(const struct piece *head, struct str key)
+{
+    struct mqtt_message message;
+
+    return mqtt_message_unpack(head->data, &message) ? mqtt_long_key(message.topic, key)
+                                                     : str_of(NULL, 0);
+}
+
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key)
 {
     const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
     uint64_t bytes_before = index->bytes;
-    const struct retained_facts old = retained_index_set(index, vhost, key, &head.facts);
+    struct str long_key = long_key_of(&head, key);
+    const struct retained_facts old =
+        retained_index_set(index, vhost, long_key.data ? long_key : key, &head.facts);
     char text[PIECE_NAME_MAX];
 
+    str_free(long_key);
     count_change(index, here->node, vhost, bytes_before);
     if (here->follows_others || old.version == head.facts.version)
         return;

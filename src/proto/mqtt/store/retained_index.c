@@ -14,8 +14,16 @@ struct level {
     struct list sibling;
     struct list children;
     struct retained_facts facts;
-    uint32_t pins; /* searches that go on here */
+    struct short_form *short_form; /* while it has the message of a long key */
+    uint32_t pins;                 /* searches that go on here */
     char name[];
+};
+
+/* It stands among the levels, with the vhost as its owner. Freed by: the end of its level's message. */
+struct short_form {
+    struct hamt_item item;
+    struct level *level;
+    char key[UINT8_MAX];
 };
 
 static struct level *level_at(struct list *link)
@@ -58,12 +66,54 @@ static struct level *ensure_level(struct retained_index *index, const struct vho
     return level;
 }
 
+static void add_short_form(struct retained_index *index, struct level *level, struct str long_key)
+{
+    struct short_form *form = mem_alloc_zero(sizeof *form);
+    struct str key = long_key_shorten(long_key, form->key);
+
+    form->item = (struct hamt_item){hash_of(index, level->vhost, key), key};
+    form->level = level;
+    level->short_form = form;
+    hamt_put(&index->levels, &index->edit, &form->item);
+    index->bytes += sizeof *form;
+}
+
+static void remove_short_form(struct retained_index *index, struct level *level)
+{
+    struct short_form *form = level->short_form;
+
+    index->bytes -= sizeof *form;
+    hamt_remove(&index->levels, &index->edit, form->item.hash, form->item.key);
+    mem_free(form);
+    level->short_form = NULL;
+}
+
+static struct level *ensure_key(struct retained_index *index, const struct vhost *vhost,
+                                struct str key)
+{
+    const struct hamt_item *form = mqtt_key_is_shortened(key)
+                                       ? hamt_find(&index->levels, hash_of(index, vhost, key), key)
+                                       : NULL;
+    struct level *level;
+
+    if (form)
+        return CONTAINER_OF(form, const struct short_form, item)->level;
+    level = ensure_level(index, vhost, NULL, STR(""));
+    for (struct str rest = key; rest.data;)
+        level = ensure_level(index, vhost, level, mqtt_key_next_level(&rest));
+    if (key.len > UINT8_MAX && !level->short_form)
+        add_short_form(index, level, key);
+    return level;
+}
+
 static void set_facts(struct retained_index *index, struct level *level,
                       const struct retained_facts *facts)
 {
     index->count += (uint64_t)((facts->size_bytes > 0) - (level->facts.size_bytes > 0));
     index->bytes += facts->size_bytes - level->facts.size_bytes;
     level->facts = *facts;
+    if (level->short_form && facts->size_bytes == 0)
+        remove_short_form(index, level);
 }
 
 static void remove_level(struct retained_index *index, struct level *level)
@@ -92,12 +142,9 @@ static void remove_unused(struct retained_index *index, struct level *level)
 struct retained_facts retained_index_set(struct retained_index *index, const struct vhost *vhost,
                                          struct str key, const struct retained_facts *facts)
 {
-    struct level *level = ensure_level(index, vhost, NULL, STR(""));
-    struct retained_facts before;
+    struct level *level = ensure_key(index, vhost, key);
+    struct retained_facts before = level->facts;
 
-    while (key.data)
-        level = ensure_level(index, vhost, level, mqtt_key_next_level(&key));
-    before = level->facts;
     set_facts(index, level, facts);
     remove_unused(index, level);
     return before;
@@ -179,6 +226,10 @@ static void visit_level(const struct level *level, retained_visit *visit, void *
     char path[UINT8_MAX + 1]; /* filled from its end: each level with a dot before it */
     size_t start = sizeof path;
 
+    if (level->short_form) {
+        visit(context, level->short_form->item.key, &level->facts);
+        return;
+    }
     for (const struct level *at = level; at->parent; at = at->parent) {
         start -= at->item.key.len;
         memcpy(path + start, at->name, at->item.key.len);

@@ -44,7 +44,7 @@ typedef void retained_visit(void *context, struct str key, const struct retained
 void retained_index_init(struct retained_index *index, uint64_t seed);
 void retained_index_fini(struct retained_index *index);
 
-/* Returns what the key had before. */
+/* Returns what the key had before. A long key is added whole, but is visited, and may be removed, in its short form. */
 struct retained_facts retained_index_set(struct retained_index *index, const struct vhost *vhost,
                                          struct str key, const struct retained_facts *facts);
 /* Visit the keys that match the pattern, for at most `steps` levels. A leading '$' is not special here.
