@@ -18,7 +18,7 @@
 /* It may still look as if it waited for a retry. */
 static void restore_one(struct lane *lane, uint64_t position, uint32_t mark)
 {
-    bool is_over_limit = mark == RETURNS_TOO_MANY &&
+    bool is_over_limit = !is_mark_of_rejected(mark) &&
                          lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
 
     if (entries_next_live(&lane->entries, position) != position ||
@@ -27,7 +27,7 @@ static void restore_one(struct lane *lane, uint64_t position, uint32_t mark)
     lane_release_range(lane, position, position + 1);
     if (lane_take_ready(lane, position))
         lane_note_dead(lane, position, 1,
-                       mark == RETURNS_REJECTED ? DEATH_REJECTED : DEATH_DELIVERY_LIMIT);
+                       is_mark_of_rejected(mark) ? DEATH_REJECTED : DEATH_DELIVERY_LIMIT);
 }
 
 static void restore_lane(struct lane *lane)

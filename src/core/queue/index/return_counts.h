@@ -12,7 +12,7 @@ struct returned_chunk {
     uint32_t *returns;       /* heap: one for each position of the chunk */
     struct str *annotations; /* likewise, or NULL (annotations.h) */
     uint32_t *
-        failures; /* likewise, or NULL: the failed deliveries of dead messages, which are not stored */
+        failures; /* likewise, or NULL: the failed deliveries of dead messages, which only a mark stores */
 };
 
 /* Sorted by number. NULL is an empty table. Owner: the entries, or the model of a queue that is recovered. Freed by:
@@ -29,7 +29,24 @@ struct return_counts {
 /* In place of a count: the message is a dead letter that must arrive (dead.h). */
 #define RETURNS_REJECTED (UINT32_MAX - 1)
 #define RETURNS_TOO_MANY UINT32_MAX
-#define RETURNS_MAX (UINT32_MAX - 2)
+/* From storage format 9 on, each failed delivery of the dead letter lowers either mark by 2. */
+#define MARKED_FAILURES_MAX 32766U
+#define RETURNS_MAX (RETURNS_REJECTED - 2 * MARKED_FAILURES_MAX - 1)
+
+static inline uint32_t mark_with_failures(uint32_t mark, uint32_t failures)
+{
+    return mark - 2 * MIN(failures, MARKED_FAILURES_MAX);
+}
+
+static inline uint32_t failures_of_mark(uint32_t mark)
+{
+    return (RETURNS_TOO_MANY - mark) / 2;
+}
+
+static inline bool is_mark_of_rejected(uint32_t returns)
+{
+    return returns > RETURNS_MAX && returns % 2 == RETURNS_REJECTED % 2;
+}
 
 /* Has message `i` of the chunk a count or annotations? */
 static inline bool returned_chunk_has(const struct returned_chunk *chunk, uint32_t i)

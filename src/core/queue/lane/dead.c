@@ -90,7 +90,7 @@ static COLD void mark_dead(struct lane *lane, uint64_t first, uint64_t count,
     for (uint64_t position = first; position < first + count; position++)
         if (return_counts_get(lane->entries.returns, position) <= RETURNS_MAX &&
             entries_next_live(&lane->entries, position) == position)
-            lane_set_returns(lane, position, mark);
+            lane_set_returns(lane, position, lane_mark_of_dead(lane, position, mark));
 }
 
 /* A node that stops publishes no more dead letters. Without the mark, a message that is unacknowledged at each stop would

@@ -92,7 +92,7 @@ static uint32_t stored_failures(const struct lane *lane, uint64_t position)
 {
     struct returns count = lane_read_returns(lane, position);
 
-    return count.all <= RETURNS_MAX ? count.all - count.releases : 0;
+    return count.all <= RETURNS_MAX ? count.all - count.releases : failures_of_mark(count.all);
 }
 
 void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed)
@@ -101,6 +101,9 @@ void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed)
 
     if (!letters_tell_failures(lane) || entries_next_live(entries, position) != position)
         return;
+    if (return_counts_get(entries->returns, position) > RETURNS_MAX &&
+        stored_failures(lane, position) > 0)
+        return; /* It died before a restart or a failover, and its mark has counted that delivery. */
     lane->host->store.returns_bytes -= return_counts_bytes(entries->returns);
     entries->returns = return_counts_set_failures(entries->returns, position,
                                                   stored_failures(lane, position) + has_failed);
@@ -113,6 +116,32 @@ uint32_t lane_failures_of_dead(const struct lane *lane, uint64_t position)
         return 0;
     return MAX(return_counts_failures(lane->entries.returns, position),
                stored_failures(lane, position));
+}
+
+/* Such a mark needs the same release as the hidden header that carries the number on. */
+static uint32_t mark_if_allowed(const struct lane *lane, uint32_t mark, uint32_t failures)
+{
+    const struct queue_host_events *events = lane->host->events;
+
+    return failures > 0 && events->allow_hidden_headers && events->allow_hidden_headers(lane->host)
+               ? mark_with_failures(mark, failures)
+               : mark;
+}
+
+uint32_t lane_mark_of_dead(const struct lane *lane, uint64_t position, uint32_t mark)
+{
+    return mark_if_allowed(lane, mark, lane_failures_of_dead(lane, position));
+}
+
+/* Returns the number to store while a consumer holds the message. */
+static uint32_t returns_in_advance(const struct lane *lane, uint64_t position)
+{
+    uint32_t returns = lane_returns_after(lane, position, QUEUE_SETTLE_FAILED);
+
+    if (returns != RETURNS_TOO_MANY || !letters_tell_failures(lane) ||
+        !lane->queue->settings.effective.dead_letter_exchange.data)
+        return returns;
+    return mark_if_allowed(lane, returns, stored_failures(lane, position) + 1);
 }
 
 /* ---- which deliveries are counted in advance ---- */
@@ -188,7 +217,7 @@ void lane_count_in_advance(struct lane *lane, uint64_t position, const struct me
     note_returned(lane, run, position,
                   LIKELY(!lane->entries.returns && run->count > 0)
                       ? run->returns
-                      : lane_returns_after(lane, position, QUEUE_SETTLE_FAILED));
+                      : returns_in_advance(lane, position));
 }
 
 /* Stores the counts of [first, end) again: in advance if `is_ahead`, else as they are in memory. */
@@ -204,7 +233,7 @@ static void store_again(struct lane *lane, uint64_t first, uint64_t end, bool is
         for (uint32_t i = bits_next(&counted, (uint32_t)(p - base));
              i < ENTRIES_PER_CHUNK && base + i < end; i = bits_next(&counted, i + 1))
             note_returned(lane, &lane->deliveries, base + i,
-                          is_ahead ? lane_returns_after(lane, base + i, QUEUE_SETTLE_FAILED)
+                          is_ahead ? returns_in_advance(lane, base + i)
                                    : return_counts_get(entries->returns, base + i));
     }
     lane_flush_deliveries(lane);
@@ -242,7 +271,7 @@ bool lane_counts_to_store(const struct lane *lane, uint64_t first,
     if (bits_count(&counted) == 0)
         return false;
     for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
-        counts[i] = bits_has(&counted, i) ? lane_returns_after(lane, first + i, QUEUE_SETTLE_FAILED)
+        counts[i] = bits_has(&counted, i) ? returns_in_advance(lane, first + i)
                                           : return_counts_get(lane->entries.returns, first + i);
     return true;
 }

@@ -45,6 +45,8 @@ uint32_t lane_returns_after(const struct lane *lane, uint64_t position, enum que
 void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed);
 /* Returns that number for a dead message, or 0 if the queue's dead letters do not tell it. */
 uint32_t lane_failures_of_dead(const struct lane *lane, uint64_t position);
+/* Returns RETURNS_REJECTED or RETURNS_TOO_MANY with that number in it, so that it outlives a restart or a failover. */
+uint32_t lane_mark_of_dead(const struct lane *lane, uint64_t position, uint32_t mark);
 
 /* The slow part of lane_count_delivery. */
 void lane_count_in_advance(struct lane *lane, uint64_t position, const struct message *message);

@@ -37,7 +37,7 @@ bool queue_copy_is_rejected(const struct queue *queue, uint64_t position)
     struct lane *lane = queue_lane(queue, (uint32_t)(position >> LANE_SHIFT));
     uint64_t p = position & LANE_REST;
 
-    return return_counts_get(lane->entries.returns, p) == RETURNS_REJECTED &&
+    return is_mark_of_rejected(return_counts_get(lane->entries.returns, p)) &&
            !lane_is_ready(lane, p);
 }
 
