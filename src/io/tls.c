@@ -31,6 +31,10 @@
 /* A read of the socket fetches so much, which may be several records. */
 #define READ_BYTES (64U * 1024U)
 
+/* A connection that waits for revocation lists asks for them so often. */
+#define LISTS_LOOK_MS 20U
+#define IO_NAME "tokkimq"
+
 /* ---- OpenSSL's side of the socket ---- */
 
 static int io_read(BIO *bio, char *buffer, size_t capacity, size_t *taken)
@@ -88,7 +92,7 @@ static long io_control(BIO *bio, int command, long number, void *pointer)
 
 BIO_METHOD *tls_io_new(void)
 {
-    BIO_METHOD *io = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tokkimq");
+    BIO_METHOD *io = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, IO_NAME);
 
     BUG_ON(!io, "OpenSSL makes no BIO method");
     BIO_meth_set_read_ex(io, io_read);
@@ -97,7 +101,18 @@ BIO_METHOD *tls_io_new(void)
     return io;
 }
 
+struct tls_transport *tls_transport_of_connection(const SSL *ssl)
+{
+    BIO *bio = SSL_get_rbio(ssl);
+    return strcmp(BIO_method_name(bio), IO_NAME) == 0 ? BIO_get_data(bio) : NULL;
+}
+
 /* ---- to the socket ---- */
+
+static bool carries_data(const struct tls_transport *self)
+{
+    return SSL_is_init_finished(self->ssl) && self->awaits_lists_since_ms == 0;
+}
 
 static bool has_output(const struct tls_transport *self)
 {
@@ -196,7 +211,7 @@ static ssize_t tls_send(struct transport *transport, int fd, const struct iovec 
     ssize_t taken;
     int rc = flush(self, fd);
 
-    if (rc != 0 || has_output(self) || count == 0 || !SSL_is_init_finished(self->ssl))
+    if (rc != 0 || has_output(self) || count == 0 || !carries_data(self))
         return rc;
     self->out = lend_buffer(transport->stream->shard);
     ERR_clear_error();
@@ -252,6 +267,36 @@ static long shake_hands(struct tls_transport *self)
                                                  : explain(self, rc);
 }
 
+static void look_again(struct timer *timer)
+{
+    struct tls_transport *self = CONTAINER_OF(timer, struct tls_transport, next_look);
+
+    self->may_hold_input = true;
+    stream_resume(self->transport.stream);
+}
+
+/* The stream is paused meanwhile, or its unread input would keep the shard busy. */
+static COLD long await_lists(struct tls_transport *self)
+{
+    struct shard *shard = self->transport.stream->shard;
+    int result = tls_check_downloads(self->ssl, SSL_get0_verified_chain(self->ssl),
+                                     self->awaits_lists_since_ms);
+
+    timer_stop(&shard->timers, &self->next_look);
+    if (result == ERR_AGAIN) {
+        stream_pause(self->transport.stream);
+        timer_start(&shard->timers, &self->next_look, shard->now_ms + LISTS_LOOK_MS);
+        return ERR_AGAIN;
+    }
+    if (result != X509_V_OK) {
+        SSL_set_verify_result(self->ssl, result);
+        tls_tell_failure(self->ssl, self->failure);
+        return -EPROTO;
+    }
+    self->awaits_lists_since_ms = 0;
+    return 0;
+}
+
 /* OpenSSL returns after each record that has nothing for us. */
 static long read_some(struct tls_transport *self, uint8_t *buffer, size_t capacity, size_t *taken)
 {
@@ -280,6 +325,8 @@ static long tls_receive(struct transport *transport, int fd, void *buffer, size_
     ERR_clear_error();
     if (!SSL_is_init_finished(self->ssl))
         rc = shake_hands(self);
+    if (UNLIKELY(self->awaits_lists_since_ms != 0) && rc == 0)
+        rc = await_lists(self);
     while (rc == 0 && total < capacity) {
         size_t n = 0;
         self->is_dry = false;
@@ -325,6 +372,8 @@ static void tls_free(struct transport *transport)
 {
     struct tls_transport *self = CONTAINER_OF(transport, struct tls_transport, transport);
 
+    if (self->awaits_lists_since_ms != 0)
+        timer_stop(&transport->stream->shard->timers, &self->next_look);
     SSL_free(self->ssl);
     drop_output(&self->out);
     mem_free(self);
@@ -357,6 +406,7 @@ static struct transport *transport_new(struct tls_context *context, SSL *ssl, bo
     self->transport.ops = &tls_ops;
     self->ssl = ssl;
     self->is_client = is_client;
+    timer_init(&self->next_look, look_again);
     BIO_set_data(bio, self);
     BIO_set_init(bio, 1);
     SSL_set_bio(self->ssl, bio, bio);
@@ -382,7 +432,7 @@ struct transport *tls_transport_to_server(struct tls_context *context)
 bool tls_is_ready(const struct stream *stream)
 {
     const struct tls_transport *self = tls_transport_of(stream);
-    return !self || SSL_is_init_finished(self->ssl);
+    return !self || carries_data(self);
 }
 
 const struct tls_transport *tls_transport_of(const struct stream *stream)

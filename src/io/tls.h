@@ -26,24 +26,33 @@ enum tls_revocation {
     TLS_REVOCATION_BEST_EFFORT, /* all, but one without a usable list is accepted */
 };
 
+/* Where revocation lists come from. A zeroed struct checks nothing. */
+struct tls_revocations {
+    const char *const *paths; /* files, and directories that "openssl rehash" has prepared */
+    uint32_t count;
+    uint32_t
+        download_ms; /* the time for a download from a distribution point; 0 means that there is none */
+    enum tls_revocation check;
+};
+
 /* What a port offers and demands. Owner: who made it; all strings stay as long as the context. */
 struct tls_settings {
-    const char *certificate_file;   /* with the chain behind it */
-    const char *key_file;           /* NULL: in the certificate's file */
-    const char *password;           /* of the key; NULL: it has none */
-    const char *authorities_file;   /* who may sign the certificates of clients; NULL: nobody */
-    const char *ciphers;            /* up to TLS 1.2, with ':' between; NULL: OpenSSL's */
-    const char *suites;             /* TLS 1.3; likewise */
-    const char *curves;             /* likewise */
-    const char *parameters_file;    /* for Diffie-Hellman; NULL: those that fit the key */
-    const char *revoked_file;       /* revocation lists; NULL: none */
-    uint32_t versions;              /* enum tls_version; 0: 1.2 and 1.3 */
-    uint32_t depth;                 /* authorities between a client's certificate and ours */
-    bool asks_client;               /* for a certificate, which must be good */
-    bool needs_client;              /* and there must be one */
-    bool server_chooses;            /* the cipher, by our order */
-    bool resumes_sessions;          /* without a full handshake */
-    enum tls_revocation revocation; /* with revoked_file */
+    const char *certificate_file; /* with the chain behind it */
+    const char *key_file;         /* NULL: in the certificate's file */
+    const char *password;         /* of the key; NULL: it has none */
+    const char *authorities_file; /* who may sign the certificates of clients; NULL: nobody */
+    const char *ciphers;          /* up to TLS 1.2, with ':' between; NULL: OpenSSL's */
+    const char *suites;           /* TLS 1.3; likewise */
+    const char *curves;           /* likewise */
+    const char *parameters_file;  /* for Diffie-Hellman; NULL: those that fit the key */
+    uint32_t versions;            /* enum tls_version; 0: 1.2 and 1.3 */
+    uint32_t depth;               /* authorities between a client's certificate and ours */
+    bool asks_client;             /* for a certificate, which must be good */
+    bool needs_client;            /* and there must be one */
+    bool server_chooses;          /* the cipher, by our order */
+    bool resumes_sessions;        /* without a full handshake */
+    bool withholds_tickets;       /* Sessions of TLS 1.3 are not resumed. */
+    struct tls_revocations revocations;
 };
 
 /* Certificates and rules of ports, loaded. Any thread. Freed by: tls_context_free, after all transports. */

@@ -83,8 +83,8 @@ int tls_client_equip(const struct tls_client_options *options, const char *host,
     SSL_CTX_set_verify(ssl, options->trusts_anyone ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     if (!options->trusts_anyone)
         rc = use_authorities(options, ssl, error);
-    if (rc == 0 && !options->trusts_anyone && options->revoked_file)
-        rc = tls_use_revocations(ssl, options->revoked_file, options->revocation, error);
+    if (rc == 0 && !options->trusts_anyone)
+        rc = tls_use_revocations(ssl, &options->revocations, error);
     if (rc == 0)
         rc = tls_use_ciphers(ssl, &own, error);
     if (rc == 0 && options->cert_file)
@@ -112,8 +112,8 @@ int tls_client_check(const struct tls_client_options *options, char error[TLS_ER
     struct tls_context *context;
     int rc;
 
-    if (!options->ca_file && !options->cert_file && !options->revoked_file && !options->ciphers &&
-        !options->suites)
+    if (!options->ca_file && !options->cert_file && options->revocations.count == 0 &&
+        !options->ciphers && !options->suites)
         return 0;
     named_files.skips_bundle = true;
     rc = tls_client_context_new(&named_files, NULL, &context, error);

@@ -15,8 +15,7 @@ struct tls_client_options {
     const char *server_name;
     const char *ciphers; /* These two are as in tls_settings. */
     const char *suites;
-    const char *revoked_file; /* NULL means that revocation is not checked. */
-    enum tls_revocation revocation;
+    struct tls_revocations revocations;
     uint32_t versions; /* enum tls_version; 0 means 1.2 and 1.3 */
     uint32_t depth;    /* the most intermediate authorities, if has_depth is set */
     bool has_depth;

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Five files and the two sources of the trust store. */
+/* Four files, the revocation lists, and the two sources of the trust store. */
 #define FILES 7U
 /* Of a client's certificate with its chain. */
 #define CHAIN_BYTES (32 * 1024)
@@ -228,7 +228,9 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
 
     BUG_ON(!ssl, "OpenSSL makes no context");
     ERR_clear_error();
-    use_usual(ssl, settings->resumes_sessions);
+    use_usual(ssl, settings->resumes_sessions && settings->revocations.download_ms == 0);
+    if (settings->withholds_tickets)
+        (void)SSL_CTX_set_num_tickets(ssl, 0);
     tls_guard_resumption(ssl);
     tls_use_versions(ssl, settings->versions);
     rc = tls_use_certificate(ssl, settings, error);
@@ -238,8 +240,8 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
         rc = use_parameters(ssl, settings->parameters_file, error);
     if (rc == 0)
         rc = use_authorities(ssl, settings, error);
-    if (rc == 0 && settings->revoked_file && settings->asks_client)
-        rc = tls_use_revocations(ssl, settings->revoked_file, settings->revocation, error);
+    if (rc == 0 && settings->asks_client)
+        rc = tls_use_revocations(ssl, &settings->revocations, error);
     if (rc == 0 && self->trust_store)
         rc = tls_use_trust_store(ssl, self->trust_store, error);
     if (rc == 0)
@@ -251,24 +253,38 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
 
 /* ---- the context ---- */
 
+static int64_t stamp_of(const char *path)
+{
+    struct stat file;
+
+    if (!path || stat(path, &file) != 0)
+        return 0;
+    if (S_ISDIR(file.st_mode)) /* A file in it may be overwritten in place. */
+        return tls_trust_store_stamp(path);
+    return file.st_mtim.tv_sec * 1000000000 + file.st_mtim.tv_nsec;
+}
+
+static int64_t stamp_of_lists(const struct tls_revocations *lists)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < lists->count; i++)
+        sum += (uint64_t)stamp_of(lists->paths[i]);
+    return (int64_t)(sum & INT64_MAX);
+}
+
 static void read_times(const struct tls_context *self, int64_t times[FILES])
 {
     const struct tls_settings *settings = &self->settings;
     const struct trust_store *store = self->trust_store;
-    const char *const names[FILES - 2] = {settings->certificate_file, settings->key_file,
-                                          settings->authorities_file, settings->parameters_file,
-                                          settings->revoked_file};
+    const char *const names[FILES - 3] = {settings->certificate_file, settings->key_file,
+                                          settings->authorities_file, settings->parameters_file};
 
     times[FILES - 2] = store && store->directory ? tls_trust_store_stamp(store->directory) : 0;
     times[FILES - 1] = store && store->provider ? trust_provider_version(store->provider) : 0;
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        struct stat file;
-        times[i] = names[i] && stat(names[i], &file) == 0
-                       ? file.st_mtim.tv_sec * 1000000000 + file.st_mtim.tv_nsec
-                       : 0;
-        if (times[i] != 0 && S_ISDIR(file.st_mode)) /* A file in it may be overwritten in place. */
-            times[i] = tls_trust_store_stamp(names[i]);
-    }
+    times[FILES - 3] = stamp_of_lists(&settings->revocations);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        times[i] = stamp_of(names[i]);
 }
 
 int tls_context_new(const struct tls_settings *settings, struct tls_context **out,

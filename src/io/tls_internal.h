@@ -3,6 +3,7 @@
 #ifndef TOKKI_IO_TLS_INTERNAL_H
 #define TOKKI_IO_TLS_INTERNAL_H
 
+#include "io/timer.h"
 #include "io/tls.h"
 #include "io/tls_support.h"
 #include "io/transport.h"
@@ -29,13 +30,15 @@ struct tls_transport {
     bool was_short;              /* its last read did not fill the buffer */
     uint64_t greeting_bytes;     /* that it gave; looked at until the handshake is over */
     char failure[TLS_ERROR_MAX]; /* "": none */
+    /* While this is not 0, the peer may be revoked, and no data passes. So the stream does not move to another shard. */
+    uint64_t awaits_lists_since_ms;
+    struct timer next_look;
 };
 
 /* These steps are the same for servers and clients. ERR_USAGE: `error` says which file is wrong. */
 MUST_CHECK int tls_use_certificate(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
 MUST_CHECK int tls_use_ciphers(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
-MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const char *path, enum tls_revocation revocation,
-                                   char *error);
+MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists, char *error);
 void tls_use_versions(SSL_CTX *ssl, uint32_t versions);
 /* Writes "WHAT 'NAME': OpenSSL's reason" and returns ERR_USAGE. */
 int tls_complain(char error[TLS_ERROR_MAX], const char *what, const char *name);
@@ -57,6 +60,18 @@ int64_t tls_trust_store_stamp(const char *directory);
  * it has accepted the chain. */
 void tls_guard_resumption(SSL_CTX *ssl);
 void tls_limit_resumption(X509_STORE_CTX *verification);
+
+/* Makes one verification look its certificates up in the revocation lists (tls_revocation.c). */
+void tls_demand_lists(X509_STORE_CTX *verification, enum tls_revocation revocation);
+
+/* These three are in tls_downloads.c. A function that replaces the verification of a chain calls the second one. */
+void tls_use_downloads(SSL_CTX *ssl, enum tls_revocation revocation, uint32_t timeout_ms);
+bool tls_verify_chain(X509_STORE_CTX *verification);
+/* `chain` is verified. Returns X509_V_OK or OpenSSL's error, and for a transport also ERR_AGAIN. */
+int tls_check_downloads(const SSL *ssl, STACK_OF(X509) * chain, uint64_t since_ms);
+
+/* Returns NULL if a thread of its own serves the connection. */
+struct tls_transport *tls_transport_of_connection(const SSL *ssl);
 
 /* How OpenSSL reads and writes: BIO_set_data takes the struct tls_transport. */
 const BIO_METHOD *tls_context_io(const struct tls_context *context);

@@ -125,17 +125,37 @@ static int judge_best_effort(int has_passed, X509_STORE_CTX *verification)
     return judge_chain(has_passed, verification);
 }
 
-int tls_use_revocations(SSL_CTX *ssl, const char *path, enum tls_revocation revocation, char *error)
+static const struct {
+    unsigned long flags;
+    X509_STORE_CTX_verify_cb judge;
+} checks[] = {
+    [TLS_REVOCATION_CHAIN] = {X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL, judge_chain},
+    [TLS_REVOCATION_PEER] = {X509_V_FLAG_CRL_CHECK, NULL},
+    [TLS_REVOCATION_BEST_EFFORT] = {X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL,
+                                    judge_best_effort},
+};
+
+void tls_demand_lists(X509_STORE_CTX *verification, enum tls_revocation revocation)
+{
+    X509_STORE_CTX_set_flags(verification, checks[revocation].flags);
+    if (checks[revocation].judge)
+        X509_STORE_CTX_set_verify_cb(verification, checks[revocation].judge);
+}
+
+int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists, char *error)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(ssl);
-    bool is_best_effort = revocation == TLS_REVOCATION_BEST_EFFORT;
+    bool may_be_empty =
+        lists->check == TLS_REVOCATION_BEST_EFFORT || lists->download_ms > 0 || lists->count > 1;
 
-    if (!load_lists(store, path, is_best_effort))
-        return tls_complain(error, "cannot use the revocation list", path);
-    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
-    if (revocation == TLS_REVOCATION_PEER)
-        return 0;
-    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK_ALL);
-    X509_STORE_set_verify_cb(store, is_best_effort ? judge_best_effort : judge_chain);
+    for (uint32_t i = 0; i < lists->count; i++)
+        if (!load_lists(store, lists->paths[i], may_be_empty))
+            return tls_complain(error, "cannot use the revocation list", lists->paths[i]);
+    if (lists->download_ms > 0) {
+        tls_use_downloads(ssl, lists->check, lists->download_ms);
+    } else if (lists->count > 0) {
+        (void)X509_STORE_set_flags(store, checks[lists->check].flags);
+        X509_STORE_set_verify_cb(store, checks[lists->check].judge);
+    }
     return 0;
 }

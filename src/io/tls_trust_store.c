@@ -156,7 +156,7 @@ static bool is_accepted(X509_STORE_CTX *verification, STACK_OF(X509) * trusted)
     int error = X509_V_OK;
 
     if (sk_X509_find(trusted, certificate) < 0)
-        return X509_verify_cert(verification) == 1;
+        return tls_verify_chain(verification);
     if (X509_cmp_current_time(X509_get0_notBefore(certificate)) >= 0)
         error = X509_V_ERR_CERT_NOT_YET_VALID;
     else if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)

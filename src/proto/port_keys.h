@@ -9,14 +9,14 @@
 #define SOCKET_ADDRESS "addresses among the options of sockets (name the address with the listener)"
 
 #define TLS_LOG "the levels of the log decide what is logged about TLS"
-#define CRL_DOWNLOADS "downloads of revocation lists (keep them in a directory, or in 'crl_file')"
 
-/* A directory of revocation lists, as rabbitmq.conf and as terms name it. value_features has the kind "http". */
+/* Directories and downloads of revocation lists, as rabbitmq.conf and as terms name them. */
 #define REVOCATION_SOURCES(begin)                                                                  \
     ITEM(begin ".crl_sources.$", rule_crl_source), ITEM(begin ".crl_sources.$.path", rule_text),   \
-        DETAIL(begin ".crl_sources.$.timeout", "a source of the kind http"),                       \
+        ITEM(begin ".crl_sources.$.timeout", rule_count),                                          \
         ITEM(begin ".crl_cache.$.internal.dir", rule_text),                                        \
-        GUARD(begin ".crl_cache*", CRL_DOWNLOADS)
+        ITEM(begin ".crl_cache.$.internal.http", rule_count),                                      \
+        GUARD(begin ".crl_cache*", "this Erlang module for revocation lists (use 'crl_sources')")
 
 /* Every port with TLS has these options. server/settings/tls_options.c reads them. */
 #define TLS_OPTIONS(begin)                                                                         \
@@ -33,12 +33,10 @@
         GUARD(begin ".cacerts*", "certificates in this file"), REVOCATION_SOURCES(begin),          \
         ITEM(begin ".eccs.$", rule_text), ITEM(begin ".supported_groups.$", rule_text),            \
         WARNED(begin ".handshake_timeout", "'ssl_handshake_timeout' is the time for TLS"),         \
-        WARNED(begin ".session_tickets", "'reuse_sessions' turns tickets on and off",              \
-               .agrees = "stateless stateful"),                                                    \
-        TUNING(begin ".middlebox_comp_mode"), TUNING(begin ".padding_check"),                      \
-        TUNING(begin ".beast_mitigation"), TUNING(begin ".max_handshake_size"),                    \
-        TUNING(begin ".psk_identity"), TUNING(begin ".hibernate_after"),                           \
-        TUNING(begin ".honor_ecc_order"),                                                          \
+        ITEM(begin ".session_tickets", rule_text), TUNING(begin ".middlebox_comp_mode"),           \
+        TUNING(begin ".padding_check"), TUNING(begin ".beast_mitigation"),                         \
+        TUNING(begin ".max_handshake_size"), TUNING(begin ".psk_identity"),                        \
+        TUNING(begin ".hibernate_after"), TUNING(begin ".honor_ecc_order"),                        \
         WARNED(begin ".client_renegotiation", "clients may never renegotiate"),                    \
         TUNING(begin ".secure_renegotiate"), TUNING(begin ".bypass_pem_cache"),                    \
         WARNED(begin ".log_alert", TLS_LOG, .agrees = "true"),                                     \

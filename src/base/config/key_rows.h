@@ -26,8 +26,6 @@
 #define GUARD(key, needs, ...) {.name = (key), .effect = KEY_GUARD, .feature = (needs), __VA_ARGS__}
 /* The key has no effect. The start goes on, and a warning has the sentence. */
 #define WARNED(key, sentence, ...) {.name = (key), .effect = KEY_WARNED, .instead = (sentence), __VA_ARGS__}
-/* The key only details a feature that another key turns on, and that one is refused. Alone it means nothing to RabbitMQ either. */
-#define DETAIL(key, feature, ...) WARNED(key, "it counts only with " feature ", which this version does not have", __VA_ARGS__)
 /* No user can notice that the key has no effect. */
 #define TUNING(key, ...) {.name = (key), .effect = KEY_TUNING, __VA_ARGS__}
 

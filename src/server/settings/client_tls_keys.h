@@ -3,7 +3,7 @@
 #ifndef TOKKI_SERVER_CLIENT_TLS_KEYS_H
 #define TOKKI_SERVER_CLIENT_TLS_KEYS_H
 
-#include "base/config/key_rows.h"
+#include "proto/port_keys.h"
 #include "server/settings/value_rules.h"
 
 /* Each server that the broker connects to has these options. tls_options.c reads them.
@@ -18,8 +18,7 @@
         WARNED(begin ".hostname_verification",                                                     \
                "the server's name is checked with its certificate, and wildcards match",           \
                .agrees = "wildcard"),                                                              \
-        ITEM(begin ".crl_cache.$.internal.dir", rule_text),                                        \
-        TUNING(begin ".honor_*", .members = "cipher_order ecc_order"),                             \
+        REVOCATION_SOURCES(begin), TUNING(begin ".honor_*", .members = "cipher_order ecc_order"),  \
         TUNING(begin ".client_renegotiation"), TUNING(begin ".secure_renegotiate"),                \
         TUNING(begin ".reuse_sessions"), ITEM(begin ".ciphers.$", rule_text),                      \
         ITEM(begin ".crl_check", rule_crl_check), ITEM(begin ".crl_file", rule_text),              \

@@ -9,6 +9,9 @@
 #include <openssl/ssl.h>
 #include <stdlib.h>
 
+/* This is RabbitMQ's default time for the download of a revocation list. */
+#define DOWNLOAD_MS 5000U
+
 /* The options of one port or client, as they are read. */
 struct reading {
     struct settings *settings;
@@ -121,47 +124,6 @@ static int complain(const struct reading *reading, const char *name, const char 
     return ERR_USAGE;
 }
 
-/* Our own key names a file. RabbitMQ's keys name a directory, in rabbitmq.conf as a source with any index. */
-static int find_revocations(const struct reading *reading, const char **path, struct lines *errors)
-{
-    const struct config_items *items = &reading->settings->items;
-    char pattern[SETTING_NAME_MAX];
-    char name[SETTING_NAME_MAX];
-
-    (void)snprintf(pattern, sizeof pattern, "%.*s.@(crl_file|crl_sources.*.path|crl_cache.*.dir)",
-                   STR_ARG(reading->begin));
-    for (size_t i = items->count; i-- > 0;) {
-        const struct config_item *item = &items->all[i];
-        if (fnmatch(pattern, setting_name(item->key, name).data, FNM_EXTMATCH) != 0 ||
-            item != setting_item_find(items, setting_name(item->key, name)))
-            continue;
-        if (*path && strcmp(*path, item->value.data) != 0) {
-            config_complain(errors, item->file, item->line,
-                            "'%s' is a second place for lists of revoked certificates; put them "
-                            "all in one directory",
-                            item->key.data);
-            return ERR_USAGE;
-        }
-        *path = item->value.data;
-    }
-    return 0;
-}
-
-/* Without a list, "best_effort" has nothing to check. Any other check would turn every certificate away. */
-static int take_revocation(const struct reading *reading, bool verifies, const char **file,
-                           struct lines *errors)
-{
-    const char *check = text_of(reading, "crl_check");
-
-    *file = NULL;
-    if (check && strcmp(check, "false") != 0 && find_revocations(reading, file, errors) != 0)
-        return ERR_USAGE;
-    if (*file || !verifies || !str_has_word(STR("true peer"), str_from_c(check)))
-        return 0;
-    return complain(reading, "crl_check", "needs the list of revoked certificates in 'crl_file'",
-                    errors);
-}
-
 static enum tls_revocation revocation_of(const struct reading *reading)
 {
     struct str check = str_from_c(text_of(reading, "crl_check"));
@@ -170,6 +132,62 @@ static enum tls_revocation revocation_of(const struct reading *reading)
         return TLS_REVOCATION_PEER;
     return str_equals(check, STR("best_effort")) ? TLS_REVOCATION_BEST_EFFORT
                                                  : TLS_REVOCATION_CHAIN;
+}
+
+/* Is the item in effect, and an option of this port or client that matches the pattern `options`? */
+static bool is_option(const struct reading *reading, const struct config_item *item,
+                      const char *options)
+{
+    char pattern[SETTING_NAME_MAX];
+    char text[SETTING_NAME_MAX];
+    struct str name = setting_name(item->key, text);
+
+    (void)snprintf(pattern, sizeof pattern, "%.*s.@(%s)", STR_ARG(reading->begin), options);
+    return fnmatch(pattern, name.data, FNM_EXTMATCH) == 0 &&
+           item == setting_item_find(&reading->settings->items, name);
+}
+
+/* Our own key names a file. RabbitMQ's keys name directories and downloads, in rabbitmq.conf with any index. */
+static void find_revocations(const struct reading *reading, struct tls_revocations *out)
+{
+    struct config_items *items = &reading->settings->items;
+    const char **paths = arena_take(&items->arena, items->count * sizeof *paths);
+    unsigned long timeout_ms = DOWNLOAD_MS;
+    bool downloads = false;
+
+    for (size_t i = 0; i < items->count; i++) {
+        const struct config_item *item = &items->all[i];
+
+        if (is_option(reading, item, "crl_file|crl_sources.*.path|crl_cache.*.dir"))
+            paths[out->count++] = item->value.data;
+        else if (str_equals(item->value, STR("http")))
+            downloads |= is_option(reading, item, "crl_sources.*");
+        else if (is_option(reading, item, "crl_sources.*.timeout|crl_cache.*.http"))
+            timeout_ms = strtoul(item->value.data, NULL, 10);
+        downloads |= is_option(reading, item, "crl_cache.*.http");
+    }
+    /* RabbitMQ's plugin for OAuth 2 has no key for a source, and always downloads. */
+    downloads |= out->count == 0 && str_starts_with(reading->begin, STR("auth_oauth2."));
+    out->paths = paths;
+    timeout_ms = MIN(timeout_ms, (unsigned long)INT32_MAX);
+    out->download_ms = downloads ? MAX((uint32_t)timeout_ms, 1U) : 0;
+}
+
+/* Without a list, "best_effort" has nothing to check. Any other check would turn every certificate away. */
+static int take_revocation(const struct reading *reading, bool verifies,
+                           struct tls_revocations *out, struct lines *errors)
+{
+    const char *check = text_of(reading, "crl_check");
+
+    *out = (struct tls_revocations){.check = revocation_of(reading)};
+    if (check && strcmp(check, "false") != 0)
+        find_revocations(reading, out);
+    if (out->count > 0 || out->download_ms > 0 || !verifies ||
+        !str_has_word(STR("true peer"), str_from_c(check)))
+        return 0;
+    return complain(reading, "crl_check",
+                    "needs the list of revoked certificates in 'crl_file', or 'crl_sources'",
+                    errors);
 }
 
 static int take(const struct reading *reading, struct tls_settings *out, struct lines *errors)
@@ -195,12 +213,13 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
         .needs_client = is_true(reading, "fail_if_no_peer_cert", false),
         .server_chooses = is_true(reading, "honor_cipher_order", false),
         .resumes_sessions = is_true(reading, "reuse_sessions", true),
-        .revocation = revocation_of(reading),
+        .withholds_tickets =
+            str_equals(str_from_c(text_of(reading, "session_tickets")), STR("disabled")),
     };
     if (out->needs_client && !out->asks_client)
         return complain(reading, "fail_if_no_peer_cert", "needs 'verify = verify_peer'", errors);
     if (take_revocation(reading, out->asks_client || settings_have_trust_store(reading->settings),
-                        &out->revoked_file, errors) != 0)
+                        &out->revocations, errors) != 0)
         return ERR_USAGE;
     return check_versions(reading->begin, join(reading, "versions", false), errors);
 }
@@ -261,9 +280,8 @@ static int take_client(const struct reading *reading, struct tls_client_options 
         .ciphers = join(reading, "ciphers", false),
         .suites = join(reading, "ciphers", true),
         .trusts_anyone = verify && strcmp(verify, "verify_none") == 0,
-        .revocation = revocation_of(reading),
     };
-    if (take_revocation(reading, !out->trusts_anyone, &out->revoked_file, errors) != 0)
+    if (take_revocation(reading, !out->trusts_anyone, &out->revocations, errors) != 0)
         return ERR_USAGE;
     return check_versions(reading->begin, join(reading, "versions", false), errors);
 }
