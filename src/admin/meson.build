@@ -150,6 +150,7 @@ sources += files(
   'request/reach.c',
   'request/relayed_user.c',
   'request/request.c',
+  'request/reverse_dns.c',
   'request/row.c',
   'request/row_order.c',
   'server/admission.c',

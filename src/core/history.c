@@ -11,11 +11,6 @@
 /* With too little memory histories of objects that are idle for so long make room. */
 #define SPARE_TICKS 12U
 
-/* Samples are kept one in `step` ticks up to the age of `reach` ticks. */
-struct grain {
-    uint32_t step;
-    uint32_t reach;
-};
 static const struct grain grains[] = {{1, 121}, {12, 732}, {120, 5880}, {360, 17280}};
 static const uint32_t grain_counts[HISTORY_REACHES] = {1, 2, 4};
 
@@ -73,12 +68,27 @@ static void keep_rows_from(struct history *history, uint32_t first)
 /* ---- thinning out ---- */
 
 /* 0: it is too old to be kept. */
-static uint32_t step_at(enum history_reach reach, uint64_t age)
+static uint32_t step_at(const struct history *history, uint64_t age)
 {
-    for (uint32_t i = 0; i < grain_counts[reach]; i++)
+    const struct sample_retention *more = &history->store->retention[history->reach];
+    uint32_t step = 0;
+
+    for (uint32_t i = 0; step == 0 && i < grain_counts[history->reach]; i++)
         if (age <= grains[i].reach)
-            return grains[i].step;
-    return 0;
+            step = grains[i].step;
+    for (uint32_t i = 0; i < more->count; i++)
+        if (age <= more->grains[i].reach && (step == 0 || more->grains[i].step < step))
+            step = more->grains[i].step;
+    return step;
+}
+
+static uint32_t longest_age(const struct history_store *store, uint32_t reach)
+{
+    uint32_t age = grains[grain_counts[reach] - 1].reach;
+
+    for (uint32_t i = 0; i < store->retention[reach].count; i++)
+        age = MAX(age, store->retention[reach].grains[i].reach);
+    return age;
 }
 
 /* A sample says how it was up to the next one. It is needed when a time that is kept lies in between. */
@@ -86,10 +96,10 @@ static bool is_needed(const struct history *history, uint32_t i, uint64_t now)
 {
     uint64_t tick = row_at(history, i)[0];
     uint64_t next = row_at(history, i + 1)[0];
-    uint64_t step = step_at(history->reach, now - tick);
+    uint64_t step = step_at(history, now - tick);
 
     if (step == 0)
-        return step_at(history->reach, now - next) != 0; /* how it was when the rest began */
+        return step_at(history, now - next) != 0; /* how it was when the rest began */
     return (tick + step - 1) / step * step < next;
 }
 
@@ -136,7 +146,7 @@ bool history_store_expire(struct history_store *store, uint64_t now)
     bool is_full = store->bytes > store->limit_bytes / 8 * 7;
 
     for (uint32_t i = 0; i < HISTORY_REACHES; i++) {
-        uint64_t reach = is_full ? SPARE_TICKS : grains[grain_counts[i] - 1].reach;
+        uint64_t reach = is_full ? SPARE_TICKS : longest_age(store, i);
         struct history *history = CONTAINER_OF(store->histories[i].next, struct history, link);
         if (list_is_empty(&store->histories[i]) || now - history_last_tick(history) <= reach)
             continue;

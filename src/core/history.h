@@ -21,6 +21,20 @@ enum history_reach {
     HISTORY_REACHES,
 };
 
+/* Samples are kept one in `step` ticks up to the age of `reach` ticks. */
+struct grain {
+    uint32_t step;
+    uint32_t reach;
+};
+
+#define RETENTION_GRAINS_MAX 8U
+
+/* What the configuration wants kept beside the usual samples. */
+struct sample_retention {
+    struct grain grains[RETENTION_GRAINS_MAX];
+    uint32_t count;
+};
+
 /* Owner: the object. Thread: its shard. Freed by: history_free. */
 struct history {
     struct history_store *store;
@@ -35,6 +49,7 @@ struct history {
 /* What all histories of a shard take together. Owner: the shard. Thread: its own. */
 struct history_store {
     struct list histories[HISTORY_REACHES]; /* the one that is idle for longest first */
+    struct sample_retention retention[HISTORY_REACHES];
     uint64_t bytes;
     uint64_t limit_bytes; /* above it none grows: each loses its oldest samples instead */
 };

@@ -191,6 +191,16 @@ static void a_history_moves_to_another_store(void **state)
     assert_int_equal(other.bytes, 0);
 }
 
+static void the_configuration_keeps_more(void **state)
+{
+    struct fixture *f = *state;
+
+    f->store.retention[HISTORY_HOUR] = (struct sample_retention){{{.step = 6, .reach = 3000}}, 1};
+    run(f, HISTORY_HOUR, 5000);
+    assert_exact(f, 5000, 6, 2900);
+    assert_false(history_store_expire(&f->store, BEGIN + 7000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -198,6 +208,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_counter_that_begins_anew_was_0, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_new_column_was_0_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_samples_are_thinned_out, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_configuration_keeps_more, set_up, tear_down),
         cmocka_unit_test_setup_teardown(samples_have_an_end, set_up, tear_down),
         cmocka_unit_test_setup_teardown(with_too_little_memory_the_newest_stay, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_object_idle_for_long_keeps_its_last_sample, set_up,

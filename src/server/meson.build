@@ -79,6 +79,7 @@ server_sources += files(
   'settings/server_properties.c',
   'settings/settings_keys.c',
   'settings/sign_on_settings.c',
+  'settings/statistics_settings.c',
   'settings/tls_options.c',
   'settings/user_settings.c',
   'settings/value_rules.c',

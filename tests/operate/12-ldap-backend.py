@@ -66,6 +66,20 @@ def people_log_in():
 
 
 @check
+def requests_are_logged_and_idle_connections_replaced():
+    def own_ports():
+        with open("/proc/net/tcp") as table:
+            return {row[1] for row in map(str.split, table) if row[2:4] == [f"0100007F:{directory.port:04X}", "01"]}
+
+    with Configured(SERVER + PEOPLE + "auth_ldap.log = network_unsafe\nauth_ldap.idle_timeout = 1\n") as broker:
+        broker.enter("gina", "gina's").close()
+        first = own_ports()
+        until(lambda: broker.refuses("gina", "wrong") or first - own_ports(), "the end of the first connection")
+        until(lambda: b"LDAP bind" in broker.log(), "the bind in the log")
+        assert b"gina's" not in broker.log()
+
+
+@check
 def queries_decide():
     terms = """[{rabbitmq_auth_backend_ldap, [
         {group_lookup_base, "GROUPS"},

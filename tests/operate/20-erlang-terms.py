@@ -98,8 +98,9 @@ def an_unknown_option_of_tls_stops_the_start():
 
 @check
 def a_key_whose_absence_shows_is_a_warning():
-    assert "'rabbit.reverse_dns_lookups' has no effect: " in checked("[{rabbit, [{reverse_dns_lookups, true}]}].")
-    assert "Warning" not in checked("[{rabbit, [{reverse_dns_lookups, false}]}].")
+    said = checked("[{rabbit, [{collect_statistics_interval, 9}]}].")
+    assert "'rabbit.collect_statistics_interval' has no effect: " in said
+    assert "Warning" not in checked("[{rabbit, [{collect_statistics_interval, 5000}]}].")
 
 
 main()

@@ -51,4 +51,12 @@ def pairs_are_counted_and_end_with_their_objects():
         eq(api.get("/overview")["rates_mode"], "detailed")
 
 
+@check
+def per_object_metrics_by_default_have_pairs():
+    with Configured("prometheus.return_per_object_metrics = true", plugins="[rabbitmq_prometheus].") as broker:
+        ch = connect(port=broker.port).channel()
+        ch.publish("amq.direct", "nowhere")
+        until(lambda: series(broker, "channel_messages_published") == [("amq.direct", 1)])
+
+
 main()

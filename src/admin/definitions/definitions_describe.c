@@ -7,6 +7,7 @@
 #include "admin/json/source_ranges.h"
 #include "auth/user/user.h"
 #include "base/mem.h"
+#include "broker/state/product.h"
 #include "core/table.h"
 #include "links/run/component.h"
 
@@ -380,8 +381,9 @@ static json_t *new_document(const struct node *node, const char *const *keys, si
 {
     const char *version = node_compatibility(node)->version;
     json_t *document =
-        json_pack("{s:s, s:s, s:s, s:s}", "rabbit_version", version, "rabbitmq_version", version,
-                  "product_name", "TokkiMQ", "product_version", TOKKIMQ_VERSION);
+        json_pack("{s:s, s:s, s:o, s:o}", "rabbit_version", version, "rabbitmq_version", version,
+                  "product_name", json_of_text(product_name(node)), "product_version",
+                  json_of_text(product_version(node)));
 
     for (size_t i = 0; i < count; i++)
         json_object_set_new(document, keys[i], json_array());

@@ -729,12 +729,15 @@ int http_port_open_tools(const struct http_events *events, const char *data_dir,
 /* The library does not accept by itself, because it would use up the node's reserve of descriptors. */
 static int start_daemon(struct http_port *self, uint64_t clients_max)
 {
+    size_t memory_bytes = MAX(keep_alive_memory_bytes(&self->keep_alive),
+                              keep_alive_memory_bytes(&self->tls_keep_alive));
+
     self->connections.max = (unsigned)MIN(self->connections.max, clients_max);
     errno = 0;
-    self->daemon = MHD_start_daemon(DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
-                                    on_request, self, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-                                    self->connections.max_per_address + REFUSED_CLIENTS_MAX,
-                                    DAEMON_OPTIONS(self), MHD_OPTION_END);
+    self->daemon = MHD_start_daemon(
+        DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL, on_request, self,
+        MHD_OPTION_PER_IP_CONNECTION_LIMIT, self->connections.max_per_address + REFUSED_CLIENTS_MAX,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, memory_bytes, DAEMON_OPTIONS(self), MHD_OPTION_END);
     if (self->daemon)
         return 0;
     return errno ? -errno : -EIO;

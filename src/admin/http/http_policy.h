@@ -34,9 +34,10 @@ struct http_policy {
     bool hides_methods;       /* a 405 has no Allow header */
     bool guards_reference;    /* the list of operations needs a login */
     bool locks_operator_policies;
-    bool locks_replicas;   /* the members of quorum queues cannot be changed */
-    bool hides_statistics; /* statistics_switch.h */
-    bool has_no_collector; /* another key with the same effect */
+    bool locks_replicas;        /* the members of quorum queues cannot be changed */
+    bool hides_statistics;      /* statistics_switch.h */
+    bool has_no_collector;      /* another key with the same effect */
+    uint32_t denies_statistics; /* and a third one */
     bool keeps_queue_totals;
     bool needs_json_extension; /* of a file of definitions that a form uploads */
     struct sign_on sign_on;

@@ -4,6 +4,20 @@
 
 #include "base/attr.h"
 
+#define USUAL_MEMORY_BYTES 32768U
+#define MEMORY_MAX_BYTES (UINT64_C(4) << 20)
+/* This is a short header, with the library's record of it. */
+#define HEADER_BYTES UINT64_C(128)
+
+size_t keep_alive_memory_bytes(const struct keep_alive_rules *rules)
+{
+    uint64_t more = rules->head.headers * HEADER_BYTES + rules->head.line + rules->head.name +
+                    rules->head.value;
+
+    return MIN(USUAL_MEMORY_BYTES + 2 * more,
+               MEMORY_MAX_BYTES); /* The library reads into one half. */
+}
+
 static uint64_t silence_ms(const struct keep_alive_rules *rules, bool has_request)
 {
     uint32_t ms = rules->idle_ms != 0 ? rules->idle_ms : KEEP_ALIVE_IDLE_SECONDS * 1000U;

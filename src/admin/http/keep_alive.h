@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_KEEP_ALIVE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define KEEP_ALIVE_IDLE_SECONDS 60U
@@ -16,7 +17,16 @@ struct keep_alive_rules {
     uint32_t inactivity_ms; /* limits both */
     uint32_t requests_max;
     uint32_t never_compresses; /* It is 1 if the key "compress" is false. */
+    struct {
+        uint32_t line;
+        uint32_t headers; /* their number; the others are lengths */
+        uint32_t name;
+        uint32_t value;
+    } head;
 };
+
+/* Returns the memory of a connection, in which the head of a request must fit. The limits of `head` only add to it. */
+size_t keep_alive_memory_bytes(const struct keep_alive_rules *rules);
 
 /* Returns the seconds of silence after which a connection closes, or 0 for never. */
 unsigned keep_alive_seconds(const struct keep_alive_rules *rules, bool has_request);

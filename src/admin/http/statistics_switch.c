@@ -51,7 +51,8 @@ bool statistics_are_off(const struct request *request)
 {
     const struct http_policy *policy = request->policy;
 
-    return policy && (policy->hides_statistics || policy->has_no_collector) &&
+    return policy &&
+           (policy->hides_statistics || policy->has_no_collector || policy->denies_statistics) &&
            !request_header(request, "X-With-Statistics");
 }
 

@@ -17,6 +17,7 @@
 #include "broker/state/peers.h"
 #include "broker/state/pid.h"
 #include "broker/state/port.h"
+#include "broker/state/product.h"
 #include "core/catalog/catalog.h"
 
 #include <stdlib.h>
@@ -125,8 +126,8 @@ static void add_build(const struct node *node, struct listing *listing, const ch
     struct reclaim_pin pin;
 
     labels_add(&build, "rabbitmq_version", str_from_c(node_compatibility(node)->version));
-    labels_add(&build, "product_name", STR("TokkiMQ"));
-    labels_add(&build, "product_version", STR(TOKKIMQ_VERSION));
+    labels_add(&build, "product_name", product_name(node));
+    labels_add(&build, "product_version", product_version(node));
     gathering_add_named(listing, OF_BUILD, NULL, &build);
     labels_add(&identity, "rabbitmq_node", node->settings.name);
     reclaim_pin(node->reclaim, &pin);

@@ -227,8 +227,9 @@ struct figures_wish {
     bool parts_memory;        /* connections tell what they take */
     const struct str *vhosts; /* only queues in these; NULL: in all */
     size_t vhost_count;
-    const struct pattern *queues; /* only queues whose names match; NULL: all */
-    const char *endpoint;         /* by RabbitMQ's name: "aggregated" */
+    const struct pattern *queues;      /* only queues whose names match; NULL: all */
+    const struct pattern *not_in_sums; /* queues that the sums leave out; or NULL */
+    const char *endpoint;              /* by RabbitMQ's name: "aggregated" */
 };
 
 /* Does the scrape ask for this vhost, and for this queue unless that is NULL? */

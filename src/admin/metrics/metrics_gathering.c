@@ -3,6 +3,7 @@
 #include "admin/metrics/metrics_gathering.h"
 
 #include "admin/views/stream_copies.h"
+#include "auth/user/pattern.h"
 #include "core/stream/stream.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -239,6 +240,8 @@ static void add_queue(struct listing *listing, const struct queue *queue)
         return;
     all->node.queues++;
     all->node.consumers += queue_listed_consumers(queue);
+    if (all->not_in_sums && pattern_matches(all->not_in_sums, queue->name))
+        return;
     all->measure = (struct queue_measure){0};
     all->queue = &all->queues;
     if (!all->sums && (all->subjects & SUBJECT_BIT(OF_QUEUE))) {
@@ -322,6 +325,7 @@ struct gathering *gathering_new(const struct figures_wish *wish)
 
     all->subjects = wish->subjects;
     all->sums = wish->sums;
+    all->not_in_sums = wish->not_in_sums;
     all->parts_memory = wish->parts_memory;
     all->collector = (struct collector){
         .row_bytes = sizeof(struct figures_row), .shard = add_shard, .tally = add_tally};

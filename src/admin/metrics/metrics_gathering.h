@@ -13,6 +13,7 @@
 struct gathering {
     struct collector collector; /* only what is wished for */
     uint64_t subjects;
+    const struct pattern *not_in_sums;
     bool sums;
     bool parts_memory;
     struct queue_measure measure; /* of the queue at hand */

@@ -4,6 +4,7 @@
 
 #include "admin/request/message_stats.h"
 
+#include "admin/request/reverse_dns.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/catalog/catalog.h"
@@ -78,7 +79,7 @@ json_t *channel_details(const struct request *request, const struct connection_e
     json_object_set_new(json, "number", json_integer(number));
     json_object_set_new(json, "connection_name", json_string(names.name));
     json_object_set_new(json, "node", json_of_text(request->node->settings.name));
-    json_object_set_new(json, "peer_host", json_string(names.client));
+    json_object_set_new(json, "peer_host", reverse_dns_name(request, names.client));
     json_object_set_new(json, "peer_port", json_integer(names.client_port));
     json_object_set_new(json, "user", json_of_text(user));
     if (client.len > 0)

@@ -239,6 +239,14 @@ static void add_if_known(json_t *object, const struct stat *stats, size_t count,
         add_stats(object, stats, count, statistics);
 }
 
+/* The node counts in any case, for its findings and its management UI. */
+static bool wants_message_stats(const struct request *request)
+{
+    return request_wants(request, "message_stats") &&
+           (!request->node || request->node->settings.rates_mode != RATES_NONE ||
+            request_header(request, "X-With-Statistics"));
+}
+
 /* Takes `stats`: an empty one is left out. */
 static void row_add_message_stats(json_t *row, json_t *stats)
 {
@@ -268,7 +276,7 @@ void row_add_queue_stats(const struct request *request, json_t *row,
     /* RabbitMQ has these only as columns of list_queues. */
     for (size_t i = 0; request->columns.text && i < ARRAY_LEN(disk); i++)
         row_add_number(request, row, disk[i].name, value_of(&disk[i], statistics));
-    if (!request_wants(request, "message_stats"))
+    if (!wants_message_stats(request))
         return;
     stats = json_object();
     add_if_known(stats, publishes, 1, statistics);
@@ -311,7 +319,7 @@ static void row_add_all_messages(const struct request *request, json_t *row,
 {
     json_t *stats;
 
-    if (!request_wants(request, "message_stats"))
+    if (!wants_message_stats(request))
         return;
     stats = json_object();
     add_if_known(stats, publishes, ARRAY_LEN(publishes), statistics);
@@ -331,7 +339,7 @@ void row_add_exchange_stats(const struct request *request, json_t *row,
 {
     json_t *stats;
 
-    if (!request_wants(request, "message_stats"))
+    if (!wants_message_stats(request))
         return;
     stats = json_object();
     add_if_known(stats, &publish_in, 1, statistics);

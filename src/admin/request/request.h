@@ -49,7 +49,9 @@ struct request {
     struct traces *traces;            /* traces.h */
     struct backups *backups;          /* backups.h */
     struct findings *findings;        /* findings.h */
-    json_t *missing_nodes;            /* missing_nodes.h */
+    struct lookups *host_names;       /* reverse_dns.h */
+    uint64_t began_ms;
+    json_t *missing_nodes; /* missing_nodes.h */
     enum node_state state;
     struct http_numbers management;
     struct http_numbers metrics;

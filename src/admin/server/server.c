@@ -16,6 +16,7 @@
 #include "admin/request/page.h"
 #include "admin/request/reach.h"
 #include "admin/request/relayed_user.h"
+#include "admin/request/reverse_dns.h"
 #include "admin/request/row_order.h"
 #include "admin/server/admission.h"
 #include "admin/server/request_audit.h"
@@ -37,6 +38,7 @@ struct admin_server {
     struct program_access program;
     struct node_gate gate;
     struct jobs jobs;
+    struct lookups *host_names;
     struct traces traces;
     struct backups *backups;
     struct findings *findings;
@@ -237,6 +239,8 @@ static void dispatch(struct admin_server *server, const struct admin_operation *
     request->management = admin_server_numbers(server, HTTP_MANAGEMENT);
     request->metrics = admin_server_numbers(server, HTTP_METRICS);
     request->far_tools = admin_server_numbers(server, HTTP_TOOLS);
+    request->host_names = server->host_names;
+    request->began_ms = clock_mono_ms();
     request->jobs = &server->jobs;
     request->traces = &server->traces;
     request->backups = server->backups;
@@ -306,6 +310,7 @@ int admin_server_start(const struct program_access *program, const char *data_di
     server->answers = shared_answers_new();
     json_meter_install();
     node_gate_init(&server->gate);
+    server->host_names = reverse_dns_new();
     jobs_init(&server->jobs);
     server->backups = backups_new(&server->program, data_dir);
     traces_init(&server->traces, program->traces_dir, data_dir);
@@ -409,6 +414,7 @@ void admin_server_stop(struct admin_server *server)
     pthread_mutex_destroy(&server->changes);
     mem_free(server->metrics_path);
     node_gate_fini(&server->gate);
+    lookups_end(server->host_names);
     jobs_fini(&server->jobs);
     findings_free(server->findings);
     backups_free(server->backups);

@@ -13,7 +13,6 @@ json_t *fact_auth_mechanisms(const struct request *request);
 /* What is served over HTTP: each with description, path, ip and port (a string). `has_node`: its name, too. */
 json_t *fact_contexts(const struct request *request, bool has_node);
 
-/* The API has rates also with management.rates_mode = none, because findings need the samples. */
 const char *fact_rates_mode(const struct request *request);
 
 /* In place of Erlang's version. A client that prints it needs a string. */

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 
 #include <dlfcn.h>
@@ -70,7 +71,8 @@ struct ldap_line {
     SSL *tls;                    /* NULL while the connection is plain */
     char failure[TLS_ERROR_MAX]; /* why TLS has failed, or "" */
     uint64_t until_ms;           /* for the request under way: nothing is read any more */
-    size_t received;             /* for it */
+    uint64_t idle_since_ms;
+    size_t received; /* for it */
 };
 
 /* ---- the library ---- */
@@ -382,7 +384,7 @@ static void close_link(struct ldap_link *link)
     link->is_broken = false;
 }
 
-static void take_idle(struct ldap_link *link)
+static void pop_idle(struct ldap_link *link)
 {
     struct ldap_client *client = link->client;
 
@@ -390,6 +392,18 @@ static void take_idle(struct ldap_link *link)
     if (client->idle_count > 0)
         link->line = client->idle[--client->idle_count];
     pthread_mutex_unlock(&client->mutex);
+}
+
+/* A firewall may have dropped an old connection in silence, and a request would wait for its timeout. */
+static void take_idle(struct ldap_link *link)
+{
+    uint32_t idle_ms = link->client->settings.idle_ms;
+
+    pop_idle(link);
+    while (link->line && idle_ms > 0 && clock_mono_ms() - link->line->idle_since_ms > idle_ms) {
+        close_link(link);
+        pop_idle(link);
+    }
 }
 
 void ldap_link_give(struct ldap_link *link)
@@ -400,6 +414,7 @@ void ldap_link_give(struct ldap_link *link)
         return;
     pthread_mutex_lock(&client->mutex);
     if (!link->is_broken && client->idle_count < IDLE_MAX) {
+        link->line->idle_since_ms = clock_mono_ms();
         client->idle[client->idle_count++] = link->line;
         link->line = NULL;
     }
@@ -447,6 +462,8 @@ static int bind_once(struct ldap_link *link, struct str dn, struct str password)
         rc = ldap->parse_result(link->line->handle, answer, &code, NULL, NULL, NULL, NULL, 1);
     if (rc != LDAP_SUCCESS)
         return fail(link, rc);
+    if (link->client->settings.logs_requests)
+        log_info("LDAP bind", "dn='%.*s' result='%s'", STR_ARG(dn), ldap->why(code));
     if (code == LDAP_SUCCESS)
         return 0;
     snprintf(link->error, sizeof link->error, "%s", ldap->why(code));
@@ -540,6 +557,9 @@ int ldap_link_search(struct ldap_link *link, const struct ldap_question *questio
     ldap->free_message(answer);
     if (rc != LDAP_SUCCESS)
         return fail(link, rc);
+    if (link->client->settings.logs_requests)
+        log_info("LDAP search", "base='%.*s' filter='%s' result='%s' found=%s",
+                 STR_ARG(question->base), question->filter, ldap->why(code), *out ? "yes" : "no");
     if (code == LDAP_SUCCESS)
         return 0;
     snprintf(link->error, sizeof link->error, "%s", ldap->why(code));

@@ -13,7 +13,10 @@ struct ldap_client_settings {
     bool uses_tls; /* from the first byte */
     bool starts_tls;
     struct tls_client_options tls;
-    uint32_t timeout_ms;       /* of each request */
+    uint32_t timeout_ms; /* of each request */
+    uint32_t
+        idle_ms; /* A connection that was idle for longer is not used again. 0 means no limit. */
+    uint32_t logs_requests;
     const _Atomic bool *stops; /* when it becomes true, requests fail soon */
 };
 

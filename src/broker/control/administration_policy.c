@@ -143,9 +143,12 @@ int policies_check_cluster(const struct node *node, enum setting_kind kind, stru
     struct table_iter iter;
     struct str key;
 
+    policy_read(setting, &policy);
+    if (node->settings.denies_mirroring && table_find(policy.definition, STR("ha-mode"), &value))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "deprecated_features.permit.classic_queue_mirroring = false forbids ha-mode");
     if (!peers_have_older(node, PEER_VERSION_0_12))
         return 0;
-    policy_read(setting, &policy);
     table_iter_init(&iter, policy.definition);
     while (table_next(&iter, &key, &value))
         if (str_has_word(new_keys, key))

@@ -116,7 +116,7 @@ const struct pair_counts *pair_counts_of(const struct broker_shard *here)
 
 void pair_counts_attach_session(struct session *session)
 {
-    if (session->broker->node->settings.rates_mode == RATES_DETAILED && session->connection &&
+    if (session->broker->node->settings.counts_pairs && session->connection &&
         !session->counts.pairs && !session->events->count_batched)
         session->counts.pairs = mem_alloc_zero(sizeof *session->counts.pairs);
 }

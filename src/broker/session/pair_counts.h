@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Counters for each pair of channel, exchange and queue. They exist only with management.rates_mode = detailed. */
+/* Counters for each pair of channel, exchange and queue. They exist only with node_settings.counts_pairs. */
 #ifndef TOKKI_BROKER_PAIR_COUNTS_H
 #define TOKKI_BROKER_PAIR_COUNTS_H
 

@@ -6,6 +6,7 @@
 #include "auth/user/password_rules.h"
 #include "auth/user/sasl.h"
 #include "broker/state/defaults.h"
+#include "core/history.h"
 #include "core/limits.h"
 
 struct agreed;
@@ -18,7 +19,6 @@ struct log;
 
 #define PROTOCOL_LABELS 16U
 
-/* session/pair_counts.h */
 enum rates_mode { RATES_BASIC, RATES_DETAILED, RATES_NONE };
 
 /* exchange/interceptors.h */
@@ -57,6 +57,15 @@ struct node_settings {
         bool sent_time;
     } interceptors;
     uint32_t rates_mode; /* enum rates_mode */
+    bool counts_pairs;   /* session/pair_counts.h */
+    struct sample_retention retention[HISTORY_REACHES];
+    /* These are patterns of the queues that the API's totals, and those of Prometheus, leave out; or NULL. */
+    const char *not_in_totals;
+    const char *not_in_metrics;
+    bool shows_host_names; /* of clients, in place of their addresses */
+    uint32_t denies_mirroring;
+    const char *product_name; /* These two are NULL unless they are configured. */
+    const char *product_version;
     const char *protocol_labels
         [PROTOCOL_LABELS];            /* for the label "protocol" of metrics; the rest is NULL */
     const struct str *loopback_users; /* who may connect from this machine only */

@@ -37,3 +37,15 @@ void product_put_properties(const struct node *node, struct writer *w)
     put_property(node, w, STR("tokkimq_version"), STR(TOKKIMQ_VERSION));
     writer_str(w, node->settings.server_properties);
 }
+
+struct str product_name(const struct node *node)
+{
+    return str_from_c(node && node->settings.product_name ? node->settings.product_name
+                                                          : "TokkiMQ");
+}
+
+struct str product_version(const struct node *node)
+{
+    return str_from_c(node && node->settings.product_version ? node->settings.product_version
+                                                             : TOKKIMQ_VERSION);
+}

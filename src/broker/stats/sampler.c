@@ -65,6 +65,15 @@ static void add_changes(struct broker_shard *here, const struct belonging *of,
     }
 }
 
+static void add_lengths(struct broker_shard *here, const struct queue *queue,
+                        const struct counters *now)
+{
+    if (!here->node->settings.not_in_totals ||
+        !pattern_matches(&sampler_of(here)->not_in_totals, queue->name))
+        add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, now,
+                    COUNTER_LEVELS);
+}
+
 const struct queue_kind queue_kinds[QUEUE_KINDS] = {
     {"rabbit_classic_queue", "disabled"},     {"rabbit_classic_queue", "at_most_once"},
     {"rabbit_quorum_queue", "disabled"},      {"rabbit_quorum_queue", "at_most_once"},
@@ -211,8 +220,7 @@ static bool sample_queue(struct broker_shard *here)
     if (queue_is_remains(queue)) /* sampler_end_queue has taken it out of the sums */
         return true;
     queue_read_counters(queue, &now);
-    add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, &now,
-                COUNTER_LEVELS);
+    add_lengths(here, queue, &now);
     add_to_kind(sampler_of(here), queue, &now);
     if (queue->has_taken_over)
         begin_history_anew(sampler_of(here), queue, &now);
@@ -461,6 +469,8 @@ static void on_timer(struct timer *timer)
 void sampler_init(struct broker_shard *here)
 {
     struct sampler *sampler = shard_service_new(here, SERVICE_SAMPLER, sizeof *sampler);
+    const struct node_settings *settings = &here->node->settings;
+    char error[256];
 
     sampler->here = here;
     timer_init(&sampler->timer, on_timer);
@@ -468,13 +478,18 @@ void sampler_init(struct broker_shard *here)
     list_init(&sampler->queues);
     list_init(&sampler->connections);
     list_init(&sampler->sums);
-    history_store_init(&sampler->histories, HISTORIES_BYTES / here->node->settings.shards);
+    history_store_init(&sampler->histories, HISTORIES_BYTES / settings->shards);
+    memcpy(sampler->histories.retention, settings->retention, sizeof settings->retention);
+    if (settings->not_in_totals) /* The configuration has checked it. */
+        (void)!pattern_init(&sampler->not_in_totals, str_from_c(settings->not_in_totals), error,
+                            sizeof error);
     tally_table_init(&sampler->tallies);
     sampler->is_first = true;
 }
 
 void sampler_fini(struct broker_shard *here)
 {
+    pattern_fini(&sampler_of(here)->not_in_totals);
     tally_table_fini(&sampler_of(here)->tallies);
 }
 
@@ -488,8 +503,7 @@ void sampler_end_queue(struct broker_shard *here, struct queue *queue)
 
     queue_read_counters(queue, &now);
     add_to_kind(sampler_of(here), queue, &now);
-    add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, &none,
-                COUNTER_LEVELS);
+    add_lengths(here, queue, &none);
     if (!replica || replica->group.leader == here->node->home)
         sampler_count(here, COUNTER_QUEUE_DELETED);
 }

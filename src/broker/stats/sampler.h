@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_SAMPLER_H
 #define TOKKI_BROKER_SAMPLER_H
 
+#include "auth/user/pattern.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/node_settings.h"
 #include "broker/state/service.h"
@@ -33,6 +34,7 @@ struct sampler {
     struct list changed_connections; /* since they were sampled last; queues are in their host */
     struct history_store histories;
     struct tally_table tallies;
+    struct pattern not_in_totals;
     struct counters of_kinds[QUEUE_KINDS]; /* of all queues that there were, but for levels */
     struct counters of_protocols[PROTOCOL_LABELS];                        /* likewise of sessions */
     uint64_t deliveries[PROTOCOL_LABELS][QUEUE_TYPES][DELIVERY_COUNTERS]; /* a part of those */

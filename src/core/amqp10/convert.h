@@ -61,7 +61,9 @@ struct amqp10_incoming {
     struct block *block;     /* it holds the body, as image_around asks; NULL: the body is copied */
     bool has_v1_reply_to; /* the reply-to address /queue/Q means the queue Q, as in RabbitMQ 3.13 */
     bool joins_data;      /* several data sections become one body, as in RabbitMQ 4 */
-    bool is_of_batch;     /* stored sections: a client has written them, whatever they look like */
+    bool
+        packs_sections; /* into headers (plugin_headers.h); application properties are not converted */
+    bool is_of_batch; /* stored sections: a client has written them, whatever they look like */
 };
 
 /* Make `*out` of an entry of a stream, as image_new does. ERR_CORRUPT: these are no sections.

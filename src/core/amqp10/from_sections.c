@@ -7,6 +7,7 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "core/amqp10/data_sections.h"
+#include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
 #include "core/mqtt_names.h"
 
@@ -254,6 +255,14 @@ static bool read_exact(struct conversion *c)
     return true;
 }
 
+static COLD void pack_sections(struct conversion *c)
+{
+    plugin_sections_write(&c->headers, c->sections);
+    if (!(c->props.flags & CONTENT_HAS_TYPE))
+        c->props.type = STR("binary");
+    c->props.flags |= CONTENT_HAS_TYPE;
+}
+
 static void read_sections(struct conversion *c)
 {
     if (c->sections->annotations.len > 0)
@@ -263,7 +272,9 @@ static void read_sections(struct conversion *c)
     read_header(c);
     if (c->sections->properties.len > 0)
         read_properties(c);
-    if (c->sections->application_properties.len > 0)
+    if (UNLIKELY(c->incoming.packs_sections))
+        pack_sections(c);
+    else if (c->sections->application_properties.len > 0)
         read_application_properties(c);
     if (c->sections->is_body_encoded) {
         c->props.flags |= CONTENT_HAS_TYPE;
@@ -343,7 +354,8 @@ static int make_message(struct shard *shard, struct pool *descriptors, struct co
                         struct message *out)
 {
     uint8_t on_stack[ON_STACK_BYTES];
-    size_t room = amqp10_properties_max(c->sections, c->incoming.more_headers);
+    size_t room = amqp10_properties_max(c->sections, c->incoming.more_headers) *
+                  (c->incoming.packs_sections ? 2 : 1);
     uint8_t *on_heap = room > sizeof on_stack ? mem_alloc(room) : NULL;
     struct writer w = writer_of(on_heap ? on_heap : on_stack, room);
 

@@ -40,3 +40,18 @@ struct plugin_sections plugin_sections_find(const struct content_props *props)
             take(&out, name, field.bytes, props->user_id);
     return out;
 }
+
+static void put_section(struct writer *headers, struct str name, struct str section)
+{
+    if (section.len > 0 && !headers->failed &&
+        !table_find(writer_text(headers), name, &(struct table_value){0}))
+        table_put_longstr(headers, name, section);
+}
+
+void plugin_sections_write(struct writer *headers, const struct amqp10_sections *sections)
+{
+    put_section(headers, STR("x-amqp-1.0-message-annotations"), sections->annotations);
+    put_section(headers, STR("x-amqp-1.0-properties"), sections->properties);
+    put_section(headers, STR("x-amqp-1.0-app-properties"), sections->application_properties);
+    put_section(headers, STR("x-amqp-1.0-footer"), sections->footer);
+}

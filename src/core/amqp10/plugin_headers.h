@@ -20,4 +20,7 @@ struct plugin_sections {
  * broker has checked. */
 struct plugin_sections plugin_sections_find(const struct content_props *props);
 
+/* Adds those headers to a table that does not have them yet. */
+void plugin_sections_write(struct writer *headers, const struct amqp10_sections *sections);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/amqp10/convert_internal.h"
+#include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
 
 /* All headers must fit in one frame. */
@@ -157,12 +158,6 @@ struct str amqp10_fields_without_user(const struct content_props *props)
 
 /* ---- RabbitMQ 3 ---- */
 
-static void put_section(struct writer *headers, struct str name, struct str section)
-{
-    if (section.len > 0 && !table_find(writer_text(headers), name, &(struct table_value){0}))
-        table_put_longstr(headers, name, section);
-}
-
 /* Saved annotations replace those made of headers. So they need the offset, by which consumers find their place in
  * a copy, and a filter value that was added to `headers`. */
 static void put_stream_annotations(struct writer *headers, struct str annotations, int64_t offset)
@@ -202,17 +197,16 @@ static void put_stream_annotations(struct writer *headers, struct str annotation
 
 bool amqp10_fields_save(const struct content_props *props, struct writer *headers)
 {
-    const struct amqp10_sections sections = sections_of_origin(props);
+    struct amqp10_sections sections = sections_of_origin(props);
     int64_t offset;
 
     if (props->origin.len + props->headers.len > SAVED_BYTES_MAX)
         return false;
-    if (!table_find_integer(props->headers, STREAM_OFFSET, &offset))
-        put_section(headers, SAVED_ANNOTATIONS, sections.annotations);
-    else if (map_needs_protocol(sections.annotations, true))
-        put_stream_annotations(headers, sections.annotations, offset);
-    put_section(headers, STR("x-amqp-1.0-properties"), sections.properties);
-    put_section(headers, STR("x-amqp-1.0-app-properties"), sections.application_properties);
-    put_section(headers, STR("x-amqp-1.0-footer"), sections.footer);
+    if (table_find_integer(props->headers, STREAM_OFFSET, &offset)) {
+        if (map_needs_protocol(sections.annotations, true))
+            put_stream_annotations(headers, sections.annotations, offset);
+        sections.annotations = STR("");
+    }
+    plugin_sections_write(headers, &sections);
     return true;
 }

@@ -11,6 +11,7 @@ struct amqp10_settings {
     uint32_t links_max;        /* of one session */
     const char *default_vhost; /* NULL: the node's */
     const char *default_user;  /* "none": ANONYMOUS is not offered */
+    uint32_t packs_sections;   /* as in struct amqp10_incoming */
     bool permits_address_v1;
     bool permits_undescribed_filters;
 };

@@ -140,6 +140,7 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
         return ERR_REFUSED;
     names.block = block;
     names.has_v1_reply_to = link->converts_like_plugin;
+    names.packs_sections = link->converts_like_plugin && link->conn->settings->packs_sections;
     names.joins_data = !link->converts_like_plugin;
     if (amqp10_message_new(core->broker->shard, &core->broker->queues.descriptors, sections, &names,
                            &message) != 0)

@@ -43,9 +43,11 @@ static const struct setting_key keys[] = {
     WORKS("deprecated_features.permit.amqp_filter_set_bug", SETTING_BOOL,
           settings.permits_undescribed_filters, 0, 0),
     WARNED("amqp1_0.protocol_strict_mode", "the checks of the protocol cannot be changed"),
-    WARNED("amqp1_0.convert_*", "headers and application properties are always converted",
-           .agrees = "true",
-           .members = "amqp091_headers_to_app_props app_props_to_amqp091_headers"),
+    WARNED("amqp1_0.convert_amqp091_headers_to_app_props", "headers are always converted",
+           .agrees = "true"),
+    /* Without this conversion, consumers of RabbitMQ 3 read the headers x-amqp-1.0-*. */
+    ENUM("amqp1_0.convert_app_props_to_amqp091_headers", settings.packs_sections,
+         WORDS({"true", 0}, {"false", 1}, {"on", 0}, {"off", 1})),
     WEB_PORTS("web_amqp", web),
 };
 

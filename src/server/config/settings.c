@@ -18,6 +18,7 @@
 #include "server/settings/server_properties.h"
 #include "server/settings/settings_keys.h"
 #include "server/settings/sign_on_settings.h"
+#include "server/settings/statistics_settings.h"
 #include "server/settings/tls_options.h"
 #include "server/settings/user_settings.h"
 #include "server/settings/vhost_defaults.h"
@@ -632,6 +633,7 @@ int settings_take_items(struct settings *settings, uint64_t machine_bytes, bool 
     if (sign_on_settings_take(settings, is_lenient, errors) != 0)
         rc = ERR_USAGE;
     http_listeners_take(settings);
+    statistics_settings_take(settings);
     if (partition_rules_check(&settings->items, errors) != 0)
         rc = ERR_USAGE;
     if (vhost_defaults_take(settings, errors) != 0)

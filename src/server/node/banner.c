@@ -16,6 +16,8 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#define MOTD_LINES_MAX 200U
+
 /* ---- ports ---- */
 
 static void print_address(const char *what, const char *scheme, const char *address, uint16_t port)
@@ -146,6 +148,27 @@ static void print_tools(void)
     printf("/rabbitmq$t /usr/local/bin; done\n\n");
 }
 
+static void print_message_of_the_day(const struct configuration *configuration)
+{
+    const struct config_item *item =
+        setting_item_find(&configuration->settings.items, STR("motd_file"));
+    FILE *file = item ? fopen(item->value.data, "re") : NULL;
+    char line[LINE_MAX];
+
+    if (item && !file)
+        log_warn("cannot read the message of the day; check motd_file", "path='%s'",
+                 item->value.data);
+    if (!file)
+        return;
+    for (unsigned i = 0; i < MOTD_LINES_MAX && fgets(line, sizeof line, file); i++) {
+        line[strcspn(line, "\r\n")] = '\0';
+        escape_print_line(stdout, "  %s", line);
+        log_info("message of the day", "text=\"%s\"", line);
+    }
+    putchar('\n');
+    (void)fclose(file);
+}
+
 void banner_print(const struct configuration *configuration, const struct node *node,
                   struct admin_server *admin)
 {
@@ -160,6 +183,7 @@ void banner_print(const struct configuration *configuration, const struct node *
     escape_print_line(stdout, "  data directory  %s", settings->data_dir);
     printf("  shards          %u\n", node->settings.shards);
     print_limits(node);
+    print_message_of_the_day(configuration);
     print_tools();
     print_advice(node, !configuration->logs_to_stderr);
     fflush(stdout);

@@ -2,11 +2,11 @@
 /* The configuration keys of the management API and of the Prometheus endpoint. */
 #include "proto/port_keys.h"
 #include "server/settings/settings_keys.h"
+#include "server/settings/value_rules.h"
 
 #define KEYS_STRUCT struct settings
 #define KEYS_GROUP NULL
 
-#define HEAD_LIMIT "the request line and all headers together may take about 30 KiB"
 #define UAA "RabbitMQ 3.11 replaced these keys with management.oauth_*"
 #define LISTENER_OPTION "this option of an HTTP listener"
 #define SIGN_ON_SERVER "management.oauth_resource_servers.$"
@@ -16,8 +16,6 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 /* clang-format off */
 /* The options of RabbitMQ's HTTP server and of its sockets that have no counterpart here. */
 #define HTTP_TUNING(begin) \
-    WARNED(begin ".max_header*", HEAD_LIMIT, .members = "s _name_length _value_length"), \
-    WARNED(begin ".max_request_line_length", HEAD_LIMIT), \
     TUNING(begin ".shutdown_timeout"), WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows"), \
     TUNING(begin ".num_*", .members = ACCEPTORS), \
     TUNING(begin ".sendfile"), TUNING(begin ".cowboy_opts*"), TUNING(begin ".max_empty_lines"), \
@@ -33,6 +31,10 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
     KEEP_ALIVE_KEY(begin ".request_timeout", field.request_ms), \
     KEEP_ALIVE_KEY(begin ".inactivity_timeout", field.inactivity_ms), \
     KEEP_ALIVE_KEY(begin ".max_keepalive", field.requests_max), \
+    WORKS(begin ".max_request_line_length", SETTING_NUMBER32, field.head.line, 0, UINT32_MAX), \
+    WORKS(begin ".max_headers", SETTING_NUMBER32, field.head.headers, 0, UINT32_MAX), \
+    WORKS(begin ".max_header_name_length", SETTING_NUMBER32, field.head.name, 0, UINT32_MAX), \
+    WORKS(begin ".max_header_value_length", SETTING_NUMBER32, field.head.value, 0, UINT32_MAX), \
     ENUM(begin ".compress", field.never_compresses, WORDS({"true", 0}, {"false", 1}, {"on", 0}, {"off", 1}))
 #define HTTP_KEEP_ALIVE(begin, field) \
     KEEP_ALIVE(begin ".tcp", field.plain, "60000"), KEEP_ALIVE(begin ".ssl", field.tls, "60000")
@@ -88,6 +90,8 @@ static const struct setting_key rows[] = {
     TUNING("management.listener.inactivity_timeout"),
     TUNING("management.listener.request_timeout"),
     TUNING("management.listener.max_keepalive"),
+    TUNING("management.listener.max_header*", .members = "s _name_length _value_length"),
+    TUNING("management.listener.max_request_line_length"),
     HTTP_TUNING("management.listener.server"),
     HTTP_PORTS("prometheus", metrics),
     HTTP_KEEP_ALIVE("prometheus", metrics_keep_alive),
@@ -153,15 +157,17 @@ static const struct setting_key rows[] = {
     TUNING("management.stats_event_max_backlog"),
     ENUM("management.rates_mode", node.rates_mode,
          WORDS({"basic", RATES_BASIC}, {"detailed", RATES_DETAILED}, {"none", RATES_NONE})),
-    WARNED("management.sample_retention_policies.*", "/api/overview says how long samples are kept",
-           .members = "global.$ basic.$ detailed.$"),
-    WARNED("management_agent.filter_aggregated_queue_metrics_pattern",
-           "totals include every queue"),
+    ITEM("management.sample_retention_policies.*", rule_any,
+         .members = "global.$ basic.$ detailed.$"),
+    TERMS("management.sample_retention_policies.*",
+          "rabbitmq_management_agent.sample_retention_policies.*"),
+    CHOICE("management_agent.filter_aggregated_queue_metrics_pattern", node.not_in_totals,
+           rule_pattern),
     TUNING("management_agent.*", .members = "rates_mode sample_retention_policies"),
     WORKS("prometheus.path", SETTING_TEXT, metrics_rules.path, 0, 0),
     WORKS("prometheus.return_per_object_metrics", SETTING_BOOL, metrics_rules.lists_objects, 0, 0),
     WORKS("prometheus.authentication.enabled", SETTING_BOOL, metrics_rules.needs_login, 0, 0),
-    WARNED("prometheus.filter_aggregated_queue_metrics_pattern", "totals include every queue"),
+    CHOICE("prometheus.filter_aggregated_queue_metrics_pattern", node.not_in_metrics, rule_pattern),
     /* RabbitMQ hands these lists to Erlang, and an option that is not known here may restrict access. */
     GUARD("management.listener.*", LISTENER_OPTION),
     GUARD("prometheus.tcp.*", LISTENER_OPTION),

@@ -153,6 +153,8 @@ static void take_legacy_keep_alive(const struct keep_alive_rules *legacy,
         rules->inactivity_ms = legacy->inactivity_ms;
     if (legacy->requests_max != 0)
         rules->requests_max = legacy->requests_max;
+    if (keep_alive_memory_bytes(legacy) > keep_alive_memory_bytes(rules))
+        rules->head = legacy->head;
     rules->never_compresses |= legacy->never_compresses;
 }
 

@@ -22,7 +22,7 @@ const struct protocol_module *const protocol_modules[] = {&amqp10_module, &stomp
 #define LIMIT(name, field, least, ...)                                                             \
     WORKS(name, SETTING_LIMIT, limits.field, least, SIZE_MAX_BYTES, __VA_ARGS__)
 #define PERMIT(feature, field)                                                                     \
-    ENUM("deprecated_features.permit." feature, limits.field,                                      \
+    ENUM("deprecated_features.permit." feature, field,                                             \
          WORDS({"true", 0}, {"false", 1}, {"on", 0}, {"off", 1}))
 #define FORMATION(name, type, field, least, most, ...)                                             \
     WORKS("cluster_formation." name, type, formation.field, least, most, __VA_ARGS__)
@@ -125,7 +125,7 @@ const struct setting_key setting_keys[] = {
     TUNING("num_tcp_acceptors"),
     TUNING("num_ssl_acceptors"),
     LISTEN_OPTIONS("tcp_listen_options", amqp.socket),
-    WARNED("reverse_dns_lookups", "clients are shown with their IP addresses"),
+    WORKS("reverse_dns_lookups", SETTING_BOOL, node.shows_host_names, 0, 0),
     WORKS("initial_frame_max", SETTING_BYTES32, limits.initial_frame_max, 4096, 131072),
     TUNING("socket_writer.*", .term = "rabbit.writer_gc_threshold", .members = "gc_threshold"),
     WORKS("ranch_connection_max", SETTING_LIMIT, amqp.clients_max, 0, SIZE_MAX_BYTES),
@@ -258,8 +258,8 @@ const struct setting_key setting_keys[] = {
     WORKS(RECONCILIATION "enabled", SETTING_BOOL, replicas.reconciles, 0, 0),
     WORKS(RECONCILIATION "target_group_size", SETTING_NUMBER32, replicas.target_group_size, 1,
           UINT32_MAX),
-    WARNED(RECONCILIATION "auto_remove",
-           "a member is removed only with its node, by forget_cluster_node"),
+    WARNED(RECONCILIATION "auto_remove", "forget_cluster_node always removes its node's members",
+           .agrees = "true on"),
     WARNED(RECONCILIATION "*", "the time between two checks of the members is fixed",
            .members = "interval trigger_interval"),
     WORKS("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", SETTING_BOOL,
@@ -550,15 +550,18 @@ const struct setting_key setting_keys[] = {
     TUNING("collect_statistics"),
     WARNED("collect_statistics_interval", "statistics are sampled every 5 seconds",
            .agrees = "5000"),
-    WARNED("product.*", "'server_properties.NAME' changes what clients are told",
-           .term = "rabbit.product_*", .members = "name version"),
-    WARNED("motd_file", "no message of the day is shown"),
+    WORKS("product.name", SETTING_TEXT, node.product_name, 0, 255, .term = "rabbit.product_name"),
+    WORKS("product.version", SETTING_TEXT, node.product_version, 0, 255,
+          .term = "rabbit.product_version"),
+    ITEM("motd_file", rule_text), /* node/banner.c */
     TUNING("credentials_obfuscation*",
            .members = ".enabled .cipher .hash .iterations _fallback_secret"),
     TERMS("deprecated_features.permit.*", "rabbit.permit_deprecated_features.*"),
-    PERMIT("transient_nonexcl_queues", denies_transient_queues),
-    PERMIT("global_qos", denies_global_qos),
-    PERMIT("queue_master_locator", denies_master_locator),
+    PERMIT("transient_nonexcl_queues", limits.denies_transient_queues),
+    PERMIT("global_qos", limits.denies_global_qos),
+    PERMIT("queue_master_locator", limits.denies_master_locator),
+    PERMIT("classic_queue_mirroring", node.denies_mirroring),
+    PERMIT("management_metrics_collection", http_policy.denies_statistics),
     WARNED("deprecated_features.*", "clients can still use the feature if this version has it",
            .agrees = "true on []", .members = "permit.$"),
     TUNING("hipe_compile"),

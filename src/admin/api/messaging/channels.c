@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/request/live.h"
 #include "admin/request/message_stats.h"
+#include "admin/request/reverse_dns.h"
 #include "admin/request/row.h"
 #include "admin/views/consumers.h"
 #include "admin/views/pairs.h"
@@ -65,8 +66,9 @@ static void describe_names(const struct request *request, json_t *json,
     row_add(request, json, "name", channel_name(&names, row->about.number));
     if (request_wants(request, "connection_details"))
         json_object_set_new_nocheck(json, "connection_details",
-                                    json_pack("{s:s, s:s, s:i}", "name", names.name, "peer_host",
-                                              names.client, "peer_port", (int)names.client_port));
+                                    json_pack("{s:s, s:o, s:i}", "name", names.name, "peer_host",
+                                              reverse_dns_name(request, names.client), "peer_port",
+                                              (int)names.client_port));
 }
 
 static json_t *describe(const struct request *request, const struct channel_row *row)

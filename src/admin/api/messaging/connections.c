@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/request/live.h"
 #include "admin/request/message_stats.h"
+#include "admin/request/reverse_dns.h"
 #include "admin/request/row.h"
 #include "broker/state/port.h"
 #include "core/table.h"
@@ -83,9 +84,11 @@ static void describe_ends(const struct request *request, json_t *json,
 
     connection_names_fill(&row->ends, &names);
     row_add_word(request, json, "name", names.name);
-    row_add_word(request, json, "host", names.server);
+    if (request_wants(request, "host"))
+        row_add(request, json, "host", reverse_dns_name(request, names.server));
     row_add_number(request, json, "port", names.server_port);
-    row_add_word(request, json, "peer_host", names.client);
+    if (request_wants(request, "peer_host"))
+        row_add(request, json, "peer_host", reverse_dns_name(request, names.client));
     row_add_number(request, json, "peer_port", names.client_port);
 }
 

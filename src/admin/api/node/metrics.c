@@ -174,7 +174,7 @@ static void answer_metrics(struct request *request, const struct chosen *chosen,
 
     answer->source = (struct answer_source){read_answer, free_answer};
     answer->kind = chosen->kind;
-    answer->shows_pairs = !wish->sums && request->node->settings.rates_mode == RATES_DETAILED;
+    answer->shows_pairs = !wish->sums && request->node->settings.counts_pairs;
     for (size_t i = 0; i < metric_count; i++) {
         answer->shown[i] = is_shown(chosen, &metrics[i]);
         if (!answer->shown[i])
@@ -195,8 +195,15 @@ static void answer_metrics(struct request *request, const struct chosen *chosen,
 
 static void get_metrics(struct request *request)
 {
-    answer_metrics(request, &(struct chosen){.kind = PAGE_OF_SUMS},
-                   &(struct figures_wish){.sums = true, .endpoint = "aggregated"});
+    const char *source = request->node->settings.not_in_metrics;
+    struct figures_wish wish = {.sums = true, .endpoint = "aggregated"};
+    struct pattern pattern = {0};
+    char error[256];
+
+    if (source && pattern_init(&pattern, str_from_c(source), error, sizeof error) == 0)
+        wish.not_in_sums = &pattern;
+    answer_metrics(request, &(struct chosen){.kind = PAGE_OF_SUMS}, &wish);
+    pattern_fini(&pattern);
 }
 
 static void get_metrics_per_object(struct request *request)

@@ -12,6 +12,7 @@
 #include "admin/totals/object_totals.h"
 #include "admin/totals/sums.h"
 #include "admin/views/reasons.h"
+#include "broker/state/product.h"
 #include "core/catalog/catalog.h"
 
 #include <openssl/crypto.h>
@@ -79,6 +80,30 @@ static void add_listeners(const struct request *request, json_t *overview)
     row_add(request, overview, "contexts", contexts);
 }
 
+/* Adds the configured ages, in seconds, to the sorted array `ages`. */
+static json_t *with_ages(json_t *ages, const struct sample_retention *retention)
+{
+    for (uint32_t i = 0; i < retention->count; i++) {
+        json_int_t age = (json_int_t)retention->grains[i].reach * TICK_MS / 1000;
+        size_t at = 0;
+
+        while (at < json_array_size(ages) && json_integer_value(json_array_get(ages, at)) < age)
+            at++;
+        if (json_integer_value(json_array_get(ages, at)) != age)
+            json_array_insert_new(ages, at, json_integer(age));
+    }
+    return ages;
+}
+
+static json_t *describe_retention(const struct sample_retention *more)
+{
+    json_t *global = with_ages(json_pack("[iiii]", 600, 3600, 28800, 86400), &more[HISTORY_DAY]);
+    json_t *basic = with_ages(json_pack("[ii]", 600, 3600), &more[HISTORY_HOUR]);
+    json_t *detailed = with_ages(json_pack("[i]", 600), &more[HISTORY_MINUTES]);
+
+    return json_pack("{s:o, s:o, s:o}", "global", global, "basic", basic, "detailed", detailed);
+}
+
 /* What is the same for everybody, and seldom changes. */
 static void add_facts(const struct request *request, json_t *overview)
 {
@@ -108,8 +133,7 @@ static void add_facts(const struct request *request, json_t *overview)
                    0); /* nothing waits to be counted */
     row_add(request, overview, "exchange_types", fact_exchange_types());
     row_add(request, overview, "sample_retention_policies",
-            json_pack("{s:[i,i,i,i], s:[i,i], s:[i]}", "global", 600, 3600, 28800, 86400, "basic",
-                      600, 3600, "detailed", 600));
+            describe_retention(request->node->settings.retention));
 }
 
 /* False: the request is refused. */
@@ -133,9 +157,10 @@ static void get_overview(struct request *request)
 {
     const struct compatibility *level = request_compatibility(request);
     json_t *overview =
-        json_pack("{s:o, s:s, s:s, s:s, s:s}", "node", json_of_text(request->program->node_name),
-                  "product_name", "TokkiMQ", "product_version", TOKKIMQ_VERSION, "rabbitmq_version",
-                  level->version, "compatibility", level->name);
+        json_pack("{s:o, s:o, s:o, s:s, s:s}", "node", json_of_text(request->program->node_name),
+                  "product_name", json_of_text(product_name(request->node)), "product_version",
+                  json_of_text(product_version(request->node)), "rabbitmq_version", level->version,
+                  "compatibility", level->name);
 
     if (request->node && !add_numbers(request, overview)) {
         json_decref(overview);

@@ -177,7 +177,8 @@ bool side_is_at_least(const struct side *side, unsigned major, unsigned minor)
 
 bool side_is_tokkimq(const struct side *side)
 {
-    return side->node || object_says(side->overview, "product_name", "TokkiMQ");
+    return side->node || object_says(side->overview, "product_name", "TokkiMQ") ||
+           json_object_get(side->overview, "compatibility"); /* product.name may be set. */
 }
 
 bool side_stores_amqp10(const struct side *side)

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+# Keys of RabbitMQ that change what the API, the metrics and the log show.
+import socket
+import tempfile
+
+import metrics
+from configured import Configured
+from harness import connect, eq, main, only, until
+from management import Api
+
+PLUGINS = "[rabbitmq_management,rabbitmq_prometheus]."
+
+
+@only("tokkimq")
+def totals_leave_queues_out_and_rates_can_be_off():
+    conf = """management_agent.filter_aggregated_queue_metrics_pattern = ^a
+        prometheus.filter_aggregated_queue_metrics_pattern = ^b
+        management.rates_mode = none"""
+    with Configured(conf, plugins=PLUGINS) as broker:
+        api, ch = Api(broker.http_port()), connect(port=broker.port).channel()
+        ch.rpc("confirm.select")
+        for queue in "aaabb":
+            ch.publish("", ch.queue(queue))
+        ch.confirms(5)
+        assert "\nrabbitmq_queue_messages 3\n" in metrics.page("/metrics", broker.http_port("metrics"))[1]
+        until(lambda: api.get("/overview")["queue_totals"]["messages"] == 2)
+        eq((api.get("/overview")["message_stats"], api.get("/queues/%2F/a").get("message_stats")), ({}, None))
+
+
+@only("tokkimq")
+def names_of_the_product_and_of_hosts():
+    with tempfile.NamedTemporaryFile("w") as motd:
+        print("Ask the platform team.", file=motd, flush=True)
+        conf = f"product.name = Bus\nproduct.version = 7\nmotd_file = {motd.name}\nreverse_dns_lookups = true"
+        with Configured(conf, plugins=PLUGINS) as broker:
+            api, client = Api(broker.http_port()), connect(port=broker.port)
+            for shown in api.get("/overview"), api.get("/definitions"):
+                eq((shown["product_name"], shown["product_version"]), ("Bus", "7"))
+            until(lambda: b"Ask the platform team." in broker.log())
+            name = socket.getnameinfo(("127.0.0.1", 0), 0)[0]
+            until(lambda: [row["peer_host"] for row in api.get("/connections")] == [name])
+            client.close()
+
+
+@only("tokkimq")
+def samples_are_kept_longer():
+    terms = "[{rabbitmq_management, [{sample_retention_policies, [{basic, [{600, 5}, {86400, 60}]}]}]}]."
+    for files in ["management.sample_retention_policies.basic.day = 60"], ["", terms]:
+        with Configured(*files, plugins=PLUGINS) as broker:
+            eq(Api(broker.http_port()).get("/overview")["sample_retention_policies"]["basic"], [600, 3600, 86400])
+
+
+@only("tokkimq")
+def long_headers_and_forbidden_features():
+    conf = """management.tcp.max_header_value_length = 100000
+        deprecated_features.permit.classic_queue_mirroring = false
+        deprecated_features.permit.management_metrics_collection = false"""
+    with Configured(conf, plugins=PLUGINS) as broker:
+        api = Api(broker.http_port())
+        eq(api.send("GET", "/whoami", headers={"X-Long": "x" * 100000})[0], 200)
+        api.put("/policies/%2F/p", {"pattern": "", "definition": {"ha-mode": "all"}}, 400)
+        eq(api.get("/overview")["disable_stats"], True)
+
+
+main()
