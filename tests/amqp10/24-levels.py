@@ -52,4 +52,39 @@ def filters_without_a_descriptor_can_be_forbidden():
         s.fails("detach", "invalid-field", "amqp_filter_set_bug")
 
 
+@only("tokkimq")
+def a_waiting_dead_letter_keeps_its_count_over_a_restart():
+    with Configured("tokkimq.compatibility = 4.2") as broker:
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        rules = {"queue-type": "quorum", "delivery-limit": 2, "overflow": "reject-publish"}
+        rules |= {"dead-letter-exchange": "amq.fanout", "dead-letter-strategy": "at-least-once"}
+        ch.queue("work", exclusive=False, durable=True, arguments={f"x-{key}": value for key, value in rules.items()})
+        link = s.receiver("/queues/work")
+        counts = {b"modified rejected": 2, b"modified released modified": 2, b"modified modified": 3}
+        for outcomes in counts:
+            ch.publish("", "work", outcomes)
+            for outcome in outcomes.decode().split():
+                s.settle(link.get(), outcome, **({"failed": True} if outcome == "modified" else {}))
+        link.get()  # The stop is the last message's third failure.
+        for _ in range(2):
+            assert not broker.halt()
+            broker.start()
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        letters = s.receiver(target := s.queue())
+        ch.bind(name_of(target), "amq.fanout")
+        eq({got.data: got.header.delivery_count for got in [letters.get() for _ in counts]}, counts)
+
+
+@only("tokkimq")
+def at_3_13_a_key_brings_the_headers_of_the_plugin_back():
+    with Configured("tokkimq.compatibility = 3.13\namqp1_0.convert_app_props_to_amqp091_headers = false") as broker:
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        sections = {"properties": message(properties={"subject": "s"}), "app-properties": message(application={"n": 1})}
+        eq(s.sender(queue := s.queue()).outcome(b"".join(sections.values()) + message(b"x")).kind, "accepted")
+        props = ch.get(name_of(queue)).props
+        eq((props["type"], sorted(props["headers"])), ("binary", sorted(f"x-amqp-1.0-{name}" for name in sections)))
+        ch.publish("", name_of(queue := s.queue()), "x", props)
+        eq(s.receiver(queue).get().properties.subject, "s")
+
+
 main()

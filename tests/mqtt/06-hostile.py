@@ -32,7 +32,7 @@ def bad_packets():
         (p("a/#"), 0x90),
         (p(""), 0x90),
         (p(b"\xff"), 0x90),
-        (p("a" * 256), 0x90),
+        (p("/" * 256), 0x90),
         (p("", alias=1), 0x82),
         (p("a", ids=[1]), 0x82),
         (p("a", correlation=bytes(40000)), 0x95),
@@ -61,7 +61,7 @@ def bad_filters_are_refused_one_by_one():
     for version, code in (4, 0x80), (5, 0x8F):
         c = b.client(version=version)
         c.write(
-            c.subscribe_packet(dict.fromkeys(["", "$share/+/a", "$share/g", "$share//a", "a" * 256, "good"], 1))
+            c.subscribe_packet(dict.fromkeys(["", "$share/+/a", "$share/g", "$share//a", "/" * 256, "good"], 1))
         )
         eq(list(c.wait(SUBACK).payload), [code] * 5 + [1])
     c.write(c.subscribe_packet({f"inner/#/{i}": 0 for i in range(101)}))

@@ -76,7 +76,6 @@ def every_way_to_ask_for_https_closes_plain_http():
 def lenient_passes_over_no_guard():
     for line in (
         "trust_store.providers.1 = my_provider",
-        "ssl_options.crl_sources.1 = http",
         "auth_ldap.ssl_options.cert = bytes",
         "auth_oauth2.oauth_providers.a.https.cert = bytes",
         "auth_mechanisms.1 = RABBIT-CR-DEMO",

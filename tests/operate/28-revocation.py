@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Each value of crl_check means what it means in Erlang's ssl, and no resumed session outlasts its certificate.
 import datetime
+import http.server
+import itertools
 import os
 import socket
 import ssl
 import tempfile
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -13,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from broker import free_port
 from configured import Configured
-from harness import TOKKI, check, eq, main, skip, unique
+from harness import TOKKI, check, connect, eq, main, skip, unique, until
 from login_service import LoginService
 from management import Api
 
@@ -37,6 +41,23 @@ def write(*parts, name=None):
     return path
 
 
+class DistributionPoint(http.server.BaseHTTPRequestHandler):
+    lists, asked, is_open = {}, [], threading.Event()
+
+    def do_GET(self):
+        self.asked.append(serial := int(self.path[1:]))
+        self.is_open.wait()
+        self.send_response_only(200 if serial in self.lists else 404)
+        self.end_headers()
+        if serial in self.lists:
+            self.wfile.write(x509.load_pem_x509_crl(self.lists[serial]).public_bytes(serialization.Encoding.DER))
+
+
+web = http.server.ThreadingHTTPServer(("127.0.0.1", 0), DistributionPoint)
+threading.Thread(target=web.serve_forever, daemon=True).start()
+DistributionPoint.is_open.set()
+
+
 class Certificate:
     """`file` has its key and its chain, without the root."""
 
@@ -49,6 +70,9 @@ class Certificate:
         )
         draft = draft.add_extension(x509.BasicConstraints(is_ca, None), True)
         draft = draft.add_extension(x509.SubjectAlternativeName([x509.DNSName("localhost")]), False)
+        url = x509.UniformResourceIdentifier(f"http://127.0.0.1:{web.server_port}/{signer.serial}")
+        points = x509.CRLDistributionPoints([x509.DistributionPoint([url], None, None, None)])
+        draft = draft.add_extension(points, False)
         self.pem = draft.sign(signer.key, hashes.SHA256()).public_bytes(PEM)
         self.chain = self.pem + issuer.chain if issuer else b""
         key = self.key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
@@ -70,7 +94,14 @@ PEERS = {
     "without a list": Certificate(silent),
     "with an old list": Certificate(stale),
 }
-LISTS = write(root.revokes(lost), good.revokes(PEERS["revoked"]), lost.revokes(), stale.revokes(end=BEGIN + 1))
+DistributionPoint.lists = {
+    root.serial: root.revokes(lost),
+    good.serial: good.revokes(PEERS["revoked"]),
+    lost.serial: lost.revokes(),
+    stale.serial: stale.revokes(end=BEGIN + 1),
+}
+LISTS = write(*DistributionPoint.lists.values())
+DOWNLOADS = {"crl_sources.1": "http", "crl_sources.1.timeout": 60000}
 ACCEPTED = {
     "true": ["valid"],
     "peer": ["valid", "of a revoked CA"],
@@ -83,7 +114,8 @@ def listeners(crl_check, lists):
     """Returns the configuration and the ports of both kinds of listener: one on a worker thread, and one for HTTP."""
     ports = free_port(), free_port()
     options = {"certfile": PEERS["valid"].file, "keyfile": PEERS["valid"].file, "cacertfile": write(root.pem)}
-    options |= {"verify": "verify_peer", "fail_if_no_peer_cert": "true", "crl_check": crl_check, "crl_file": lists}
+    options |= {"verify": "verify_peer", "fail_if_no_peer_cert": "true", "crl_check": crl_check}
+    options |= lists if isinstance(lists, dict) else {"crl_file": lists}
     conf = f"listeners.ssl.1 = {ports[0]}\nmanagement.ssl.port = {ports[1]}\n"
     for prefix in "ssl_options", "management.ssl":
         conf += "".join(f"{prefix}.{key} = {value}\n" for key, value in options.items())
@@ -119,8 +151,8 @@ class Visitor:
 
 @check
 def each_value_for_listeners():
-    for value, accepted in ACCEPTED.items():
-        conf, ports = listeners(value, LISTS)
+    for (value, accepted), lists in itertools.product(ACCEPTED.items(), [LISTS, DOWNLOADS]):
+        conf, ports = listeners(value, lists)
         with Configured(conf):
             for port in ports:
                 eq([name for name in PEERS if Visitor(port, PEERS[name]).visit() != "refused"], accepted, value)
@@ -140,16 +172,61 @@ def each_value_for_outgoing_connections():
     service = LoginService(lambda kind, fields: "allow management", PEERS["valid"].file)
     service.server.RequestHandlerClass.protocol_version = "HTTP/1.0"
     conf = "auth_backends.1 = http\n" + service.settings().replace("127.0.0.1", "localhost")
-    conf += f"auth_http.ssl_options.crl_file = {LISTS}\n"
+    sources = f'{{crl_file, "{LISTS}"}}', "{crl_cache, {ssl_crl_cache, {internal, [{http, 60000}]}}}"
 
     def is_trusted(broker, name):
         service.server.socket.context.load_cert_chain(PEERS[name].file)
         return Api(broker.http_port(), unique("user")).send("GET", "/whoami")[0] == 200
 
     for value, trusted in [(value, root.pem) for value in ACCEPTED] + [("true", root.pem + good.pem + lost.pem)]:
-        options = f"auth_http.ssl_options.crl_check = {value}\nauth_http.ssl_options.cacertfile = {write(trusted)}\n"
-        with Configured(conf + options) as broker:
-            eq([name for name in PEERS if is_trusted(broker, name)], ACCEPTED[value], value)
+        for source in sources:
+            options = f'{{crl_check, {value}}}, {{cacertfile, "{write(trusted)}"}}, {source}'
+            with Configured(conf, f"[{{rabbitmq_auth_backend_http, [{{ssl_options, [{options}]}}]}}].") as broker:
+                eq([name for name in PEERS if is_trusted(broker, name)], ACCEPTED[value], options)
+
+
+@check
+def a_download_holds_up_only_its_own_client():
+    for name, outcome in ("revoked", "refused"), ("valid", "admitted"):
+        conf, ports = listeners("peer", DOWNLOADS)
+        conf += "handshake_timeout = 60000\n"
+        with Configured(conf, options=["--shards=1"]) as broker, ThreadPoolExecutor() as pool:
+            DistributionPoint.asked.clear()
+            eq(Visitor(ports[0], Certificate(Certificate(is_ca=True))).visit(), "refused")
+            DistributionPoint.is_open.clear()
+            clients = visitors(ports[:1], [PEERS[name]])
+            visits = [pool.submit(client.visit) for client in clients]
+            try:
+                until(lambda: DistributionPoint.asked, "the request for the list")
+                connect(port=broker.port).close()
+                assert not any(visit.done() for visit in visits)
+            finally:
+                DistributionPoint.is_open.set()
+            eq({visit.result() for visit in visits} | outcomes(clients), {outcome})
+            eq(set(DistributionPoint.asked), {good.serial})
+
+
+@check
+def a_shovel_downloads_lists():
+    for name, word in ("valid", b""), ("revoked", b"certificate revoked"):
+        conf = f"listeners.ssl.1 = {(port := free_port())}\nssl_options.certfile = {PEERS[name].file}\n"
+        options = DOWNLOADS | {"crl_check": "true", "cacertfile": write(root.pem)}
+        conf += "".join(f"amqp_client.ssl_options.{key} = {value}\n" for key, value in options.items())
+        with Configured(conf, plugins="[rabbitmq_management, rabbitmq_shovel_management].") as broker:
+            api = Api(broker.http_port())
+            shovel = {"src-uri": "amqp://", "src-queue": "in", "dest-uri": f"amqps://localhost:{port}"}
+            api.put("/parameters/shovel/%2F/s", {"value": shovel})
+            until(lambda: word in broker.log() if word else "running" in [row["state"] for row in api.get("/shovels")])
+
+
+@check
+def lists_may_lie_in_several_places_and_tickets_can_be_off():
+    options = {"crl_file": write(root.revokes()), "crl_sources.1": "dir", "crl_sources.1.path": directory.name}
+    write(good.revokes(), name="0.r0")
+    conf, ports = listeners("true", options | {"session_tickets": "disabled"})
+    with Configured(conf):
+        client = Visitor(ports[0], PEERS["valid"])
+        eq([client.visit(), client.visit()], ["admitted"] * 2)
 
 
 def visitors(ports, certificates):

@@ -64,6 +64,7 @@ KNOWN = [
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
     Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
     Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
+    Known(r"resource-limit-exceeded' \| 'refused with amqp:precondition-failed", "both refuse beyond max-queues"),
     Known(r"/consumer.deleted: .* \| \d", "RabbitMQ sends no event for consumers whose connection ends"),
     Known(r"/(b/0|amq.dyn-\*/\d|body)/arguments/x-queue-type: absent", "a link's queue names its type, too"),
     Known(r"(/amq.dyn-\*/\d|/c/0|/body)/durable: True \| False", "an exclusive queue is never listed as durable"),
@@ -142,6 +143,7 @@ class Player(BasePlayer):
     def __init__(self, side, name):
         super().__init__(side, name)
         self.channel, self.counted, self.kind = self.amqp(), [], "classic"
+        self.delivered, self.has_restarted = set(), False
         self.session, self.links, self.unsettled = None, {}, []
 
     def stable(self, name):
@@ -161,6 +163,7 @@ class Player(BasePlayer):
 
     def restarted(self):
         super().restarted()
+        self.has_restarted = True
         self.channel = self.amqp()
 
     def reconnect(self, permissions):
@@ -238,6 +241,11 @@ class Player(BasePlayer):
         self.unsettled += [got for got in messages if not got.settled]
         seen = [sections_of(got.payload) | {"settled": bool(got.settled)} for got in messages]
         name = "dead " * link.attach.source.address.endswith("/dead") + self.kind
+        for one in seen if (self.side.name, name) == ("RabbitMQ", "classic") else []:
+            # After a restart, RabbitMQ also flags messages that it has never delivered.
+            if self.has_restarted and one["application"]["n"] not in self.delivered:
+                one["header"]["first_acquirer"] = True
+            self.delivered.add(one["application"]["n"])
         return {name + " again" * any(not one["header"]["first_acquirer"] for one in seen): seen}
 
     @refusable
