@@ -30,7 +30,7 @@ struct tls_transport {
     bool was_short;              /* its last read did not fill the buffer */
     uint64_t greeting_bytes;     /* that it gave; looked at until the handshake is over */
     char failure[TLS_ERROR_MAX]; /* "": none */
-    /* While this is not 0, the peer may be revoked, and no data passes. So the stream does not move to another shard. */
+    /* While this is not 0, the peer may be revoked, and no data passes. So the stream stays on its shard. */
     uint64_t awaits_lists_since_ms;
     struct timer next_look;
 };

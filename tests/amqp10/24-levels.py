@@ -79,10 +79,10 @@ def a_waiting_dead_letter_keeps_its_count_over_a_restart():
 def at_3_13_a_key_brings_the_headers_of_the_plugin_back():
     with Configured("tokkimq.compatibility = 3.13\namqp1_0.convert_app_props_to_amqp091_headers = false") as broker:
         s, ch = session_at(broker), connect(port=broker.port).channel()
-        sections = {"properties": message(properties={"subject": "s"}), "app-properties": message(application={"n": 1})}
-        eq(s.sender(queue := s.queue()).outcome(b"".join(sections.values()) + message(b"x")).kind, "accepted")
+        s.sender(queue := s.queue()).put(message(b"x", properties={"subject": "s"}, application={"n": 1}))
         props = ch.get(name_of(queue)).props
-        eq((props["type"], sorted(props["headers"])), ("binary", sorted(f"x-amqp-1.0-{name}" for name in sections)))
+        eq(sorted(props["headers"]), ["x-amqp-1.0-app-properties", "x-amqp-1.0-properties"])
+        eq(props["type"], "binary")
         ch.publish("", name_of(queue := s.queue()), "x", props)
         eq(s.receiver(queue).get().properties.subject, "s")
 

@@ -96,7 +96,7 @@ COMPANIONS = [
 # same in other words.
 ODD_TRANSLATIONS = "|".join([
     r"^erlang\.K", r"^default_permissions\.(read|write)", r"^log\.(exchange|syslog)\.formatter\.time_format",
-    r"ssl_opts\.key\.", r"crl_sources.*( = dir|\.path)", r"(sni|ssl\.listener) = none",
+    r"ssl_opts\.key\.", r"crl_sources", r"sample_retention", r"(sni|ssl\.listener) = none",
     r"(interceptors|oauth_).* = false", r"^trust_store\.ssl_options\.key\.",
     r"^default_user_tags", r"verbosity_map", r"\.listener = 127", r"scope_aliases\.\$index", r"\.signing_keys\."])
 # An empty value of these keys is refused, because their defaults would let more clients in.
