@@ -35,6 +35,7 @@ KNOWN = [
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
     Known(r"^connect/.*: absent \|.*'retain': True, 'dup': True", "RabbitMQ resends no retained message.", ends=True),
+    Known(r"^unsubscribe_key/.*: b'\\x11' \| b'\\x00'", "RabbitMQ's resumed session forgets the spelling.", ends=True),
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
     Known(r"/topic: ('a/b/c' \| 'a/b.c'|'a/\+' \| 'a/\*')", "A topic arrives as it was published."),
@@ -90,6 +91,9 @@ def program(random, level, length):
         props = {} if flags == wire.NO_LOCAL else some(random, {"ids": [[7]]}, 0.25)
         return by_client("subscribe", chosen, random.randrange(2), flags, **props)
 
+    def unsubscribe():
+        return by_client("unsubscribe_key" if "." in (chosen := topic_filter()) else "unsubscribe", chosen)
+
     def service_publishes():
         props = some(random, PROPERTIES, 0.3)
         if level == "3.13" and "expiration" in props:  # RabbitMQ 3.13 crashes on an expiration without a timestamp.
@@ -102,7 +106,7 @@ def program(random, level, length):
         (4, service_publishes),
         (2, lambda: [Step("service_answers", random.choice(KEYS))]),
         (4, lambda: by_client("acknowledge")),
-        (2, lambda: by_client("unsubscribe", topic_filter())),
+        (2, unsubscribe),
         (3, lambda: by_client(random.choice(["disconnect", "vanish"]))),
         (1, lambda: connect(random.choice(list(versions)))),
     ]
@@ -195,6 +199,10 @@ class Player(ObservedPlayer):
     def disconnect(self, name):
         if client := self.clients.pop(name, None):
             client.leave()
+
+    def unsubscribe_key(self, name, key):
+        """A filter in AMQP's notation has a step of its own, so that its known difference excuses no other."""
+        return self.unsubscribe(name, key)
 
     def vanish(self, name):
         if client := self.clients.pop(name, None):
