@@ -6,12 +6,17 @@ import time
 import uuid
 
 from harness import TARGET, TOKKI, check, eq, main, skip, until
-from links import Cable, Site, keys, numbers, start_other, start_ours
+from links import Cable, Site, ctl, keys, numbers, start_other, start_ours
 from moving import amqp10
 from proton import Message, symbol, ulong
 
 ours, other = start_ours(), start_other()
 FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
+# RabbitMQ's process of this queue dies when its next message arrives, and is restarted at once.
+CRASH_ON_MESSAGE = """
+    {ok, Queue} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"%s">>, queue, <<"%s">>)),
+    Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
+    ok = sys:install(amqqueue:get_pid(Queue), {Crash, none})."""
 
 
 def sites():
@@ -186,6 +191,33 @@ def subscribers_that_leave_rabbitmq_cause_no_duplicate():
         channel.c.close()
     here.status(FORWARDING + ".out", forwarded=1000, pending=0)
     eq(there.bodies("work", 1000), numbers(1000))
+
+
+@check
+def a_full_queue_does_not_hide_the_failure_of_another():
+    here, there = sites()
+    there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), "amq.fanout")
+    for queue in "fails", "sound", "taken":
+        there.ch.bind(there.queue(queue), "amq.direct" if queue == "taken" else "amq.fanout")
+    there.channel().consume("taken", exclusive=True)
+    subscriber = subscribe(there, "amq.fanout", "")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    if TOKKI:
+        ctl(other, "pause_queue", "-p", there.vhost, "fails", "--publishing")
+    else:
+        eq(other.call("ctl", "eval", CRASH_ON_MESSAGE % (there.vhost, "fails"), quiet=True), 0)
+    here.fill("", ["kept"], "amq.fanout")
+    eq(subscriber.delivery().body, b"kept")
+    there.ch.rpc("queue.delete", queue="full")
+    if TOKKI:
+        ctl(other, "resume_queue", "-p", there.vhost, "fails")
+    here.status(FORWARDING + ".out", forwarded=1, pending=0)
+    eq(there.ch.count("fails"), 1)
+    eq(there.ch.count("sound"), 2 if TOKKI else 1, "only RabbitMQ shows which queue has failed")
+    subscriber.quiet()
+    forward(here, there, "forwarding-end")
+    until(lambda: there.consumers("sound") == 0 and "migration" not in str(there.names("queues")), "nothing is left")
 
 
 @check

@@ -80,6 +80,7 @@ def a_live_system_is_described():
     old = move.old
     old.fill(old.queue("work", x_overflow="reject-publish", x_max_length=99), numbers(10))
     old.ch.bind(old.ch.queue("own", exclusive=True), old.ch.exchange("spread", "x-consistent-hash"), "1")
+    old.ch.bind("work", "spread", "1")
     old.api.put(f"/vhost-limits/{old.vhost}/max-connections", {"value": 3})
     until(lambda: old.api.get(f"/queues/{old.vhost}/work").get("messages") == 10)
     until(lambda: named(move.report(), "clients", "AMQP 0-9-1"))
@@ -89,6 +90,7 @@ def a_live_system_is_described():
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
     eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
     eq(named(report, "clients", "refuses it"), ["work"])
+    eq(named(report, "clients", "a subscriber leaves"), ["work"])
     eq((move.new.names("queues"), old.ch.count("work")), ([], 10))
 
     old.api.put("/users/watcher", {"password": "p", "tags": "monitoring"})

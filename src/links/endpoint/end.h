@@ -60,6 +60,8 @@ struct end_events {
     void (*failed)(void *context, struct end *end, const char *reason);
     /* A source has met a message that it can never deliver. It delivers no more, but still settles. */
     void (*stuck)(void *context, const char *reason);
+    /* Another broker has cancelled a consumer. If this is NULL, the end fails instead. */
+    void (*cancelled)(void *context, struct str consumer_tag);
 };
 
 /* An implementation. One that cannot be a source has neither `settle` nor `pause`. */

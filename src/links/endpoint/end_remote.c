@@ -209,7 +209,10 @@ static void on_method(struct remote_channel *channel, uint16_t number, uint32_t 
         end_fail(end, "NO_ROUTE - no queue '%.*s'", STR_ARG(args->basic_return.routing_key));
         break;
     case AMQP_BASIC_CANCEL:
-        end_fail(end, "the consumer was cancelled: its queue is gone");
+        if (end->owner.events->cancelled && !end->is_closed)
+            end->owner.events->cancelled(end->owner.context, args->basic_cancel.consumer_tag);
+        else
+            end_fail(end, "the consumer was cancelled: its queue is gone");
         break;
     case AMQP_CHANNEL_OPEN_OK:
         if (--self->opening == 0)

@@ -397,6 +397,16 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     return open_address(bridge, &owner, &address, is_source, why);
 }
 
+struct end *bridge_open_beside_destination(const struct bridge *bridge,
+                                           const struct end_owner *owner, char why[END_ERROR_MAX])
+{
+    struct address address;
+
+    if (address_parse(uri_of(bridge, false), &address, why) != 0)
+        return NULL;
+    return open_address(bridge, owner, &address, false, why);
+}
+
 /* An import or an older version may have stored a definition that this one cannot run. */
 static bool check_definition(struct bridge *bridge)
 {

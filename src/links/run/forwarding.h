@@ -7,6 +7,7 @@
 #include "links/run/bridge.h"
 #include "links/run/component.h"
 #include "links/run/topology.h"
+#include "links/run/witnesses.h"
 
 /* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
  * both brokers current, and the other two carry messages. */
@@ -76,11 +77,19 @@ static inline const struct topology *forwarding_snapshot(const struct forwarding
     return age == 0 ? &self->remote : &self->earlier[age - 1];
 }
 
+static inline struct parcel forwarding_empty_message(struct str queue)
+{
+    return (struct parcel){.message = {STR(""), queue, STR("\0\0"), STR("")}};
+}
+
 /* Shortens a long rest before the next snapshot. */
 void forwarding_hurry(struct forwarding *self);
 
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
+
+/* Returns NULL if the vhost has no outbound bridge. */
+struct witnesses *forwarding_witnesses(const struct bridge_host *host, const struct vhost *vhost);
 
 /* Each of these three may hold back what `carrier` publishes, until a broker has answered. */
 

@@ -5,6 +5,7 @@
 #include "broker/exchange/intake.h"
 #include "links/run/forwarding.h"
 #include "links/run/forwarding_retries.h"
+#include "links/run/host.h"
 #include "links/run/migrated_message.h"
 
 #include <stdlib.h>
@@ -213,6 +214,11 @@ static const struct migration_changes *readdress(struct message_draft *message)
     return readdress_retry(message) ? &retry_changes : &usual_changes;
 }
 
+static bool is_marker(const struct message_draft *message)
+{
+    return message->exchange.len == 0 && str_equals(message->routing_key, STR(FORWARDING_TAP));
+}
+
 /* A queue that may refuse gets a message of its own, so that a retry repeats nothing in the others. */
 static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
@@ -223,6 +229,10 @@ static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64
 
     if (!forwarding)
         return;
+    if (is_marker(&parcel->message)) {
+        mover_discard(&bridge->mover, tag);
+        return;
+    }
     collect_subscribers(self, forwarding);
     limited = find_limited(self, &parcel->message);
     for (uint32_t i = 0; i <= limited.count && bridge->state == BRIDGE_RUNNING; i++) {
@@ -263,6 +273,18 @@ const struct bridge_kind inbound_kind = {
 
 /* ---- to the other broker ---- */
 
+static struct retries *retries_of(struct bridge *bridge)
+{
+    return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
+}
+
+struct witnesses *forwarding_witnesses(const struct bridge_host *host, const struct vhost *vhost)
+{
+    struct bridge *bridge = host_find(host, shovel_id(vhost->name, STR(FORWARDING_OUTBOUND)));
+
+    return bridge && bridge->plan.kind == &outbound_kind ? &retries_of(bridge)->witnesses : NULL;
+}
+
 static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct forwarding *forwarding = need_forwarding(bridge);
@@ -273,6 +295,7 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
     if (message->exchange.len == 0) {
         message->routing_key = migrated_message_remote_address(message->routing_key);
     } else if (topology_find(&forwarding->remote.exchanges, message->exchange)) {
+        witnesses_note_message(&retries_of(bridge)->witnesses, bridge, tag);
         forwarding_await_bindings(forwarding, bridge);
     } else {
         log_warn(
@@ -284,11 +307,6 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
         return;
     }
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
-}
-
-static struct retries *retries_of(struct bridge *bridge)
-{
-    return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
 }
 
 static void take_answer(struct mover *mover, const struct parcel *parcel, uint64_t tag,

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A nack does not name its queue, so the snapshots from before and after it must tell.
+/* A nack does not name its queue, and it replaces the confirms of all the message's other queues.
  *
- * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The first kind needs no retry. Where the
- * snapshots leave a doubt, a queue gets the message again, because a duplicate does less harm than a loss. */
+ * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The snapshots from before and after the nack
+ * show the first two causes, but these may hide the third. So each lasting queue gets the message again, unless there is
+ * evidence that it has not failed. A duplicate does less harm than a loss. */
 #include "links/run/forwarding_retries.h"
 
 #include "base/mem.h"
@@ -15,16 +16,19 @@
 
 #define POLL_MS 100U
 #define REST_MAX_MS 5000U
-/* If the next snapshot takes longer, a node of the other broker may have restarted unseen. */
+/* If the next snapshot takes longer, a node of another TokkiMQ may have restarted unseen. */
 #define RESTART_MS 5000U
+/* A nack may overtake the writes of the other queues. They must keep running for this long after it. */
+#define WRITE_MS 3000U
 /* Of the snapshots that began before a nack, the last may have ended after it. */
 #define SNAPSHOTS_BEFORE 2U
 /* A busy RabbitMQ may list a queue for seconds while it deletes that queue. */
 #define SNAPSHOTS_FOR_DOUBT (FORWARDING_SNAPSHOTS - SNAPSHOTS_BEFORE)
 
 struct retry_target {
-    struct str queue; /* heap */
-    bool is_routed;   /* The message keeps its address, so all of its queues get it again. */
+    struct str queue;     /* heap */
+    bool is_routed;       /* The message keeps its address, so all of its queues get it again. */
+    bool awaits_evidence; /* It needs no retry if its queue still runs at `due_ms`. */
     bool is_done;
     uint32_t rest_ms;
     uint64_t due_ms;
@@ -132,47 +136,48 @@ static bool explains_nack(const struct forwarding *forwarding,
     return false;
 }
 
-/* Only a durable classic queue of RabbitMQ can fail and come back unseen. A TokkiMQ has more reasons for a nack. */
-static bool may_lack_message(const struct forwarding *forwarding, struct str name, bool has_doubt)
+/* Only a classic queue of RabbitMQ nacks because it has failed. A TokkiMQ has more reasons for a nack. */
+static bool is_suspect(const struct forwarding *forwarding, const struct topology_object *queue,
+                       bool has_doubt)
 {
-    const struct topology_object *queue = topology_find(&forwarding->remote.queues, name);
-
-    return queue && (may_have_refused(forwarding, name) ||
-                     (has_doubt && !queue->is_private &&
-                      (queue->is_durable_classic || forwarding->bridge.mover.source->is_tokkimq)));
+    return may_have_refused(forwarding, queue->name) ||
+           (has_doubt && !queue->is_private &&
+            (queue->is_classic || forwarding->bridge.mover.source->is_tokkimq));
 }
 
-static void set_targets(struct nacked_message *message, const struct topology_target *queues,
-                        uint32_t count)
+static void warn_of_duplicates(const struct forwarding *forwarding,
+                               const struct nacked_message *message)
 {
-    message->targets = mem_alloc((count + 1) * sizeof *message->targets);
-    message->target_count = count;
-    for (uint32_t i = 0; i < count; i++)
-        message->targets[i] = (struct retry_target){.queue = str_dup(queues[i].name),
-                                                    .is_routed = !queues[i].is_certain};
+    log_warn_rarely("a forwarded message is sent again, and some queues may get it twice; "
+                    "look for a queue of the other broker that is full or down",
+                    "vhost='%.*s' exchange='%.*s'", STR_ARG(forwarding->bridge.plan.vhost->name),
+                    STR_ARG(message->draft.exchange));
 }
 
 static void choose_targets(const struct forwarding *forwarding, struct nacked_message *message,
-                           struct topology_targets *queues, bool has_doubt)
+                           const struct topology_targets *queues, bool has_doubt)
 {
-    bool is_routed = false;
-    uint32_t count = 0;
+    uint32_t suspects = 0;
 
-    for (uint32_t i = 0; i < queues->count && !is_routed; i++) {
-        if (!may_lack_message(forwarding, queues->all[i].name, has_doubt))
+    message->targets = mem_alloc((queues->count + 1) * sizeof *message->targets);
+    for (uint32_t i = 0; i < queues->count; i++) {
+        const struct topology_object *queue =
+            topology_find(&forwarding->remote.queues, queues->all[i].name);
+        struct retry_target target = {.is_routed = !queues->all[i].is_certain};
+
+        if (queue && is_suspect(forwarding, queue, has_doubt)) {
+            if (++suspects > 1 || target.is_routed || has_doubt)
+                warn_of_duplicates(forwarding, message);
+        } else if (queue && queue->is_lasting) {
+            target.awaits_evidence = true;
+            target.due_ms =
+                message->nacked_ms + (str_equals(queue->name, STR(FORWARDING_TAP)) ? 1 : WRITE_MS);
+        } else {
             continue;
-        is_routed = !queues->all[i].is_certain;
-        if (is_routed) /* One retry serves all queues. */
-            count = 0;
-        queues->all[count++] = queues->all[i];
+        }
+        target.queue = str_dup(queue->name);
+        message->targets[message->target_count++] = target;
     }
-    set_targets(message, queues->all, count);
-    if (count > 1 || is_routed || (has_doubt && count > 0))
-        log_warn_rarely("a forwarded message is sent again, and some queues may get it twice; "
-                        "look for a queue of the other broker that is full or down",
-                        "vhost='%.*s' exchange='%.*s'",
-                        STR_ARG(forwarding->bridge.plan.vhost->name),
-                        STR_ARG(message->draft.exchange));
 }
 
 /* Returns false if that needs another snapshot. */
@@ -192,11 +197,62 @@ static bool find_targets(const struct forwarding *forwarding, struct nacked_mess
                          MIN(newer + SNAPSHOTS_BEFORE, FORWARDING_SNAPSHOTS));
     is_explained = explains_nack(forwarding, &queues);
     is_late =
+        forwarding->bridge.mover.source->is_tokkimq &&
         forwarding_snapshot(forwarding, newer - 1)->ended_ms > message->nacked_ms + RESTART_MS;
     if (is_explained || newer >= SNAPSHOTS_FOR_DOUBT)
         choose_targets(forwarding, message, &queues, !is_explained || is_late);
     mem_free(queues.all);
     return message->targets != NULL;
+}
+
+/* ---- evidence ---- */
+
+/* A channel of RabbitMQ repeats a message until a quorum queue or a stream has it. So it is enough that the queue
+ * runs, and that a marker shows the channel at work. */
+static enum testimony find_evidence(struct retries *self, const struct forwarding *forwarding,
+                                    const struct nacked_message *message,
+                                    const struct retry_target *target)
+{
+    const struct topology_object *queue = topology_find(&forwarding->remote.queues, target->queue);
+
+    if (self->marked_ms < target->due_ms || forwarding->remote.began_ms < target->due_ms)
+        return TESTIMONY_PENDING;
+    if (!queue || str_equals(target->queue, STR(FORWARDING_TAP)))
+        return TESTIMONY_UNBROKEN;
+    if (may_have_refused(forwarding, target->queue) || forwarding->bridge.mover.source->is_tokkimq)
+        return TESTIMONY_NONE;
+    if (queue->is_classic)
+        return witnesses_ask(&self->witnesses, target->queue, message->tag, target->due_ms);
+    return TESTIMONY_UNBROKEN;
+}
+
+static void weigh_evidence(struct retries *self, struct forwarding *forwarding,
+                           const struct nacked_message *message, struct retry_target *target)
+{
+    enum testimony testimony = find_evidence(self, forwarding, message, target);
+
+    target->awaits_evidence = testimony == TESTIMONY_PENDING;
+    target->is_done = testimony == TESTIMONY_UNBROKEN;
+    if (testimony == TESTIMONY_PENDING)
+        forwarding_hurry(forwarding);
+    else if (testimony == TESTIMONY_NONE)
+        warn_of_duplicates(forwarding, message);
+}
+
+static bool needs_marker(const struct retries *self, const struct retry_target *target)
+{
+    return target->awaits_evidence && self->marked_ms < target->due_ms &&
+           shard_of(self)->now_ms >= self->marker_sent_ms + POLL_MS;
+}
+
+/* The bridge may fail in here, which frees all messages. */
+static void send_marker(struct retries *self)
+{
+    const struct parcel marker = forwarding_empty_message(STR(FORWARDING_TAP));
+
+    self->awaits_marker = true;
+    self->marker_sent_ms = shard_of(self)->now_ms;
+    mover_forward(&self->bridge->mover, &marker, MOVER_NO_TAG);
 }
 
 /* ---- sending again ---- */
@@ -222,6 +278,14 @@ static void address_to(struct message_draft *draft, struct rewrite *rewrite,
     draft->properties = rewrite_finish(rewrite);
 }
 
+/* A retry that the other broker routes serves all of the message's queues. */
+static void drop_other_targets(const struct nacked_message *message,
+                               const struct retry_target *kept)
+{
+    for (uint32_t i = 0; i < message->target_count; i++)
+        message->targets[i].is_done = &message->targets[i] != kept;
+}
+
 /* The bridge may fail in here, which frees the message. */
 static void send_again(struct retries *self, const struct topology *remote,
                        const struct nacked_message *message, struct retry_target *target)
@@ -230,37 +294,50 @@ static void send_again(struct retries *self, const struct topology *remote,
 
     if (!bridge_begin_rewrite(self->bridge, &parcel, 0))
         return;
-    if (!target->is_routed)
+    if (target->is_routed)
+        drop_other_targets(message, target);
+    else
         address_to(&parcel.message, &self->bridge->rewrite, remote, target->queue);
     self->in_flight = target;
     mover_forward(&self->bridge->mover, &parcel, MOVER_NO_TAG);
 }
 
 /* RabbitMQ would confirm and drop a message for a queue that is down. */
-static bool is_due(const struct retries *self, const struct topology *remote,
-                   const struct retry_target *target)
+static bool needs_retry(const struct topology *remote, const struct retry_target *target)
 {
-    const struct topology_object *queue;
+    const struct topology_object *queue = topology_find(&remote->queues, target->queue);
 
-    if (target->is_done || target->due_ms > shard_of(self)->now_ms)
-        return false;
-    queue = topology_find(&remote->queues, target->queue);
-    return !queue || !queue->is_down;
+    return !target->is_done && !target->awaits_evidence && (!queue || !queue->is_down);
 }
 
-/* Sends one retry, or acknowledges one message that all its queues have. */
-static void serve_oldest(struct retries *self, const struct topology *remote)
+/* Returns true if it has sent something, after which the message may be freed. */
+static bool serve_target(struct retries *self, struct forwarding *forwarding,
+                         const struct nacked_message *message, struct retry_target *target)
+{
+    if (target->is_done || target->due_ms > shard_of(self)->now_ms)
+        return false;
+    if (target->awaits_evidence)
+        weigh_evidence(self, forwarding, message, target);
+    if (needs_marker(self, target))
+        send_marker(self);
+    else if (needs_retry(&forwarding->remote, target))
+        send_again(self, &forwarding->remote, message, target);
+    else
+        return false;
+    return true;
+}
+
+/* Sends one retry or marker, or acknowledges one message that all its queues have. */
+static void serve_oldest(struct retries *self, struct forwarding *forwarding)
 {
     LIST_FOR_EACH (link, &self->owed) {
         struct nacked_message *message = message_of(link);
         bool is_done = true;
 
         for (uint32_t i = 0; i < message->target_count; i++) {
-            is_done &= message->targets[i].is_done;
-            if (is_due(self, remote, &message->targets[i])) {
-                send_again(self, remote, message, &message->targets[i]);
+            if (serve_target(self, forwarding, message, &message->targets[i]))
                 return;
-            }
+            is_done &= message->targets[i].is_done;
         }
         if (is_done) {
             mover_ack_handed_over(&self->bridge->mover, &message->draft, message->tag);
@@ -292,8 +369,8 @@ static void on_timer(struct timer *timer)
             forwarding_hurry(forwarding);
         }
     }
-    if (!self->in_flight)
-        serve_oldest(self, &forwarding->remote);
+    if (!self->in_flight && !self->awaits_marker)
+        serve_oldest(self, forwarding);
 }
 
 /* ---- answers ---- */
@@ -306,7 +383,7 @@ static void rest(struct retries *self, struct retry_target *refused)
     LIST_FOR_EACH (link, &self->owed) {
         for (uint32_t i = 0; i < message_of(link)->target_count; i++) {
             struct retry_target *target = &message_of(link)->targets[i];
-            if (str_equals(target->queue, refused->queue))
+            if (!target->awaits_evidence && str_equals(target->queue, refused->queue))
                 target->due_ms = shard_of(self)->now_ms + rest_ms;
         }
     }
@@ -324,8 +401,11 @@ static void add_message(struct retries *self, const struct message_draft *draft,
 
     *message = (struct nacked_message){
         .tag = tag, .nacked_ms = shard_of(self)->now_ms, .draft = draft_place(draft, &at)};
-    if (draft->exchange.len == 0) /* Its key names the queue. */
-        set_targets(message, &(struct topology_target){.name = draft->routing_key}, 1);
+    if (draft->exchange.len == 0) { /* Its key names the queue. */
+        message->targets = mem_alloc(sizeof *message->targets);
+        message->targets[message->target_count++] =
+            (struct retry_target){.queue = str_dup(draft->routing_key), .is_routed = true};
+    }
     list_push_back(message->targets ? &self->owed : &self->nacked, &message->link);
 }
 
@@ -334,6 +414,10 @@ void retries_take_answer(struct retries *self, const struct parcel *parcel, uint
 {
     if (tag != MOVER_NO_TAG) {
         add_message(self, &parcel->message, tag);
+    } else if (self->awaits_marker) {
+        self->awaits_marker = false;
+        if (is_confirmed)
+            self->marked_ms = self->marker_sent_ms;
     } else {
         self->in_flight->is_done = is_confirmed;
         if (!is_confirmed)
@@ -361,4 +445,5 @@ void retries_clear(struct retries *self)
     LIST_FOR_EACH_SAFE (link, &self->owed)
         free_message(message_of(link));
     self->in_flight = NULL;
+    witnesses_clear(&self->witnesses);
 }

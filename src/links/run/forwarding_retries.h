@@ -3,7 +3,7 @@
 #ifndef TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 #define TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 
-#include "links/run/bridge.h"
+#include "links/run/witnesses.h"
 
 /* A retry for the tap has the message's own address in these headers. */
 #define RETRY_EXCHANGE_HEADER "x-tokki-exchange"
@@ -17,6 +17,11 @@ struct retries {
     struct list owed;      /* messages whose queues are known, oldest first */
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
+    struct witnesses witnesses;
+    /* A marker is an empty message to the tap. Its confirm shows that the tap has all earlier messages. */
+    bool awaits_marker;
+    uint64_t marker_sent_ms;
+    uint64_t marked_ms; /* when the last confirmed marker was sent */
 };
 
 /* Call this when the bridge has a new source. */

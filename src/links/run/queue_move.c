@@ -312,13 +312,29 @@ static void steer(struct queue_move *self)
         bridge_tick_in(bridge, 1);
 }
 
+static uint32_t consumers_without_witness(const struct queue_move *self, const struct end *end,
+                                          const struct end_reply *reply)
+{
+    const struct witnesses *witnesses =
+        forwarding_witnesses(self->bridge.host, self->bridge.plan.vhost);
+
+    return reply->consumer_count - (!end->is_local && reply->consumer_count > 0 && witnesses &&
+                                    witnesses_watch(witnesses, self->queue));
+}
+
+/* An application that is between the brokers may want to consume exclusively at the new one. */
 static void on_destination_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);
+    const struct bridge *bridge = &self->bridge;
+    struct witnesses *witnesses = forwarding_witnesses(bridge->host, bridge->plan.vhost);
+    uint32_t consumers = consumers_without_witness(self, bridge->mover.destination, reply);
+    bool is_export = bridge->mover.source->is_local != bridge->is_reversed;
 
-    self->course = self->bridge.is_reversed
-                       ? choose_course(self, reply->consumer_count, self->source_consumers)
-                       : choose_course(self, self->source_consumers, reply->consumer_count);
+    if (witnesses && is_export)
+        witnesses_leave_alone(witnesses, self->queue, consumers + self->source_consumers == 0);
+    self->course = bridge->is_reversed ? choose_course(self, consumers, self->source_consumers)
+                                       : choose_course(self, self->source_consumers, consumers);
     steer(self);
 }
 
@@ -326,17 +342,17 @@ static void on_source_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);
     struct bridge *bridge = &self->bridge;
+    uint32_t consumers = consumers_without_witness(self, bridge->mover.source, reply);
 
     /* A new consumer would overtake the messages that the last one still holds. */
-    if (now_ms(self) < self->linger_ends_ms && reply->consumer_count > self->source_consumers) {
+    if (now_ms(self) < self->linger_ends_ms && consumers > self->source_consumers) {
         steer(self);
         return;
     }
     self->linger_ends_ms = 0;
     self->length = reply->message_count;
     protocol_choice_set_length(&self->choice, reply->message_count);
-    self->source_consumers =
-        reply->consumer_count - (self->is_consuming && reply->consumer_count > 0);
+    self->source_consumers = consumers - (self->is_consuming && consumers > 0);
     if (!self->is_followed)
         steer(self);
     else if (bridge->mover.has_destination && !bridge->mover.destination->is_asking)

@@ -96,7 +96,8 @@ static void fetch_all(struct work *work)
         (self->client || http_client_new(&self->settings, &self->client, self->error) == 0) &&
         get(self, "bindings", "source,destination,destination_type,routing_key,arguments",
             topology_read_bindings) &&
-        get(self, "queues", "name,exclusive,durable,type,state,arguments", topology_read_queues) &&
+        get(self, "queues", "name,exclusive,durable,auto_delete,type,state,arguments",
+            topology_read_queues) &&
         get(self, "policies", "pattern,definition", topology_read_policies) &&
         get(self, "operator-policies", "pattern,definition", topology_read_policies) &&
         get(self, "exchanges", "name,internal", topology_read_exchanges);

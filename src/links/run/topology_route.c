@@ -43,9 +43,15 @@ static bool has_void(struct str arguments)
     return false;
 }
 
-/* Only the queues that can refuse a message matter to the caller. */
-static void reach_refusing_queues(struct walk *walk)
+/* Any queue that can refuse may be behind an unknown alternate. If even the exchange is unknown, any bound queue may. */
+static void reach_doubtful_queues(struct walk *walk, bool is_exchange_known)
 {
+    for (uint32_t i = 0; i < walk->topology->bindings.count && !is_exchange_known; i++) {
+        const struct topology_binding *binding = &walk->topology->bindings.all[i];
+
+        if (!binding->is_to_exchange)
+            append(walk->queues, (struct topology_target){.name = binding->destination});
+    }
     for (size_t i = 0; i < walk->topology->queues.count; i++) {
         const struct topology_object *queue = &walk->topology->queues.all[i];
 
@@ -91,7 +97,7 @@ static void route_through(struct walk *walk, struct topology_target source)
         reach_exchange(walk,
                        (struct topology_target){alternate, source.is_certain && !may_have_matched});
     else if (question->doubts_dead_ends)
-        reach_refusing_queues(walk);
+        reach_doubtful_queues(walk, exchange != NULL);
 }
 
 void topology_route(const struct topology *topology, const struct topology_question *question,

@@ -78,9 +78,51 @@ static bool is_forwarded(const json_t *binding, const json_t *exchange)
                         json_text(json_object_get(binding, "source")));
 }
 
+/* RabbitMQ denies global QoS by default from 4.3 on. */
+static bool is_unwatchable(struct move *move, const json_t *queue)
+{
+    const char *version = json_string_in(move_remote_side(move)->overview, "rabbitmq_version");
+
+    return strverscmp(version, "4.3") >= 0 ||
+           json_is_true(object_argument(queue, "x-single-active-consumer"));
+}
+
+/* Names the queues that get a witness (links/run/witnesses.h), and are likely to need it. */
+static void check_queues_beside_subscribers(struct move *move, const json_t *queues,
+                                            const json_t *subscribed_exchanges)
+{
+    json_t *seen = json_object();
+
+    FOR_EACH_OBJECT (binding, move->survey.bindings) {
+        json_t *queue = objects_find(queues, binding, "destination");
+        if (!object_says(binding, "destination_type", "queue") || is_temporary(queue) ||
+            !object_says(queue, "type", "classic") || objects_find(seen, queue, "name") ||
+            !objects_find(subscribed_exchanges, binding, "source"))
+            continue;
+        objects_put(seen, queue);
+        (is_unwatchable(move, queue) ? report_warn : report_note)(
+            &move->report, PART_CLIENTS, queue,
+            "These queues may get a message twice when a subscriber leaves RabbitMQ, but "
+            "only if they have an exclusive or single active consumer, or if RabbitMQ "
+            "denies global_qos. In that case, move the subscribers %s the publishers",
+            move->options.is_export ? "after" : "before");
+    }
+    json_decref(seen);
+}
+
+static void note_source(json_t *exchanges, const json_t *binding)
+{
+    json_t *exchange = json_pack("{s:s, s:s}", "vhost", json_string_in(binding, "vhost"), "name",
+                                 json_string_in(binding, "source"));
+
+    objects_put(exchanges, exchange);
+    json_decref(exchange);
+}
+
 static void check_subscribers(struct move *move, const json_t *queues)
 {
     json_t *exchanges = objects_index(move_defined(move, "exchanges"));
+    json_t *subscribed = json_object();
     json_t *bound = json_object();
 
     FOR_EACH_OBJECT (binding, move->survey.bindings) {
@@ -89,6 +131,7 @@ static void check_subscribers(struct move *move, const json_t *queues)
             object_says(binding, "source", ""))
             continue;
         objects_put(bound, queue);
+        note_source(subscribed, binding);
         if (!is_forwarded(binding, objects_find(exchanges, binding, "source")))
             report_warn(&move->report, PART_CLIENTS, queue,
                         "The subscribers of exchange '%s' get only what is published at their own "
@@ -103,6 +146,9 @@ static void check_subscribers(struct move *move, const json_t *queues)
                 "A client of RabbitMQ reaches a temporary queue of TokkiMQ by name only if that is "
                 "the reply_to of a request. Move other senders %s the owners of these queues",
                 move->options.is_export ? "after" : "before");
+    if (move->options.follows || move->options.is_dry_run)
+        check_queues_beside_subscribers(move, queues, subscribed);
+    json_decref(subscribed);
     json_decref(exchanges);
     json_decref(bound);
 }
