@@ -10,9 +10,9 @@ import snappy
 import zstandard
 from broker import free_port
 from certificates import Authority
-from harness import check, eq, main, skip, until
+from harness import TARGET, check, eq, main, skip, until
 from links import Site, ctl, numbers
-from moving import Move, mqtt, named, start_remote, start_with_plugins, streams
+from moving import Move, amqp10, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
 from proton import Message, symbol, ulong
 from stream_client import pack, sub_batch
@@ -204,6 +204,33 @@ def an_auto_delete_queue_is_imported_unless_its_consumer_is_followed():
     ctl(ours, "import-from", "--stop")
     move.run("--no-messages")
     eq(named(move.report(), "clients", "auto-delete"), ["read"])
+
+
+@check
+def mixed_queues_keep_the_fields_of_both_protocols():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    move = Move("import-from", ours, remote)
+    queues = [move.old.queue(kind, x_queue_type=kind) for kind in ("classic", "quorum")]
+    old, new, nested = amqp10(move.old), amqp10(move.new), {"limits": [1, {"soft": 2}]}
+    assert "regular expression" in move.run("--mixed", "(", code=64)
+    move.run("--follow", "--mixed", "^(classic|quorum)$")
+    eq(named(move.report(), "changes", "--mixed"), None, "later runs remember the option")
+    for queue in queues:
+        sender = old.create_sender(f"/queues/{queue}")
+        for turn in range(2):
+            move.old.fill(queue, numbers(3), headers=nested)
+            until(lambda: move.new.ch.count(queue) > 4 * turn)
+            sender.send(Message(b"own", inferred=True, subject="kept"))
+        move.new.status(f"import-from {queue}", forwarded=8, converted=0, unchecked=0)
+        receiver = new.create_receiver(f"/queues/{queue}", credit=0)
+        for _ in range(2):
+            for body in numbers(3):
+                plain = move.new.ch.get(queue)
+                eq((plain.body.decode(), plain.props["headers"]["limits"]), (body, nested["limits"]))
+            eq(receiver.receive().subject, "kept")
+    old.close(), new.close()
+    move.run("--stop")
 
 
 @check

@@ -25,6 +25,8 @@ static bool needs_care(const struct protocol_choice *choice)
         (choice->plain_ahead > 0 ||
          (!choice->has_seen_amqp10 && (choice->wants_amqp10 || !choice->may_probe))))
         return false;
+    if (choice->checks_each && !choice->is_classic)
+        return true;
     return choice->has_seen_amqp10 ? choice->run_length < LONG_RUN
                                    : choice->run_length == 0 && !choice->is_head_plain;
 }
@@ -53,19 +55,21 @@ void protocol_choice_set_length(struct protocol_choice *choice, uint64_t length)
     choice->length = length;
 }
 
+/* A message of a higher priority may overtake the sampled ones, and another consumer may take them. */
 static enum message_kind kind_of(const struct protocol_choice *choice, const struct parcel *parcel)
 {
+    bool may_be_sampled = !choice->is_stream && parcel->is_redelivered;
     struct content_props props;
 
     if (choice->is_source_local || choice->wants_amqp10)
         return parcel->needs_amqp10 ? KIND_AMQP10 : KIND_PLAIN;
-    if ((choice->is_head_plain && !choice->is_stream) ||
+    if ((choice->is_head_plain && may_be_sampled) ||
         content_props_parse(parcel->message.properties, &props) != 0 ||
         table_find(props.headers, STR("x-amqp-1.0-properties"), &(struct table_value){0}))
         return KIND_PLAIN;
     if (str_equals(props.type, AMQP10_TYPE_ENCODED))
         return KIND_AMQP10;
-    return choice->plain_ahead > 0 && !choice->is_stream ? KIND_PLAIN : KIND_UNKNOWN;
+    return choice->plain_ahead > 0 && may_be_sampled ? KIND_PLAIN : KIND_UNKNOWN;
 }
 
 static void note_kind(struct protocol_choice *choice, bool is_amqp10)
@@ -90,8 +94,8 @@ static bool wants_to_know(const struct protocol_choice *choice)
         return false;
     if (choice->is_careful || !can_sample_queue(choice))
         return choice->is_careful;
-    return choice->has_seen_amqp10 ? choice->backlog > 0 || choice->run_length < LONG_RUN
-                                   : choice->backlog > 0 && choice->expects_amqp10;
+    return choice->has_seen_amqp10 || choice->checks_each ||
+           (choice->backlog > 0 && choice->expects_amqp10);
 }
 
 static bool accepts_from_queue(struct protocol_choice *choice, const struct parcel *parcel,

@@ -16,7 +16,7 @@
  * one kind. After that, it changes the protocol only for a classic queue.
  *
  * A remote classic queue keeps its order, so its messages are sampled over AMQP 1.0 up to the next one that needs it.
- * That covers the first SAMPLES_MAX, and the whole backlog if such messages are expected or were seen.
+ * That covers the first SAMPLES_MAX, the whole backlog if such messages are expected, and all once one was seen.
  *
  * A remote stream can be read twice for free. Its first messages are sampled over AMQP 1.0, and if one
  * of them needs that protocol, the whole stream moves in it. */
@@ -25,6 +25,8 @@ struct protocol_choice {
     bool may_switch;
     bool may_probe;      /* It may read a message over AMQP 1.0 just to learn its kind. */
     bool expects_amqp10; /* The fields of a redelivered message matter more than its place. */
+    bool
+        checks_each; /* The operator says that the queue has both kinds, so speed does not count. */
     bool is_classic;
     bool is_stream;
     bool hides_amqp10; /* Over AMQP 0-9-1, the source does not show what a message has lost. */

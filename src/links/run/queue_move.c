@@ -134,6 +134,8 @@ static void prepare_choice(struct queue_move *self)
 
     choice->is_source_local = self->bridge.mover.source->is_local;
     choice->expects_amqp10 = definition_flag(self->bridge.plan.definition, "detect-amqp10");
+    choice->checks_each = !choice->is_source_local &&
+                          definition_flag(self->bridge.plan.definition, "mixed-protocols");
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&

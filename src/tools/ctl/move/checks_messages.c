@@ -182,12 +182,18 @@ static const char *converted_messages(const struct move *move, const json_t *que
     if ((limit && (uint64_t)json_integer_value(limit) < MIGRATION_SWITCH_DELIVERY_LIMIT) ||
         (ttl && json_integer_value(ttl) == 0))
         return "in a queue with a low delivery limit or a TTL of 0";
+    if (str_starts_with(json_text(json_object_get(queue, "name")), STR("mqtt-subscription-")))
+        return "in the queue of an MQTT session";
+    if (shovels_check_each_message(move, queue))
+        return NULL;
     if (object_says(queue, "type", "classic") && move->survey.amqp10_search != AMQP10_SEARCH_NONE)
         return move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH
-                   ? "in a classic queue where they arrive during the move, behind messages that "
-                     "have none of them"
-                   : "in a classic queue whose first 1,000 messages have none of them";
-    return "in a queue where they wait behind messages that have none of them";
+                   ? "in a classic queue where the first of them arrives during the move, unless "
+                     "--mixed names it"
+                   : "in a classic queue whose first 1,000 messages have none of them, unless "
+                     "--mixed names it";
+    return "in a queue where they wait behind messages that have none of them, unless --mixed "
+           "names it";
 }
 
 /* A conversion needs attention only where clients are likely to use such fields. */
@@ -275,10 +281,9 @@ struct move_totals move_check_messages(struct move *move)
         check_queue(move, queue, &totals);
     check_retained(move);
     if (move->survey.amqp10_search == AMQP10_SEARCH_NONE && side_stores_amqp10(&move->source))
-        report_warn(
-            &move->report, PART_CHANGES, NULL,
-            "Many queues have messages and no client of AMQP 1.0 is connected, so all messages "
-            "move over AMQP 0-9-1. To keep the fields of AMQP 1.0, connect such a client first");
+        report_warn(&move->report, PART_CHANGES, NULL,
+                    "Many queues have messages and no client of AMQP 1.0 is connected, so messages "
+                    "keep the fields of AMQP 1.0 only in the queues that --mixed names");
     check_publishing_there(move);
     totals.disk_bytes = STORE_FACTOR * (totals.bytes + totals.messages * MESSAGE_OVERHEAD_BYTES);
     report_note(&move->report, PART_MOVES, NULL,

@@ -3,6 +3,7 @@
 #ifndef TOKKI_TOOLS_CTL_MOVE_MOVE_H
 #define TOKKI_TOOLS_CTL_MOVE_MOVE_H
 
+#include "auth/user/pattern.h"
 #include "tools/ctl/move/report.h"
 #include "tools/ctl/move/side.h"
 
@@ -44,6 +45,7 @@ struct survey {
 struct move {
     struct move_options options;
     struct address address; /* It is the parsed URI. */
+    struct pattern mixed;   /* It matches the queues of --mixed. */
     struct side source;
     struct side target;
     struct survey survey;

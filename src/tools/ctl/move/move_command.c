@@ -72,6 +72,16 @@ static int open_remote(struct move *move, const char *management)
     return side_describe(remote) ? EXIT_SUCCESS : side_complain(remote, "read the overview of");
 }
 
+static int read_mixed(struct move *move, const char *pattern)
+{
+    char why[128];
+
+    if (!pattern || pattern_init(&move->mixed, str_from_c(pattern), why, sizeof why) == 0)
+        return EXIT_SUCCESS;
+    print_errorf("--mixed takes a regular expression for names of queues: %s", why);
+    return EXIT_USAGE;
+}
+
 /* The dry run of an import works without a node, and checks more if there is one. */
 static int open_node(struct move *move, struct invocation *invocation,
                      const struct command *command)
@@ -239,6 +249,8 @@ static int run(struct move *move, struct invocation *invocation)
     int code = open_remote(move, invocation_option(invocation, "management"));
     json_t *topics = NULL;
 
+    if (code == EXIT_SUCCESS)
+        code = read_mixed(move, invocation_option(invocation, "mixed"));
     if (code == EXIT_SUCCESS && move->options.retained_file &&
         !(topics = retained_read_topics(move)))
         code = EXIT_DATA;
@@ -278,6 +290,7 @@ int move_command(struct invocation *invocation, const struct command *command)
     if (code == EXIT_SUCCESS)
         code = invocation_option(invocation, "stop") ? stop(&move, invocation)
                                                      : run(&move, invocation);
+    pattern_fini(&move.mixed);
     move_report_fini(&move.report);
     survey_fini(&move.survey);
     side_close(&move.source);

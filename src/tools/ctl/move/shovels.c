@@ -9,6 +9,7 @@
 
 #define FOLLOWED "followed-queue"
 #define FILTER_PROPERTIES "filter-properties"
+#define MIXED_PROTOCOLS "mixed-protocols"
 
 static bool is_of_command(const json_t *parameter, const char *command)
 {
@@ -30,6 +31,7 @@ json_t *shovels_find(struct move *move, const char *command)
                       object_says(value, "migration", FOLLOWED), FILTER_PROPERTIES,
                       json_string_in(value, FILTER_PROPERTIES));
         json_object_set(queue, STREAM_PORT, json_object_get(value, STREAM_PORT));
+        json_object_set(queue, MIXED_PROTOCOLS, json_object_get(value, MIXED_PROTOCOLS));
         if (is_of_command(parameter, command))
             objects_put(found, queue);
         json_decref(queue);
@@ -96,6 +98,12 @@ const char *shovels_filter_properties(const struct move *move, const json_t *str
     return json_string_in(objects_find(move->survey.shovels, stream, "name"), FILTER_PROPERTIES);
 }
 
+bool shovels_check_each_message(const struct move *move, const json_t *queue)
+{
+    return pattern_matches(&move->mixed, str_from_c(json_string_in(queue, "name"))) ||
+           object_flag(objects_find(move->survey.shovels, queue, "name"), MIXED_PROTOCOLS);
+}
+
 static void add_stream_keys(const struct move *move, const json_t *stream, json_t *shovel)
 {
     char names[UINT8_MAX + 1];
@@ -108,6 +116,19 @@ static void add_stream_keys(const struct move *move, const json_t *stream, json_
         *comma = ' ';
     if (names[0])
         json_object_set_new(shovel, FILTER_PROPERTIES, json_string(names));
+}
+
+static void add_queue_keys(const struct move *move, const json_t *queue, json_t *shovel)
+{
+    enum amqp10_search search = move->survey.amqp10_search;
+
+    if (shovels_check_each_message(move, queue)) {
+        json_object_set_new(shovel, MIXED_PROTOCOLS, json_true());
+        search = AMQP10_SEARCH_THOROUGH;
+    }
+    if (search != AMQP10_SEARCH_USUAL)
+        json_object_set_new(shovel, "detect-amqp10",
+                            json_boolean(search == AMQP10_SEARCH_THOROUGH));
 }
 
 int shovels_start(struct move *move, const json_t *queue)
@@ -130,11 +151,10 @@ int shovels_start(struct move *move, const json_t *queue)
                         json_string(move->options.follows && !is_stream ? FOLLOWED : "queue"));
     if (shovels_keep_user_id(move))
         json_object_set_new(shovel, "trust-user-id", json_true());
-    if (!is_stream && move->survey.amqp10_search != AMQP10_SEARCH_USUAL)
-        json_object_set_new(shovel, "detect-amqp10",
-                            json_boolean(move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH));
     if (is_stream)
         add_stream_keys(move, queue, shovel);
+    else
+        add_queue_keys(move, queue, shovel);
     return set_shovel(move, queue, shovel);
 }
 

@@ -10,6 +10,8 @@
 json_t *shovels_find(struct move *move, const char *command);
 /* Returns the names of --filter-by, or else those that the stream's shovel has, or "". */
 const char *shovels_filter_properties(const struct move *move, const json_t *stream);
+/* Returns true if --mixed matches the queue, or did when its shovel was defined. */
+bool shovels_check_each_message(const struct move *move, const json_t *queue);
 /* The name lasts as long as the move. */
 const char *shovels_name(struct move *move, const json_t *queue);
 MUST_CHECK int shovels_start(struct move *move, const json_t *queue);
