@@ -211,7 +211,7 @@ def a_full_queue_does_not_hide_the_failure_of_another():
     eq(subscriber.delivery().body, b"kept")
     there.ch.rpc("queue.delete", queue="full")
     if TOKKI:
-        ctl(other, "resume_queue", "-p", there.vhost, "fails")
+        ctl(other, "resume_queue", "-p", there.vhost, "fails", "--publishing")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
     eq(there.ch.count("fails"), 1)
     eq(there.ch.count("sound"), 2 if TOKKI else 1, "only RabbitMQ shows which queue has failed")

@@ -265,6 +265,8 @@ static void on_readable(struct stream *stream)
     if (n > 0)
         parse(client);
     input_settle(&client->input, client->shard);
+    if (n > 0 && client->state == CLIENT_OPEN)
+        client->events->received(client, (size_t)n);
     if (n < 0 && n != ERR_AGAIN)
         on_failed(stream, (int)n);
 }

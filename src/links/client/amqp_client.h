@@ -19,6 +19,8 @@ struct amqp_client_events {
                    const union amqp_args *args);
     /* A content header or body frame. */
     void (*content)(struct amqp_client *client, const struct amqp_frame *frame);
+    /* The frames of one read from the socket have been handled. */
+    void (*received)(struct amqp_client *client, size_t bytes);
     /* The socket has taken some output. */
     void (*sent)(struct amqp_client *client);
     void (*failed)(struct amqp_client *client, const char *reason);

@@ -10,6 +10,12 @@
 
 /* AMQP cannot pause one channel. A shared socket is read until its paused ends hold this much. */
 #define EXCESS_BYTES_MAX (64U << 20)
+/* RabbitMQ sends a backlog in small packets, and each read leads to a sync of the disk. So a shared socket that is busy
+ * with deliveries rests after a small read. Busy means so many content frames in one period. */
+#define BUSY_FRAMES 400U
+#define BUSY_PERIOD_MS 100U
+#define SMALL_READ_BYTES (32U * 1024U)
+#define REST_MS 8U
 
 struct channel_slot {
     struct remote_channel *channel; /* NULL while the slot waits for channel.close-ok */
@@ -28,6 +34,10 @@ struct remote_connection {
     uint32_t taken_slots;
     uint32_t open_ends;
     uint64_t excess_bytes;
+    struct timer rest;
+    uint64_t period_ends_ms;
+    uint32_t period_frames;
+    bool is_busy;
     bool is_shared;
     bool is_blocked;
     bool is_full;
@@ -119,6 +129,44 @@ void remote_channel_update_flow(struct remote_channel *channel)
     on_sent(channel->client);
 }
 
+static void set_reading(struct remote_connection *self, bool reads)
+{
+    if (self->client.state != CLIENT_OPEN)
+        return;
+    if (!reads)
+        stream_pause(&self->client.socket.stream);
+    else if (self->client.socket.stream.is_paused)
+        stream_resume(&self->client.socket.stream);
+}
+
+static bool may_read_shared(const struct remote_connection *self)
+{
+    return self->excess_bytes <= EXCESS_BYTES_MAX && !timer_is_running(&self->rest);
+}
+
+static void on_rested(struct timer *timer)
+{
+    struct remote_connection *self = CONTAINER_OF(timer, struct remote_connection, rest);
+
+    set_reading(self, may_read_shared(self));
+}
+
+static void on_received(struct amqp_client *client, size_t bytes)
+{
+    struct remote_connection *self = connection_of(client);
+    uint64_t now_ms = client->shard->now_ms;
+
+    if (now_ms >= self->period_ends_ms) {
+        self->is_busy = self->period_frames >= BUSY_FRAMES;
+        self->period_frames = 0;
+        self->period_ends_ms = now_ms + BUSY_PERIOD_MS;
+    }
+    if (self->is_shared && self->is_busy && bytes < SMALL_READ_BYTES) {
+        timer_start(&client->shard->timers, &self->rest, now_ms + REST_MS);
+        set_reading(self, false);
+    }
+}
+
 void remote_channel_update_pause(struct remote_channel *channel)
 {
     struct remote_connection *self = channel->connection;
@@ -128,12 +176,7 @@ void remote_channel_update_pause(struct remote_channel *channel)
         self->excess_bytes -= channel->excess_bytes;
         channel->excess_bytes = 0;
     }
-    if (self->client.state != CLIENT_OPEN)
-        return;
-    if (self->is_shared ? self->excess_bytes > EXCESS_BYTES_MAX : is_paused)
-        stream_pause(&self->client.socket.stream);
-    else if (self->client.socket.stream.is_paused)
-        stream_resume(&self->client.socket.stream);
+    set_reading(self, self->is_shared ? may_read_shared(self) : !is_paused);
 }
 
 /* ---- events of the client ---- */
@@ -192,6 +235,7 @@ static void on_content(struct amqp_client *client, const struct amqp_frame *fram
 
     if (!channel)
         return;
+    channel->connection->period_frames++;
     if (channel->end->is_paused) {
         channel->excess_bytes += frame->payload.len;
         channel->connection->excess_bytes += frame->payload.len;
@@ -218,6 +262,7 @@ static void free_if_unused(struct remote_connection *self)
 
 static void on_closed(struct amqp_client *client)
 {
+    timer_stop(&client->shard->timers, &connection_of(client)->rest);
     connection_of(client)->is_closed = true;
     free_if_unused(connection_of(client));
 }
@@ -243,6 +288,7 @@ static struct remote_connection *open_connection(struct end_site *site,
         .opened = on_opened,
         .method = on_method,
         .content = on_content,
+        .received = on_received,
         .sent = on_sent,
         .failed = on_failed,
         .closed = on_closed,
@@ -251,6 +297,7 @@ static struct remote_connection *open_connection(struct end_site *site,
 
     self->site = site;
     self->is_shared = address->sharing_key != 0;
+    timer_init(&self->rest, on_rested);
     list_init(&self->link);
     list_init(&self->channels);
     if (amqp_client_start(&self->client, site->broker->shard, address, title, &events, why) != 0) {
