@@ -3,6 +3,7 @@
 #include "broker/session/broadcast.h"
 
 #include "base/mem.h"
+#include "broker/ops/publish_branches.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/publish_internal.h"
 
@@ -17,6 +18,7 @@
 struct broadcast {
     struct deferred next_slice;
     struct session *session;
+    const struct vhost *vhost;
     struct publish_part part;
     struct message message;
     uint64_t kept_on; /* These shards have queues that store the message. */
@@ -27,15 +29,16 @@ struct broadcast {
 };
 
 /* A slice cannot refer to the body that an earlier one has logged: those queues may have delivered the message since, and a
- * checkpoint may have let go of its record. */
-static struct message message_for_slice(struct broadcast *broadcast)
+ * checkpoint may have let go of its record. Neither can a publish that waits for a leader. */
+static struct message message_for_slice(struct broadcast *broadcast, bool is_leaderless)
 {
     struct broker_shard *here = broadcast->session->broker;
     struct message message = message_reference(here->shard, &broadcast->message);
 
     message_share(&message, &here->queues.descriptors);
     if (broadcast->kept_on != 0) {
-        stage_body(&here->stage, &message);
+        if (!is_leaderless)
+            stage_body(&here->stage, &message);
         /* A fence that has left since the last slice does not cover this one. */
         client_note_publish(broadcast->session, broadcast->kept_on, broadcast->has_stream);
     }
@@ -45,9 +48,15 @@ static struct message message_for_slice(struct broadcast *broadcast)
 static void send_slice(struct broadcast *broadcast)
 {
     struct broker_shard *here = broadcast->session->broker;
-    struct message message = message_for_slice(broadcast);
     uint32_t end = MIN(broadcast->sent + SLICE_QUEUES, broadcast->count);
+    struct route_cache slice = {.vhost = broadcast->vhost,
+                                .targets = broadcast->targets + broadcast->sent,
+                                .count = end - broadcast->sent};
+    struct message message;
 
+    route_follow_leaders(here, &slice);
+    broadcast->part.replicated_in = slice.replicated_in;
+    message = message_for_slice(broadcast, slice.is_leaderless);
     message_ref(&message, end - broadcast->sent);
     for (; broadcast->sent < end; broadcast->sent++) {
         const struct queue_ref *target = &broadcast->targets[broadcast->sent];
@@ -74,12 +83,11 @@ static void on_next_slice(struct deferred *work, struct shard *shard)
     mem_free(broadcast);
 }
 
-/* A transaction's records belong into one turn, and the leader of a replicated queue may change between two. */
+/* A transaction's records belong into one turn. */
 static bool may_take_turns(const struct session *session)
 {
     return session->events->can_pause && session->events->can_pause(session) &&
-           !session->connection->is_broadcasting && session->broker->stage.transaction == 0 &&
-           !session->route->replicated_in;
+           !session->connection->is_broadcasting && session->broker->stage.transaction == 0;
 }
 
 bool broadcast_begin(struct session *session, const struct message *message, bool is_kept)
@@ -94,6 +102,7 @@ bool broadcast_begin(struct session *session, const struct message *message, boo
     broadcast = mem_alloc(sizeof *broadcast + target_bytes);
     *broadcast = (struct broadcast){
         .session = session,
+        .vhost = route->vhost,
         .part = part_of(session, count_confirm(session, 1)),
         .message = *message,
         .kept_on = is_kept ? route->kept_on[(message->flags & MESSAGE_PERSISTENT) != 0] : 0,

@@ -10,7 +10,7 @@
  * All other publishers reach their queues in one turn. */
 #define BROADCAST_QUEUES_MIN 4096U
 
-/* Publishes along the session's route, whose targets must all be queues with a leader. `is_kept` says that some of them store
+/* Publishes along the session's route, whose targets must all be queues. `is_kept` says that some of them store
  * the message. Returns true if it has taken the message's reference, and false if the caller has to publish it. */
 MUST_CHECK bool broadcast_begin(struct session *session, const struct message *message,
                                 bool is_kept);

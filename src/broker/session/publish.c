@@ -177,6 +177,9 @@ static void publish_many(struct session *session, const struct route_cache *cach
     struct publish_part part;
     lsn_t lsn;
 
+    if (UNLIKELY(cache->count >= BROADCAST_QUEUES_MIN) && counts.memories == 0 &&
+        broadcast_begin(session, message, is_kept))
+        return;
     if (UNLIKELY(counts.memories > 0 || cache->is_leaderless)) {
         publish_each(session, cache, message, false, TICKET_NONE);
         return;
@@ -187,9 +190,6 @@ static void publish_many(struct session *session, const struct route_cache *cach
                      offers_tickets(session) ? TICKET_OFFERED : TICKET_NONE);
         return;
     }
-    if (UNLIKELY(cache->count >= BROADCAST_QUEUES_MIN) &&
-        broadcast_begin(session, message, is_kept))
-        return;
     part = part_of(session, count_confirm(session, cache->count - counts.here + (counts.here > 0)));
     if (counts.here > 1 || (is_kept && counts.keeping > 1))
         message_share(message, &broker->queues.descriptors);
