@@ -259,6 +259,9 @@ static void node_route(struct dest_node *node, struct route_result *out)
             route_add_inline(out, &entries[i]);
         return;
     }
+    /* The leaves of a large set are small and lie all over the heap. This way their cache misses overlap. */
+    for (uint32_t i = 0; i < FANOUT; i++)
+        __builtin_prefetch(inner_of(node)->children[i]);
     for (uint32_t i = 0; i < FANOUT; i++)
         if (inner_of(node)->children[i])
             node_route(inner_of(node)->children[i], out);
