@@ -7,6 +7,7 @@
 #include "broker/remote/replicas.h"
 #include "broker/state/peers.h"
 #include "core/catalog/replicated.h"
+#include "core/stream/files.h"
 #include "core/stream/reader.h"
 #include "core/stream/stream.h"
 #include "storage/log/room.h"
@@ -61,8 +62,10 @@ void streams_start(struct node *node)
     for (uint16_t i = 0; i < node->settings.shards; i++)
         for (uint32_t slot = 0; slot < node->slots[i].used; slot++) {
             const struct queue *queue = queue_table_get(node->brokers[i]->queues.table, slot);
-            if (queue && stream_of(queue))
-                *RING_PUSH(&kept, struct archive_range) = tape_files(&stream_of(queue)->tape);
+            if (!queue || !stream_of(queue))
+                continue;
+            *RING_PUSH(&kept, struct archive_range) = tape_files(&stream_of(queue)->tape);
+            stream_cut_last_file(stream_of(queue));
         }
     archive_sweep(node->archive, kept.items, kept.count,
                   log_recovers(node->log) || log_is_new(node->log));

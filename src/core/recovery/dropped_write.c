@@ -40,6 +40,21 @@ static uint64_t last_sequence_of_stream(const struct recovery *recovery, uint64_
     return model ? model->sequence : 0;
 }
 
+static void count_change(struct search *search, const struct tape_change *change)
+{
+    uint64_t messages;
+
+    if (change->kind == CHANGE_FILED)
+        messages = change->numbers[FILED_MESSAGES];
+    else if (change->kind == CHANGE_PIECE && change->numbers[2] == 0 &&
+             change->bytes.len >= CHUNK_HEADER_BYTES)
+        messages = chunk_header_read((const uint8_t *)change->bytes.data).records;
+    else
+        return;
+    add(search, change->incarnation, change->sequence,
+        last_sequence_of_stream(search->recovery, change->incarnation), messages);
+}
+
 static int count_record(void *context, uint64_t id, const struct record_header *header,
                         const uint8_t *payload)
 {
@@ -57,12 +72,8 @@ static int count_record(void *context, uint64_t id, const struct record_header *
 
         add(search, command.incarnation, command.sequence, lane ? lane->sequence : 0, 1);
     } else if (header->kind == RECORD_STREAM &&
-               tape_change_read(str_of(payload, header->bytes), &change) == 0 &&
-               change.kind == CHANGE_PIECE && change.numbers[2] == 0 &&
-               change.bytes.len >= CHUNK_HEADER_BYTES) {
-        add(search, change.incarnation, change.sequence,
-            last_sequence_of_stream(recovery, change.incarnation),
-            chunk_header_read((const uint8_t *)change.bytes.data).records);
+               tape_change_read(str_of(payload, header->bytes), &change) == 0) {
+        count_change(search, &change);
     }
     return 0;
 }

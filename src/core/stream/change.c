@@ -10,11 +10,13 @@
 static const uint8_t number_counts[CHANGE_KINDS] = {
     [CHANGE_PIECE] = 3, [CHANGE_STORED] = 8,      [CHANGE_TRIMMED] = 1,    [CHANGE_CUT] = 1,
     [CHANGE_RESET] = 2, [CHANGE_NAMED] = 1,       [CHANGE_TERM] = 2,       [CHANGE_REFERENCE] = 3,
-    [CHANGE_END] = 2,   [CHANGE_TRANSACTION] = 2, [CHANGE_RENUMBERED] = 1,
+    [CHANGE_END] = 2,   [CHANGE_TRANSACTION] = 2, [CHANGE_RENUMBERED] = 1, [CHANGE_FILED] = 9,
 };
 
 uint8_t tape_change_format(const struct tape_change *change)
 {
+    if (change->kind >= CHANGE_FILED)
+        return 9;
     return change->kind >= CHANGE_TRANSACTION ? 8 : record_versions[RECORD_STREAM];
 }
 

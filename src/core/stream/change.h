@@ -26,10 +26,14 @@ enum change_kind {
     /* Since format 8. */
     CHANGE_TRANSACTION, /* a transaction, and the position of its chunk, which follows */
     CHANGE_RENUMBERED,  /* in checkpoints only: the first offset of the chunk before (tape_undo) */
+    /* Since format 9. This is CHANGE_STORED for a segment with chunks that have bypassed the log. One more number
+     * counts their messages, and the bytes are their trailers. */
+    CHANGE_FILED,
     CHANGE_KINDS,
 };
 
-#define CHANGE_NUMBERS_MAX 8U
+#define CHANGE_NUMBERS_MAX 9U
+#define FILED_MESSAGES 8U
 
 struct tape_change {
     enum change_kind kind;

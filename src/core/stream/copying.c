@@ -13,12 +13,15 @@
 struct planned_segment {
     struct queue_ref stream;
     struct tape_segment segment;
+    bool is_bypass; /* The pass has uncommitted chunks of the stream. */
+    uint64_t round; /* This round is complete with the segment; 0 if another segment follows. */
 };
 
 /* It has a reference to each of its chunks, so a stream may end while the copier reads them. */
 struct copy_pass {
     struct archive_pass job;
     struct ring segments; /* of struct planned_segment: one for each append */
+    lsn_t awaited_lsn;
 };
 
 /* ---- when ---- */
@@ -39,14 +42,24 @@ void copying_note(struct stream_queue *stream)
         list_push_back(&host->unstored, &stream->unstored);
 }
 
-bool copying_is_due(const struct stream_host *host)
+static bool are_unstored_due(const struct stream_host *host)
 {
-    return !list_is_empty(&host->unstored) && !host->pass && !host->must_retry &&
+    return !list_is_empty(&host->unstored) && !host->must_retry &&
            (host->totals.unstored_bytes >= host->pass_bytes ||
             !timer_is_running(&host->pass_timer));
 }
 
+bool copying_is_due(const struct stream_host *host)
+{
+    return !host->pass && (are_unstored_due(host) || !list_is_empty(&host->bypass.streams));
+}
+
 /* ---- what ---- */
+
+static uint32_t chunks_to_copy(const struct tape *tape)
+{
+    return tape->unlogged_bytes > 0 ? tape->fresh.count : tape->committed_count;
+}
 
 static bool is_full(const struct stream_queue *stream, const struct tape_segment *segment)
 {
@@ -81,10 +94,11 @@ static uint32_t plan_segment(struct copy_pass *pass, const struct stream_queue *
         chunk->refs++;
         *RING_PUSH(&pass->job.chunks, struct str) = str_of(chunk->data, chunk->bytes);
         segment.end = chunk->end;
-    } while (first + append.count < tape->committed_count && !is_full(stream, &segment));
+    } while (first + append.count < chunks_to_copy(tape) && !is_full(stream, &segment));
     *RING_PUSH(&pass->job.appends, struct archive_append) = append;
     *RING_PUSH(&pass->segments, struct planned_segment) =
-        (struct planned_segment){stream->queue.ref, segment};
+        (struct planned_segment){stream->queue.ref, segment, tape->unlogged_bytes > 0,
+                                 first + append.count == tape->fresh.count ? stream->round : 0};
     return append.count;
 }
 
@@ -96,9 +110,9 @@ static void plan_stream(struct copy_pass *pass, struct stream_queue *stream)
     uint64_t number = tape_files(tape).end;
     uint32_t taken = 0;
 
-    if (tape->committed_count > 0 && last && !is_full(stream, last))
+    if (chunks_to_copy(tape) > 0 && last && !is_full(stream, last))
         taken = plan_segment(pass, stream, *last, 0);
-    while (taken < tape->committed_count)
+    while (taken < chunks_to_copy(tape))
         taken += plan_segment(pass, stream, new_segment(stream, number++, tape_fresh(tape, taken)),
                               taken);
     stream->planned_number = MAX(stream->planned_number, number);
@@ -106,32 +120,58 @@ static void plan_stream(struct copy_pass *pass, struct stream_queue *stream)
 
 void copying_begin(struct stream_host *host)
 {
-    struct list *link;
-
     host->pass = mem_alloc_zero(sizeof *host->pass);
-    while ((link = list_pop_front(&host->unstored)))
-        plan_stream(host->pass, CONTAINER_OF(link, struct stream_queue, unstored));
-    timer_stop(&host->queues->shard->timers, &host->pass_timer);
+    LIST_FOR_EACH (link, &host->bypass.streams) {
+        struct stream_queue *stream = CONTAINER_OF(link, struct stream_queue, bypassing);
+
+        list_remove(&stream->unstored);
+        plan_stream(host->pass, stream);
+        bypass_note_pass(stream);
+    }
+    if (are_unstored_due(host)) {
+        struct list *link;
+
+        while ((link = list_pop_front(&host->unstored)))
+            plan_stream(host->pass, CONTAINER_OF(link, struct stream_queue, unstored));
+        timer_stop(&host->queues->shard->timers, &host->pass_timer);
+    }
     stream_host_submit(host, &host->pass->job.job, ARCHIVE_PASS);
 }
 
 /* ---- afterwards ---- */
 
-static void store(struct stream_queue *stream, const struct tape_segment *segment)
+static void note_stored(struct stream_queue *stream, uint32_t records_before)
 {
-    uint32_t before = stream->tape.records.count;
-
-    if (segment->number < stream->tape.first_number)
-        return; /* the stream was reset meanwhile */
-    tape_store(&stream->tape, segment);
-    log_settled(stream->tape.stage->stream, before - stream->tape.records.count);
+    log_settled(stream->tape.stage->stream, records_before - stream->tape.records.count);
     queue_mark_dirty(&stream->queue); /* it may be too long now */
+}
+
+static void store(struct copy_pass *pass, struct stream_queue *stream,
+                  const struct planned_segment *planned)
+{
+    uint32_t records = stream->tape.records.count;
+
+    if (planned->segment.number < stream->tape.first_number)
+        return; /* the stream was reset meanwhile */
+    if (!planned->is_bypass) {
+        tape_store(&stream->tape, &planned->segment);
+        note_stored(stream, records);
+    } else if (stream->queue.copy) {
+        /* It has got replicas meanwhile, so its leader decides what is committed. */
+        bypass_end(stream);
+        copying_note(stream);
+    } else {
+        tape_stage_filed(&stream->tape, &planned->segment);
+        pass->awaited_lsn = stage_all(stream->tape.stage);
+        bypass_note_filed(stream, planned->round, planned->segment.end.position);
+    }
 }
 
 void copying_end(struct stream_host *host)
 {
     struct shard *shard = host->queues->shard;
     struct copy_pass *pass = host->pass;
+    bool has_failed = false;
 
     for (uint32_t i = 0; i < pass->segments.count; i++) {
         const struct planned_segment *planned = RING_AT(&pass->segments, struct planned_segment, i);
@@ -140,14 +180,41 @@ void copying_end(struct stream_host *host)
             continue;
         if (pass->job.job.rc == 0 &&
             RING_AT(&pass->job.appends, struct archive_append, i)->is_written) {
-            store(stream, &planned->segment);
+            store(pass, stream, planned);
         } else {
-            host->must_retry = true;
+            has_failed = host->must_retry = true;
+            bypass_end(stream);
             copying_note(stream);
         }
     }
-    if (host->must_retry)
+    if (has_failed)
         timer_start(&shard->timers, &host->pass_timer, shard->now_ms + RETRY_MS);
+    if (pass->awaited_lsn == 0)
+        copying_finish(host);
+}
+
+lsn_t copying_awaited_lsn(const struct stream_host *host)
+{
+    return host->pass ? host->pass->awaited_lsn : 0;
+}
+
+void copying_finish(struct stream_host *host)
+{
+    struct copy_pass *pass = host->pass;
+
+    for (uint32_t i = 0; i < pass->segments.count; i++) {
+        const struct planned_segment *planned = RING_AT(&pass->segments, struct planned_segment, i);
+        struct stream_queue *stream =
+            planned->is_bypass ? stream_host_find(host, planned->stream) : NULL;
+
+        if (stream) {
+            uint32_t records = stream->tape.records.count;
+
+            tape_store_filed(&stream->tape);
+            note_stored(stream, records);
+        }
+    }
+    host->bypass.is_copier_late = false;
     host->pass = NULL;
     copying_free(pass);
 }

@@ -76,3 +76,15 @@ int stream_check_files(struct stream_queue *stream, struct log *log, struct log_
     }
     return rc;
 }
+
+void stream_cut_last_file(const struct stream_queue *stream)
+{
+    const struct tape *tape = &stream->tape;
+    struct archive_file file;
+
+    if (tape->segments.count == 0)
+        return;
+    file = tape_file(tape, tape_segment(tape, tape->segments.count - 1));
+    file.end = tape->end.position;
+    archive_cut_file(stream_host_of(stream)->archive, &file);
+}

@@ -10,5 +10,8 @@
  * the report says what that has cost. */
 MUST_CHECK int stream_check_files(struct stream_queue *stream, struct log *log,
                                   struct log_error *error);
+/* A crash may leave chunks in the last file that the log has never learned of. Other chunks will get their positions,
+ * and a later --recover must not take the old ones instead. */
+void stream_cut_last_file(const struct stream_queue *stream);
 
 #endif

@@ -31,11 +31,20 @@ static bool is_durable(const struct stream_host *host, lsn_t lsn)
 
 /* ---- commits ---- */
 
+void stream_host_await_round(struct stream_queue *stream, uint64_t round, uint64_t position)
+{
+    if (round <= stream->awaited_round)
+        return;
+    stream->awaited_round = round;
+    *RING_PUSH(&stream_host_of(stream)->rounds, struct waiting_round) =
+        (struct waiting_round){stage_all(stream->tape.stage), stream->queue.ref, round, position};
+}
+
 void stream_host_await_log(struct stream_queue *stream)
 {
-    *RING_PUSH(&stream_host_of(stream)->rounds, struct waiting_round) =
-        (struct waiting_round){stage_all(stream->tape.stage), stream->queue.ref, ++stream->round,
-                               stream->tape.end.position};
+    stream->round++;
+    if (stream->tape.unlogged_bytes == 0)
+        stream_host_await_round(stream, stream->round, stream->tape.end.position);
 }
 
 static bool has_durable_round(const struct stream_host *host)
@@ -74,10 +83,20 @@ void stream_host_remove(struct stream_host *host, struct archive_range files)
             (struct waiting_removal){stage_all(host->queues->stage), files};
 }
 
+static bool is_copying(const struct stream_host *host)
+{
+    return host->pass && copying_awaited_lsn(host) == 0;
+}
+
+static bool has_durable_pass(const struct stream_host *host)
+{
+    return host->pass && !is_copying(host) && is_durable(host, copying_awaited_lsn(host));
+}
+
 /* Only between two passes: a pass could make a removed file again. */
 static void submit_removals(struct stream_host *host)
 {
-    for (; host->removals.count > 0 && !host->pass; ring_pop(&host->removals)) {
+    for (; host->removals.count > 0 && !is_copying(host); ring_pop(&host->removals)) {
         const struct waiting_removal *waiting = RING_AT(&host->removals, struct waiting_removal, 0);
         struct archive_removal *removal;
         if (!is_durable(host, waiting->lsn))
@@ -109,6 +128,8 @@ static bool take_jobs(struct stream_host *host)
 
 void stream_host_turn(struct stream_host *host, bool has_failed)
 {
+    if (UNLIKELY(has_failed || host->queues->shard->stopping))
+        bypass_end_all(host);
     while (has_durable_round(host))
         end_round(host, false);
     while (UNLIKELY(has_failed) && host->rounds.count > 0)
@@ -116,18 +137,21 @@ void stream_host_turn(struct stream_host *host, bool has_failed)
     tape_cursors_evict(host); /* first, so that each new buffer lasts for one dispatch */
     if (take_jobs(host))
         copying_end(host);
+    if (has_durable_pass(host))
+        copying_finish(host);
     tape_cursors_submit(host);
     submit_removals(host);
     if (copying_is_due(host))
         copying_begin(host);
     host->queues->queues_behind -= host->is_behind;
-    host->is_behind = host->totals.unstored_bytes > PASSES_BEHIND * host->pass_bytes;
+    host->is_behind = host->totals.unstored_bytes > PASSES_BEHIND * host->pass_bytes ||
+                      host->totals.unlogged_bytes > host->pass_bytes;
     host->queues->queues_behind += host->is_behind;
 }
 
 bool stream_host_has_work(const struct stream_host *host)
 {
-    return has_durable_round(host) || copying_is_due(host);
+    return has_durable_round(host) || has_durable_pass(host) || copying_is_due(host);
 }
 
 /* ---- life ---- */
@@ -152,14 +176,16 @@ void stream_host_new(struct queue_host *queues, struct archive *archive, uint64_
     list_init(&host->reads.waiting);
     list_init(&host->reads.done);
     timer_init(&host->pass_timer, on_pass_timer);
+    bypass_init(host);
     queues->streams = host;
     queues->types[QUEUE_STREAM] = &stream_queue_ops;
 }
 
 void stream_host_free(struct stream_host *host)
 {
-    if (take_jobs(host))
+    if (take_jobs(host) || copying_awaited_lsn(host) != 0)
         copying_free(host->pass);
+    timer_stop(&host->queues->shard->timers, &host->bypass.patience);
     timer_stop(&host->queues->shard->timers, &host->pass_timer);
     mem_free(host->rounds.items);
     mem_free(host->removals.items);

@@ -32,6 +32,11 @@ struct stream_host {
         uint32_t under_way;
         uint64_t bytes; /* of their buffers */
     } reads;            /* cursor.c */
+    struct {
+        struct list streams;
+        struct timer patience;
+        bool is_copier_late; /* No chunk bypasses the log until the present pass has ended. */
+    } bypass;
 };
 
 /* Sets queues->streams, and adds the type of streams to `queues`. The shard must have a log. */

@@ -40,6 +40,8 @@ struct stream_reader {
 struct stream_queue *stream_host_find(const struct stream_host *host, struct queue_ref ref);
 /* Commit the tape as it is now, when the log has it. */
 void stream_host_await_log(struct stream_queue *stream);
+/* Commits `round` and the chunks before `position` when all that is staged now is durable. */
+void stream_host_await_round(struct stream_queue *stream, uint64_t round, uint64_t position);
 /* Remove these files when all that is staged now is durable. */
 void stream_host_remove(struct stream_host *host, struct archive_range files);
 void stream_host_submit(struct stream_host *host, struct archive_job *job,
@@ -53,7 +55,24 @@ bool copying_is_due(const struct stream_host *host);
 void copying_begin(struct stream_host *host);
 /* The copier has given host->pass back. */
 void copying_end(struct stream_host *host);
+/* If that pass had uncommitted chunks, it then waits for the log. Returns for which number, or 0. */
+lsn_t copying_awaited_lsn(const struct stream_host *host);
+/* That number is durable. */
+void copying_finish(struct stream_host *host);
 void copying_free(struct copy_pass *pass);
+
+/* ---- bypass.c ---- */
+
+void bypass_init(struct stream_host *host);
+/* Returns true if it has put the chunk on the tape without logging it. */
+MUST_CHECK bool bypass_append(struct stream_queue *stream, struct fresh_chunk *chunk);
+/* A pass begins, with all chunks of the stream. */
+void bypass_note_pass(struct stream_queue *stream);
+/* That pass has filed them. It began at this round and position. */
+void bypass_note_filed(struct stream_queue *stream, uint64_t round, uint64_t position);
+/* These log all unlogged chunks. */
+void bypass_end(struct stream_queue *stream);
+void bypass_end_all(struct stream_host *host);
 
 /* ---- cursor.c ---- */
 

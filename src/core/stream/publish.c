@@ -24,6 +24,8 @@ struct open_chunk {
     struct chunk_header header;
     struct tape_totals *totals; /* count its room */
     bool has_unfiltered;
+    bool
+        needs_log; /* Its publishers may rely on the order of the log (broker/session/client_ack.h). */
     uint8_t filter[CHUNK_FILTER_MAX];
     uint8_t trailer[TRAILER_BYTES + CHUNK_SENDERS_BYTES];
     struct chunk_senders senders;
@@ -107,9 +109,12 @@ void stream_close_chunk(struct stream_queue *stream)
     stream->last_chunk_bytes = MIN(open->chunk->bytes, CHUNK_BYTES);
     stream->queue.stats.published += header->records;
     open->totals->memory_bytes -= open->chunk->bytes;
-    if (UNLIKELY(stream->transaction != 0))
-        stream_name_transaction(stream);
-    tape_append(&stream->tape, open->chunk);
+    if (open->needs_log || !bypass_append(stream, open->chunk)) {
+        bypass_end(stream);
+        if (UNLIKELY(stream->transaction != 0))
+            stream_name_transaction(stream);
+        tape_append(&stream->tape, open->chunk);
+    }
     stream->open = NULL;
     mem_free(open);
 }
@@ -402,6 +407,7 @@ static void add_message(struct stream_queue *stream, const struct message *messa
     BUG_ON(w.failed, "sections outgrew %zu bytes", most);
     store_u32(entry, (uint32_t)writer_len(&w));
     count_message(stream, 4 + writer_len(&w), message);
+    stream->open->needs_log = true;
 }
 
 /* The memory alarm stops publishers long before. But one message that is routed to many streams is copied for each of them

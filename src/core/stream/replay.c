@@ -341,6 +341,11 @@ static bool apply(struct restoring *r, const struct tape_change *change, uint64_
         return end_at(r->tape, n[0], n[1]);
     case CHANGE_STORED:
         return store(r->tape, tape_segment_of(change));
+    case CHANGE_FILED:
+        if (!store(r->tape, tape_segment_of(change)))
+            return false;
+        tape_inherit(r->tape, change->bytes);
+        return true;
     case CHANGE_TRIMMED:
         tape_trim(r->tape, n[0]);
         return true;
@@ -393,7 +398,7 @@ static int adopt_file(struct restoring *r, struct tape_segment segment, bool *ha
     return rc;
 }
 
-/* Only committed chunks are copied to files. So what is whole there counts, also if the log has lost the records that say so. */
+/* No chunk in a file is ever taken back. So what is whole there counts, also if the log has lost the records that say so. */
 static int adopt_files(struct restoring *r)
 {
     struct tape *tape = r->tape;

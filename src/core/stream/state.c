@@ -33,27 +33,41 @@ static void put_reference(struct state_writer *to, const struct tape_record *rec
     log_gather_weight(to->gather, 1, record->bytes);
 }
 
-static void put_fresh_chunks(struct state_writer *to)
+/* The chunks up to `filed` count as stored, and unlogged ones are left out. A replay of the log has the same result. */
+static void put_fresh_chunks(struct state_writer *to, uint64_t filed)
 {
     const struct tape *tape = to->tape;
+    const struct tape_point *end = NULL;
     uint32_t next = 0;
 
     for (uint32_t i = 0; i < tape->fresh.count; i++) {
         const struct fresh_chunk *chunk = tape_fresh(tape, i);
+        if (chunk->end.position > tape_logged_end(tape))
+            break;
+        if (chunk->end.position <= filed) {
+            put_tracking(to, fresh_chunk_trailer(chunk));
+            continue;
+        }
+        end = &chunk->end;
         for (; next < tape->records.count; next++) {
             const struct tape_record *record = RING_AT(&tape->records, struct tape_record, next);
             if (record->position >= chunk->end.position)
                 break;
-            put_reference(to, record);
+            if (record->position >= filed)
+                put_reference(to, record);
         }
         if (chunk->is_renumbered)
             put(to, (struct tape_change){.kind = CHANGE_RENUMBERED,
                                          .numbers = {fresh_chunk_first_offset(chunk)}});
     }
+    if (end)
+        put(to, (struct tape_change){.kind = CHANGE_END, .numbers = {end->position, end->offset}});
 }
 
 static void put_stream(struct state_writer *to, const struct tape *tape, uint64_t copy_id)
 {
+    uint64_t filed = tape->stored.position;
+
     to->tape = tape;
     put(to, (struct tape_change){.kind = CHANGE_RESET,
                                  .numbers = {tape->first_number, tape_start(tape)}});
@@ -61,17 +75,20 @@ static void put_stream(struct state_writer *to, const struct tape *tape, uint64_
         put(to, (struct tape_change){.kind = CHANGE_NAMED, .numbers = {copy_id}});
     for (uint32_t i = 0; i < tape->segments.count; i++)
         put(to, tape_segment_change(tape_segment(tape, i)));
+    for (uint32_t i = 0; i < tape->filed.count; i++) {
+        const struct tape_segment *segment = RING_AT(&tape->filed, struct tape_segment, i);
+
+        put(to, tape_segment_change(segment));
+        filed = segment->end.position;
+    }
     for (uint32_t i = 0; i < tape->terms.count; i++) {
         const struct tape_term *term = tape_term(tape, i);
-        if (term->position < tape->stored.position)
+        if (term->position < filed)
             put(to,
                 (struct tape_change){.kind = CHANGE_TERM, .numbers = {term->term, term->position}});
     }
     tracking_emit(&tape->stored_tracking, put_tracking, to);
-    put_fresh_chunks(to);
-    if (tape->fresh.count > 0)
-        put(to, (struct tape_change){.kind = CHANGE_END,
-                                     .numbers = {tape->end.position, tape->end.offset}});
+    put_fresh_chunks(to, filed);
 }
 
 /* These records are vital: without them nobody knows what is in the files. */

@@ -116,6 +116,7 @@ void stream_reset(struct stream_queue *stream, uint64_t position)
     files.end = MAX(files.end, stream->planned_number);
     log_settled(stream->tape.stage->stream, stream->tape.records.count);
     tape_reset(&stream->tape, files.end, position);
+    bypass_end(stream);
     stream->safe_position = position;
     stream->has_unreadable = false;
     stream_host_remove(stream_host_of(stream), files);
@@ -123,6 +124,7 @@ void stream_reset(struct stream_queue *stream, uint64_t position)
 
 static void stream_lead(struct queue *queue, uint64_t term)
 {
+    bypass_end(stream_of(queue));
     stream_of(queue)->term = term;
 }
 
@@ -132,6 +134,7 @@ static void stream_follow(struct queue *queue)
     struct stream_queue *stream = stream_of(queue);
 
     stream_close_chunk(stream);
+    bypass_end(stream);
     stream_groups_end(stream);
 }
 
@@ -237,6 +240,7 @@ static struct queue *stream_make(struct queue_host *host, uint64_t incarnation,
     tape_init(&stream->tape, incarnation, host->stage, &host->streams->totals);
     stream->term = TERM_ALONE;
     list_init(&stream->unstored);
+    list_init(&stream->bypassing);
     list_init(&stream->groups);
     list_init(&stream->holds);
     timer_init(&stream->age_timer, on_age_timer);
@@ -251,6 +255,7 @@ static void stream_clear(struct queue *queue)
     stream_drop_holds(stream);
     tape_fini(&stream->tape);
     list_remove(&stream->unstored);
+    list_remove(&stream->bypassing);
     timer_stop(&queue->host->shard->timers, &stream->age_timer);
 }
 

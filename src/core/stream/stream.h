@@ -29,6 +29,10 @@ struct stream_queue {
     uint64_t safe_position;    /* how far it would be committed without these */
     uint64_t recovered_messages; /* that --recover has found whole */
 
+    uint64_t awaited_round; /* Later rounds do not wait for the log yet, but for the copier. */
+    struct list bypassing;  /* It is on host->bypass.streams while it has unlogged chunks. */
+    uint32_t heavy_passes;  /* For so many more passes its chunks may bypass the log. */
+
     const struct publish_tag *tag; /* of the publish that is being enqueued; or NULL */
 };
 

@@ -6,6 +6,8 @@
 
 /* What a fresh chunk costs beside its bytes: here, in a pass and in checkpoints. */
 #define FRESH_OVERHEAD 256U
+/* Chunks with more bytes of trailers in one append go through the log. */
+#define FILED_TRAILER_BYTES (32U * 1024U)
 
 /* ---- fresh chunks ---- */
 
@@ -33,7 +35,7 @@ static uint64_t memory_of(const struct fresh_chunk *chunk)
     return chunk->bytes + FRESH_OVERHEAD;
 }
 
-static struct str trailer_of(const struct fresh_chunk *chunk)
+struct str fresh_chunk_trailer(const struct fresh_chunk *chunk)
 {
     struct chunk_header header = chunk_header_read(chunk->data);
     return chunk_trailer(chunk->data, &header);
@@ -62,7 +64,7 @@ static void drop_fresh_before(struct tape *tape, uint64_t position)
     tape_commit(tape, position);
     while (tape->fresh.count > 0 && tape_fresh(tape, 0)->end.position <= position) {
         struct fresh_chunk *chunk = tape_fresh(tape, 0);
-        tracking_apply(&tape->stored_tracking, trailer_of(chunk));
+        tracking_apply(&tape->stored_tracking, fresh_chunk_trailer(chunk));
         tape->totals->unstored_bytes -= memory_of(chunk);
         tape->committed_count--;
         ring_pop(&tape->fresh);
@@ -152,7 +154,7 @@ struct tape_segment tape_segment_of(const struct tape_change *change)
 
 static void note_term(struct tape *tape, uint64_t term)
 {
-    if (tape->terms.count == 0 || tape_term(tape, tape->terms.count - 1)->term != term)
+    if (!tape_has_term(tape, term))
         *RING_PUSH(&tape->terms, struct tape_term) = (struct tape_term){term, tape->end.position};
 }
 
@@ -169,12 +171,10 @@ static void move_end_behind(struct tape *tape, struct fresh_chunk *chunk,
     chunk->end = tape->end;
 }
 
-void tape_append(struct tape *tape, struct fresh_chunk *chunk)
+static void add_chunk(struct tape *tape, struct fresh_chunk *chunk)
 {
     struct chunk_header header = chunk_header_read(chunk->data);
 
-    if (tape->stage)
-        stage_pieces(tape, chunk, tape->end.position);
     if (header.type != CHUNK_LOST)
         note_term(tape, header.term);
     move_end_behind(tape, chunk, &header);
@@ -182,6 +182,14 @@ void tape_append(struct tape *tape, struct fresh_chunk *chunk)
     tape->totals->memory_bytes += memory_of(chunk);
     tracking_apply(&tape->tracking, chunk_trailer(chunk->data, &header));
     gauge_note(tape->gauge, chunk->bytes);
+}
+
+void tape_append(struct tape *tape, struct fresh_chunk *chunk)
+{
+    tape_log_rest(tape);
+    if (tape->stage)
+        stage_pieces(tape, chunk, tape->end.position);
+    add_chunk(tape, chunk);
 }
 
 void tape_commit(struct tape *tape, uint64_t position)
@@ -195,9 +203,8 @@ void tape_commit(struct tape *tape, uint64_t position)
     }
 }
 
-void tape_store(struct tape *tape, const struct tape_segment *segment)
+static void store_segment(struct tape *tape, const struct tape_segment *segment)
 {
-    (void)tape_stage(tape, tape_segment_change(segment));
     if (segment->number == tape_files(tape).end)
         (void)RING_PUSH(&tape->segments, struct tape_segment);
     *tape_segment(tape, tape->segments.count - 1) = *segment;
@@ -205,6 +212,12 @@ void tape_store(struct tape *tape, const struct tape_segment *segment)
     tape->stored = segment->end;
     if (tape->fresh.count == 0) /* a start has never seen the chunks of older segments */
         tape->committed = tape->end = segment->end;
+}
+
+void tape_store(struct tape *tape, const struct tape_segment *segment)
+{
+    (void)tape_stage(tape, tape_segment_change(segment));
+    store_segment(tape, segment);
 }
 
 void tape_trim(struct tape *tape, uint64_t first_number)
@@ -227,11 +240,12 @@ static void rebuild_tracking(struct tape *tape)
     tracking_clear(&tape->tracking);
     tracking_emit(&tape->stored_tracking, apply_to, &tape->tracking);
     for (uint32_t i = 0; i < tape->fresh.count; i++)
-        tracking_apply(&tape->tracking, trailer_of(tape_fresh(tape, i)));
+        tracking_apply(&tape->tracking, fresh_chunk_trailer(tape_fresh(tape, i)));
 }
 
 void tape_cut(struct tape *tape, uint64_t position)
 {
+    tape_log_rest(tape);
     while (tape->end.position > position && tape->fresh.count > tape->committed_count) {
         release(tape, tape_fresh(tape, tape->fresh.count - 1));
         tape->end =
@@ -268,6 +282,71 @@ void tape_inherit(struct tape *tape, struct str trailer)
     (void)tape_stage(tape, (struct tape_change){.kind = CHANGE_TRACKING, .bytes = trailer});
     tracking_apply(&tape->stored_tracking, trailer);
     tracking_apply(&tape->tracking, trailer);
+}
+
+/* ---- past the log ---- */
+
+static void set_unlogged(struct tape *tape, uint64_t bytes)
+{
+    tape->totals->unlogged_bytes += bytes - tape->unlogged_bytes;
+    tape->unlogged_bytes = bytes;
+}
+
+static uint32_t first_unlogged(const struct tape *tape)
+{
+    uint32_t i = tape->fresh.count;
+
+    while (i > 0 && tape_fresh(tape, i - 1)->end.position > tape_logged_end(tape))
+        i--;
+    return i;
+}
+
+void tape_append_unlogged(struct tape *tape, struct fresh_chunk *chunk)
+{
+    add_chunk(tape, chunk);
+    set_unlogged(tape, tape->unlogged_bytes + chunk->bytes);
+}
+
+void tape_log_rest(struct tape *tape)
+{
+    if (LIKELY(tape->unlogged_bytes == 0))
+        return;
+    for (uint32_t i = first_unlogged(tape); i < tape->fresh.count; i++) {
+        const struct fresh_chunk *chunk = tape_fresh(tape, i);
+
+        stage_pieces(tape, chunk, chunk->end.position - chunk->bytes);
+    }
+    set_unlogged(tape, 0);
+}
+
+/* The trailers are in the same record, so a crash keeps a publisher's id exactly when it keeps the entry. */
+void tape_stage_filed(struct tape *tape, const struct tape_segment *segment)
+{
+    struct tape_change change = tape_segment_change(segment);
+    uint8_t trailers[FILED_TRAILER_BYTES];
+    struct writer w = writer_of(trailers, sizeof trailers);
+
+    change.kind = CHANGE_FILED;
+    for (uint32_t i = first_unlogged(tape);
+         i < tape->fresh.count && tape_fresh(tape, i)->end.position <= segment->end.position; i++) {
+        writer_str(&w, fresh_chunk_trailer(tape_fresh(tape, i)));
+        change.numbers[FILED_MESSAGES] += chunk_header_read(tape_fresh(tape, i)->data).records;
+    }
+    change.bytes = writer_text(&w);
+    if (w.failed || tape_change_size(&change) > log_record_max(tape->stage->stream->log)) {
+        tape_log_rest(tape);
+        change = tape_segment_change(segment);
+    }
+    (void)tape_stage(tape, change);
+    set_unlogged(tape, MIN(tape->unlogged_bytes, tape->end.position - segment->end.position));
+    *RING_PUSH(&tape->filed, struct tape_segment) = *segment;
+}
+
+void tape_store_filed(struct tape *tape)
+{
+    for (uint32_t i = 0; i < tape->filed.count; i++)
+        store_segment(tape, RING_AT(&tape->filed, struct tape_segment, i));
+    free_ring(&tape->filed);
 }
 
 /* ---- during a start ---- */
@@ -348,6 +427,8 @@ void tape_init(struct tape *tape, uint64_t incarnation, struct stage *stage,
 void tape_fini(struct tape *tape)
 {
     drop_fresh_before(tape, UINT64_MAX);
+    set_unlogged(tape, 0);
+    free_ring(&tape->filed);
     free_ring(&tape->segments);
     free_ring(&tape->terms);
     tracking_clear(&tape->tracking);

@@ -15,6 +15,7 @@
  *       '-------- in files ------------'------ in memory, and in the log ------'
  *
  * Readers get only committed chunks, and only these go to files. Only the others can be cut off.
+ * The exception is a heavy load, under which the last chunks go to files in place of the log (bypass.c).
  * Each change stages its record, and a start calls the same functions again (replay.c). */
 
 /* A place between two chunks. */
@@ -60,6 +61,7 @@ struct tape_term {
 struct tape_totals {
     uint64_t memory_bytes;
     uint64_t unstored_bytes; /* the memory of committed, fresh chunks */
+    uint64_t unlogged_bytes;
 };
 
 /* Owner: its stream. Thread: the stream's shard. Freed by: tape_fini. */
@@ -80,6 +82,9 @@ struct tape {
     struct ring terms;               /* of struct tape_term */
     struct tracking tracking;        /* as it is at `end` */
     struct tracking stored_tracking; /* as it was at `stored` */
+
+    uint64_t unlogged_bytes; /* The log knows nothing of so many bytes before `end`. */
+    struct ring filed;       /* These are the segments whose CHANGE_FILED is not durable yet. */
 };
 
 static inline struct tape_segment *tape_segment(const struct tape *tape, uint32_t i)
@@ -115,6 +120,17 @@ static inline struct archive_range tape_files(const struct tape *tape)
                                   tape->first_number + tape->segments.count};
 }
 
+/* Is this the term of its last chunk? */
+static inline bool tape_has_term(const struct tape *tape, uint64_t term)
+{
+    return tape->terms.count > 0 && tape_term(tape, tape->terms.count - 1)->term == term;
+}
+
+static inline uint64_t tape_logged_end(const struct tape *tape)
+{
+    return tape->end.position - tape->unlogged_bytes;
+}
+
 /* The offset of its oldest committed record; committed.offset when it has none. */
 uint64_t tape_first_offset(const struct tape *tape);
 
@@ -122,6 +138,7 @@ uint64_t tape_first_offset(const struct tape *tape);
 MUST_CHECK struct fresh_chunk *fresh_chunk_new(size_t bytes);
 void fresh_chunk_unref(struct fresh_chunk *chunk);
 uint64_t fresh_chunk_first_offset(const struct fresh_chunk *chunk);
+struct str fresh_chunk_trailer(const struct fresh_chunk *chunk);
 
 void tape_init(struct tape *tape, uint64_t incarnation, struct stage *stage,
                struct tape_totals *totals);
@@ -143,6 +160,17 @@ void tape_cut(struct tape *tape, uint64_t position);
 void tape_reset(struct tape *tape, uint64_t first_number, uint64_t position);
 /* Learn the tracking of chunks that this tape never had. It has no fresh chunks. */
 void tape_inherit(struct tape *tape, struct str trailer);
+
+/* ---- past the log ---- */
+
+/* This is tape_append without a record. The chunk has the term of the one before it. */
+void tape_append_unlogged(struct tape *tape, struct fresh_chunk *chunk);
+/* Stages the unlogged chunks after all. */
+void tape_log_rest(struct tape *tape);
+/* The file of `segment` is synced, but its chunks may be uncommitted. This only stages the record. */
+void tape_stage_filed(struct tape *tape, const struct tape_segment *segment);
+/* Those records are durable, so their chunks are committed and stored. */
+void tape_store_filed(struct tape *tape);
 
 /* ---- during a start ---- */
 

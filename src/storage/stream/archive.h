@@ -134,6 +134,8 @@ struct disk *archive_disk(const struct archive *archive);
 int archive_stop(struct archive *archive);
 void archive_free(struct archive *archive);
 
+/* Before the first job: cuts off what the file has behind file->end. */
+void archive_cut_file(struct archive *archive, const struct archive_file *file);
 /* Before the first job: remove all files but `kept`, which this sorts. A crash leaves such files. `puts_aside`: only
  * rename them, since the log that named them may be lost. */
 void archive_sweep(struct archive *archive, struct archive_range *kept, size_t count,

@@ -54,6 +54,28 @@ int archive_do_removal(struct archive *archive, struct archive_job *job)
 
 /* ---- at a start ---- */
 
+void archive_cut_file(struct archive *archive, const struct archive_file *file)
+{
+    uint64_t end = archive_file_offset(file, file->end);
+    struct disk_file *open = NULL;
+    char name[DISK_NAME_MAX];
+    uint64_t bytes = 0;
+    int rc;
+
+    archive_file_name(file, name);
+    rc = disk_open(archive->settings.disk, name, 0, &open);
+    if (rc == 0)
+        rc = disk_size(open, &bytes);
+    if (rc == 0 && bytes > end)
+        rc = disk_truncate(open, end);
+    if (rc == 0 && bytes > end)
+        rc = disk_sync(open);
+    disk_close(open);
+    if (rc != 0 && bytes > end)
+        log_warn_rarely("cannot remove unconfirmed messages from a stream's file. Check the disk",
+                        "file=%s error='%s'", name, err_text(rc));
+}
+
 struct sweep {
     const struct archive_range *kept;
     size_t count;
