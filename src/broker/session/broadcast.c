@@ -112,6 +112,6 @@ bool broadcast_begin(struct session *session, const struct message *message, boo
     memcpy(broadcast->targets, route->targets, target_bytes);
     session->connection->is_broadcasting = true;
     session->broker->work += WORK_THAT_ENDS_A_PARSE;
-    on_next_slice(&broadcast->next_slice, session->broker->shard);
+    shard_defer(session->broker->shard, &broadcast->next_slice, on_next_slice);
     return true;
 }
