@@ -110,7 +110,7 @@ def publish_until_the_cut(server, first):
         client.declare("s", name="writer")
         client.declare("light", publisher=1)
         client.subscribe("s", "next", credit=1000)
-        for number in range(first, first + 150):
+        for number in range(first, first + dice.randrange(20, 150)):
             client.send_entries([entry(body(number))], first_id=number)
             client.send_entries([entry(bytes(60_000))], publisher=1)  # These fill the store, and cause checkpoints.
             while safe < number - 5:

@@ -50,6 +50,7 @@ bool bypass_append(struct stream_queue *stream, struct fresh_chunk *chunk)
 
 void bypass_note_pass(struct stream_queue *stream)
 {
+    stream->cached_from = MIN(stream->cached_from, stream->tape.stored.position);
     stream->heavy_passes -= stream->heavy_passes > 0;
     restart_patience(stream_host_of(stream));
 }

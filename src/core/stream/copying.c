@@ -87,7 +87,8 @@ static uint32_t plan_segment(struct copy_pass *pass, const struct stream_queue *
                              struct tape_segment segment, uint32_t first)
 {
     const struct tape *tape = &stream->tape;
-    struct archive_append append = {.file = tape_file(tape, &segment)};
+    struct archive_append append = {.file = tape_file(tape, &segment),
+                                    .is_cached = stream->cached_from != STREAM_NONE};
 
     do {
         struct fresh_chunk *chunk = tape_fresh(tape, first + append.count++);
@@ -125,8 +126,8 @@ void copying_begin(struct stream_host *host)
         struct stream_queue *stream = CONTAINER_OF(link, struct stream_queue, bypassing);
 
         list_remove(&stream->unstored);
-        plan_stream(host->pass, stream);
         bypass_note_pass(stream);
+        plan_stream(host->pass, stream);
     }
     if (are_unstored_due(host)) {
         struct list *link;

@@ -12,6 +12,8 @@
 #define READS_UNDER_WAY 8U
 /* The read buffers of a shard may take as much memory as so many passes of the copier. */
 #define READ_MEMORY_PASSES 4U
+/* Older chunks have probably left the page cache, and a read past it takes half of the CPU time. */
+#define CACHED_BYTES (1024U * 1024U * 1024U)
 
 enum read_state { READ_WAITING, READ_UNDER_WAY, READ_DONE };
 
@@ -183,6 +185,15 @@ void tape_cursors_submit(struct stream_host *host)
         submit_read(host, CONTAINER_OF(host->reads.waiting.next, struct cursor_read, link));
 }
 
+/* Are the chunks there already, or may other readers want them soon? */
+static bool uses_page_cache(const struct stream_queue *stream, const struct archive_read *read)
+{
+    uint64_t stored = stream->tape.stored.position;
+
+    return (read->position >= stream->cached_from && stored - read->position <= CACHED_BYTES) ||
+           (stream->queue.consumer_count > 1 && read->file.end < stored);
+}
+
 /* `read` is used again, if it is not NULL. */
 static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uint64_t position)
 {
@@ -209,8 +220,7 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
         .skips_damage = stream->queue.settings.effective.stream.skips_damage,
         .buffer = read->read.buffer,
         .capacity = read->read.capacity};
-    read->read.is_shared =
-        stream->queue.consumer_count > 1 && read->read.file.end < tape->stored.position;
+    read->read.is_cached = uses_page_cache(stream, &read->read);
     submit_read(stream_host_of(stream), read);
 }
 

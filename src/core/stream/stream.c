@@ -239,6 +239,7 @@ static struct queue *stream_make(struct queue_host *host, uint64_t incarnation,
     (void)settings;
     tape_init(&stream->tape, incarnation, host->stage, &host->streams->totals);
     stream->term = TERM_ALONE;
+    stream->cached_from = STREAM_NONE;
     list_init(&stream->unstored);
     list_init(&stream->bypassing);
     list_init(&stream->groups);

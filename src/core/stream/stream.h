@@ -32,6 +32,9 @@ struct stream_queue {
     uint64_t awaited_round; /* Later rounds do not wait for the log yet, but for the copier. */
     struct list bypassing;  /* It is on host->bypass.streams while it has unlogged chunks. */
     uint32_t heavy_passes;  /* For so many more passes its chunks may bypass the log. */
+    /* Chunks that bypass the log leave memory at their commit, before any reader has them. So from the first such pass
+     * on, the files are written through the page cache. This is its position, or STREAM_NONE. */
+    uint64_t cached_from;
 
     const struct publish_tag *tag; /* of the publish that is being enqueued; or NULL */
 };

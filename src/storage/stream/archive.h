@@ -57,6 +57,7 @@ struct archive_job {
 struct archive_append {
     struct archive_file file;
     uint32_t count;
+    bool is_cached;  /* The chunks are to stay in the page cache, however many they are. */
     bool is_written; /* result; false also for the later appends of a stream whose append failed */
 };
 
@@ -77,7 +78,7 @@ struct archive_read {
     uint64_t target;
     uint64_t position;
     uint32_t wanted_bytes; /* it reads more only for a larger chunk */
-    bool is_shared;    /* others may read it soon, and nobody writes the file: use the page cache */
+    bool is_cached; /* Use the page cache. Nobody may write to the file past that cache any more. */
     bool skips_damage; /* a CHUNK_LOST takes the place of what is damaged */
 
     uint8_t *buffer; /* heap, or NULL; kept for the next read. Freed by: the job's owner */

@@ -173,7 +173,7 @@ int archive_mend_file(struct disk *disk, const struct archive_file *file,
                                      .seek = SEEK_POSITION,
                                      .position = file->start,
                                      .wanted_bytes = READ_BYTES,
-                                     .is_shared = true,
+                                     .is_cached = true,
                                      .skips_damage = true},
                             .mending = mending,
                             .next_offset = mending->first_offset};
@@ -249,7 +249,7 @@ static int read_surplus(struct disk *disk, struct archive_surplus *surplus, uint
     struct archive_read read = {.file = surplus->file,
                                 .seek = SEEK_POSITION,
                                 .wanted_bytes = READ_BYTES,
-                                .is_shared = true};
+                                .is_cached = true};
     int rc = 0;
 
     read.file.end = read.file.start + size - MIN(size, (uint64_t)read.file.head_bytes);

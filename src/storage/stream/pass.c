@@ -25,6 +25,7 @@ struct appending {
     const struct archive_file *file;
     char name[DISK_NAME_MAX];
     struct disk_file *cached;
+    bool stays_cached;
     const struct ring *chunks;
     uint32_t next; /* its chunks are [next, end) ... */
     uint32_t end;
@@ -84,6 +85,8 @@ static int write_up_to(struct appending *to, struct disk_file *file, uint64_t en
         size_t bytes = (size_t)MIN(end - to->offset, (uint64_t)BUFFER_BYTES);
         fill_buffer(to, bytes);
         rc = disk_write(file, to->archive->buffer, bytes, to->offset);
+        if (rc == 0 && to->stays_cached && bytes == BUFFER_BYTES)
+            disk_start_sync(file, bytes, to->offset);
         to->offset += bytes;
     }
     return rc;
@@ -113,7 +116,7 @@ static int write_all(struct appending *to)
     to->offset = archive_file_offset(to->file, to->file->end);
     if (rc == 0 && to->file->start == to->file->end)
         rc = write_header(to);
-    if (rc == 0 && end - to->offset >= DIRECT_BYTES)
+    if (rc == 0 && end - to->offset >= DIRECT_BYTES && !to->stays_cached)
         rc = write_whole_blocks(to, end);
     return rc == 0 ? write_up_to(to, to->cached, end) : rc;
 }
@@ -161,6 +164,7 @@ static bool append_all(struct archive *archive, struct archive_pass *pass, bool 
         struct archive_append *one = RING_AT(&pass->appends, struct archive_append, i);
         struct appending to = {.archive = archive,
                                .file = &one->file,
+                               .stays_cached = one->is_cached,
                                .chunks = &pass->chunks,
                                .next = first,
                                .end = first + one->count};
