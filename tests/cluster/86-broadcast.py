@@ -12,6 +12,7 @@ from replicated import bodies, empty, in_sync, mirror, numbers
 
 a, b = (Node(letter, options=["--shards=2"]) for letter in "ab")
 MOVING = [f"moving-{i}" for i in range(4)]
+ONLY_ONE = {"x-max-length": 1}
 
 
 def mirror_and_move():
@@ -25,7 +26,7 @@ def mirror_and_move():
 def queues_get_mirrors_and_move():
     with a.visit() as ch, ThreadPoolExecutor(1) as pool:
         for i in range(5000):
-            ch.c.write(codec.method_frame(1, "queue.declare", queue=f"q{i}", arguments={"x-max-length": 1}, nowait=True))
+            ch.c.write(codec.method_frame(1, "queue.declare", queue=f"q{i}", arguments=ONLY_ONE, nowait=True))
             ch.c.write(codec.method_frame(1, "queue.bind", queue=f"q{i}", exchange="amq.fanout", nowait=True))
         for name in MOVING:
             ch.rpc("queue.declare", queue=name, durable=True)

@@ -398,7 +398,7 @@ static int adopt_file(struct restoring *r, struct tape_segment segment, bool *ha
     return rc;
 }
 
-/* No chunk in a file is ever taken back. So what is whole there counts, also if the log has lost the records that say so. */
+/* No chunk in a file is ever taken back. So what is whole there counts, also if the log has lost its records. */
 static int adopt_files(struct restoring *r)
 {
     struct tape *tape = r->tape;
