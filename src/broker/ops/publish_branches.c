@@ -39,23 +39,6 @@ void route_mind_failovers(struct broker_shard *here, const struct vhost *vhost,
         failover_release(here);
 }
 
-void route_follow_leaders(struct broker_shard *here, struct route_cache *route)
-{
-    const struct vhost_view *view = broker_route_view(here, route->vhost);
-
-    if (view->replicated.count == 0)
-        return;
-    for (uint32_t i = 0; i < route->count; i++) {
-        const struct replicated_queue *queue =
-            view_find_replicated(view, route->targets[i].incarnation);
-        const struct queue_record *record = queue ? view_find_queue(view, queue->name) : NULL;
-
-        if (record)
-            route->targets[i] = record->ref;
-    }
-    route_mind_failovers(here, route->vhost, route);
-}
-
 void route_leave_exchange(struct session *session)
 {
     sampler_add_publishes(session);

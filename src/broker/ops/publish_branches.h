@@ -14,9 +14,6 @@
 /* Note in `cache` which of its queues are replicated or have no leader. `vhost` may be NULL. */
 void route_mind_failovers(struct broker_shard *here, const struct vhost *vhost,
                           struct route_cache *cache);
-/* The queues in `route` were found in an earlier turn. Since then any of them may have got replicas and another
- * leader, so this renews their refs. Then it does what route_mind_failovers does. */
-void route_follow_leaders(struct broker_shard *here, struct route_cache *route);
 /* The session's next route begins at another exchange, so the last one gets its statistics. */
 void route_leave_exchange(struct session *session);
 

@@ -3,7 +3,6 @@
 #include "broker/session/broadcast.h"
 
 #include "base/mem.h"
-#include "broker/ops/publish_branches.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/publish_internal.h"
 

@@ -31,4 +31,8 @@ static inline struct message message_for(const struct queue_ref *target,
     return copy;
 }
 
+/* The queues in `route` were found in an earlier turn. Since then any of them may have got replicas and another
+ * leader, so this renews their refs. Then it does what route_mind_failovers does. */
+void route_follow_leaders(struct broker_shard *here, struct route_cache *route);
+
 #endif

@@ -5,7 +5,9 @@
 #include "broker/ops/publish_branches.h"
 #include "broker/session/access.h"
 #include "broker/session/outbox.h"
+#include "broker/session/publish_internal.h"
 #include "broker/session/session.h"
+#include "core/catalog/replicated.h"
 #include "core/long_key.h"
 #include "core/table.h"
 
@@ -314,6 +316,23 @@ int session_route(struct session *session, const struct publication *publication
 }
 
 /* ---- without routing ---- */
+
+void route_follow_leaders(struct broker_shard *here, struct route_cache *route)
+{
+    const struct vhost_view *view = broker_route_view(here, route->vhost);
+
+    if (view->replicated.count == 0)
+        return;
+    for (uint32_t i = 0; i < route->count; i++) {
+        const struct replicated_queue *queue =
+            view_find_replicated(view, route->targets[i].incarnation);
+        const struct queue_record *record = queue ? view_find_queue(view, queue->name) : NULL;
+
+        if (record)
+            route->targets[i] = record->ref;
+    }
+    route_mind_failovers(here, route->vhost, route);
+}
 
 void session_set_route(struct session *session, const struct vhost *vhost,
                        const struct queue_ref *targets, uint32_t count)
