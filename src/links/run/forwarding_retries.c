@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A nack does not name its queue, and it replaces the confirms of all the message's other queues.
  *
- * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The snapshots from before and after the nack
- * show the first two causes, but these may hide the third. So each lasting queue gets the message again, unless there is
+ * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The snapshots around the nack show the
+ * first two causes, but these may hide the third. So each lasting queue gets the message again, unless there is
  * evidence that it has not failed. A duplicate does less harm than a loss. */
 #include "links/run/forwarding_retries.h"
 

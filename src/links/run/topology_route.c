@@ -43,7 +43,7 @@ static bool has_void(struct str arguments)
     return false;
 }
 
-/* Any queue that can refuse may be behind an unknown alternate. If even the exchange is unknown, any bound queue may. */
+/* Any queue that can refuse may be behind an unknown alternate. If the exchange is unknown, any bound queue may. */
 static void reach_doubtful_queues(struct walk *walk, bool is_exchange_known)
 {
     for (uint32_t i = 0; i < walk->topology->bindings.count && !is_exchange_known; i++) {
