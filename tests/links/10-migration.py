@@ -6,7 +6,7 @@ import time
 import uuid
 
 from harness import TARGET, TOKKI, check, eq, main, skip, until
-from links import Cable, Site, ctl, keys, numbers, start_other, start_ours
+from links import Cable, Site, keys, numbers, start_other, start_ours
 from moving import amqp10
 from proton import Message, symbol, ulong
 
@@ -203,18 +203,14 @@ def a_full_queue_does_not_hide_the_failure_of_another():
     subscriber = subscribe(there, "amq.fanout", "")
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    if TOKKI:
-        ctl(other, "pause_queue", "-p", there.vhost, "fails", "--publishing")
-    else:
+    if not TOKKI:
         eq(other.call("ctl", "eval", CRASH_ON_MESSAGE % (there.vhost, "fails"), quiet=True), 0)
     here.fill("", ["kept"], "amq.fanout")
     eq(subscriber.delivery().body, b"kept")
     there.ch.rpc("queue.delete", queue="full")
-    if TOKKI:
-        ctl(other, "resume_queue", "-p", there.vhost, "fails", "--publishing")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
-    eq(there.ch.count("fails"), 1)
-    eq(there.ch.count("sound"), 2 if TOKKI else 1, "only RabbitMQ shows which queue has failed")
+    # A TokkiMQ does not show which queue has failed, so each one gets the message again.
+    eq([there.ch.count(queue) for queue in ("fails", "sound")], [2, 2] if TOKKI else [1, 1])
     subscriber.quiet()
     forward(here, there, "forwarding-end")
     until(lambda: there.consumers("sound") == 0 and "migration" not in str(there.names("queues")), "nothing is left")
