@@ -119,6 +119,28 @@ bool rules_may_cut(const struct sim_queue *queue)
     return rules->overflow == OVERFLOW_DROP_HEAD && has_limit(rules);
 }
 
+/* A queue reads the pages of a start, or of a time without a limit of bytes, for the sizes of their messages. */
+static bool awaits_sizes(const struct sim_queue *queue)
+{
+    for (size_t i = 0; i < queue->count; i++) {
+        const struct entry_page *page = page_at(queue->queue, queue->messages[i].position);
+
+        if (page && page->sizing != PAGE_SIZES_KNOWN)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t true_ready_bytes(const struct sim_queue *queue)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < queue->count; i++)
+        if (queue_state_at(queue->queue, queue->messages[i].position) == MESSAGE_READY)
+            bytes += body_bytes(queue->messages[i].number);
+    return bytes;
+}
+
 static bool is_over(const struct sim_queue *queue, uint64_t more, uint64_t more_bytes)
 {
     const struct queue_effective *rules = &queue->queue->settings.effective;
@@ -128,39 +150,22 @@ static bool is_over(const struct sim_queue *queue, uint64_t more, uint64_t more_
            counts.ready_bytes + more_bytes > rules->max_bytes;
 }
 
-/* A queue reads a page for the sizes of its messages before it drops any of them for a limit of bytes. */
-static uint64_t bytes_being_read(const struct queue *queue)
-{
-    const struct lane *lane;
-    uint64_t bytes = 0;
-
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
-        const struct entries *entries = &lane->entries;
-
-        for (uint64_t position = entries_next_live(entries, 0); position < entries->tail;
-             position = entries_next_live(entries, chunk_end(position))) {
-            const struct entry_page *page = entries_page(entries, position);
-
-            bytes += page && page->is_loading ? page_ready_bytes(page) : 0;
-        }
-    }
-    return bytes;
-}
-
-static bool awaits_sizes(const struct queue *queue)
-{
-    const struct queue_effective *rules = &queue->settings.effective;
-    struct queue_counts counts = queue_count(queue);
-
-    return counts.ready <= rules->max_length &&
-           counts.ready_bytes - bytes_being_read(queue) <= rules->max_bytes;
-}
-
 void rules_look_at_length(const struct sim *sim, const struct sim_queue *queue)
 {
-    CHECK(sim, !rules_may_cut(queue) || !is_over(queue, 0, 0) || awaits_sizes(queue->queue),
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+    const struct queue_counts counts = queue_count(queue->queue);
+    const bool counts_bytes = rules->max_bytes != QUEUE_NO_LIMIT;
+    const bool is_waiting = counts_bytes && awaits_sizes(queue);
+
+    CHECK(sim, !is_waiting || queue->queue->host->loads > 0 || sim->is_unreadable,
+          "queue %u does not read the sizes that it lacks", queue->name);
+    CHECK(sim, !counts_bytes || is_waiting || counts.ready_bytes == true_ready_bytes(queue),
+          "queue %u only estimates the bytes for its limit", queue->name);
+    CHECK(sim,
+          !rules_may_cut(queue) || !is_over(queue, 0, 0) ||
+              (is_waiting && counts.ready <= rules->max_length),
           "queue %u is longer than it may be: %llu messages", queue->name,
-          (unsigned long long)queue_count(queue->queue).ready);
+          (unsigned long long)counts.ready);
 }
 
 static void die_at_once(struct sim *sim, const struct sim_queue *queue, struct live_message *live,

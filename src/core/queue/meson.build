@@ -69,6 +69,7 @@ sources += files(
   'paging/page.c',
   'paging/relocate.c',
   'paging/set_aside.c',
+  'paging/sizes.c',
   'paging/spill.c',
   'replica/copy.c',
   'replica/copy_claim.c',

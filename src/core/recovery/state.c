@@ -192,7 +192,7 @@ static void write_page(struct log_gather *gather, const struct stage *stage,
 
     stored.live = bits_and(&page->live, &page->kept);
     stored.redelivered = bits_or(&page->redelivered, &given);
-    stored.body_bytes = page->body_bytes * bits_count(&stored.live) / bits_count(&page->live);
+    stored.body_bytes = page_body_bytes(page, &stored.live);
     stored.expires_ms = earliest_stored_date(stage, page);
     put_page(gather, first, &stored, w);
 }

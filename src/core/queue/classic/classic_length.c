@@ -3,7 +3,7 @@
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/lane/retired.h"
-#include "core/queue/paging/load.h"
+#include "core/queue/paging/sizes.h"
 
 /* A policy may cut a long queue short: so many messages at a time, and as many as were published since the last time:
  * else a queue would grow while messages come faster. */
@@ -59,35 +59,7 @@ static COLD void measure_excess(struct classic_queue *classic)
         classic->excess.bytes = MIN(classic->excess.bytes, bytes);
 }
 
-/* Returns the page with the lane's first ready message, or NULL if that message is in memory. */
-static const struct entry_page *find_first_page(struct lane *lane, uint64_t *position)
-{
-    return lane->ready > 0 && first_ready(lane, position) ? entries_page(&lane->entries, *position)
-                                                          : NULL;
-}
-
-/* A page knows only the average size of its messages, so one that has lost its large messages counts for too much. If the
- * first pages could explain the surplus, they are read before anything is dropped. Their arrival makes the queue dirty. */
-static bool is_surplus_certain(struct queue *queue, uint64_t surplus)
-{
-    uint64_t estimated = 0;
-    uint64_t position;
-    struct lane *lane;
-
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
-        const struct entry_page *page = find_first_page(lane, &position);
-
-        estimated += page ? page_ready_bytes(page) : 0;
-    }
-    if (surplus > estimated)
-        return true;
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
-        if (find_first_page(lane, &position))
-            (void)lane_load_from(lane, position);
-    return false;
-}
-
-/* With the overflow drop-head. */
+/* With the overflow drop-head. No message is dropped for bytes that are only estimated. */
 static bool must_drop(struct queue *queue)
 {
     const struct queue_effective *effective = &queue->settings.effective;
@@ -98,7 +70,7 @@ static bool must_drop(struct queue *queue)
 
     return beyond(counts.ready + counts.delayed, effective->max_length) >
                classic->excess.messages + classic->replaced.messages ||
-           (surplus > 0 && queue_serves(queue) && is_surplus_certain(queue, surplus));
+           (surplus > 0 && !queue_request_sizes(queue));
 }
 
 void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *gone,
@@ -187,6 +159,9 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
 
     classic->kept_at = queue->stats.published;
     classic->must_trim_returns = false;
+    if (queue->settings.effective.max_bytes != QUEUE_NO_LIMIT && queue_request_sizes(queue) &&
+        !classic->excess.is_known && classic_holds_restored(queue))
+        return; /* An excess that was measured too low would cost restored messages. */
     if (UNLIKELY(!classic->excess.is_known || (classic->excess.messages | classic->excess.bytes)) &&
         queue_serves(queue))
         measure_excess(classic);

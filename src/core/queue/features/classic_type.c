@@ -44,6 +44,14 @@ static void configure(struct queue *queue, const struct queue_effective *old)
         classic_forget_excess(queue);
 }
 
+/* The first dispatch reads the sizes that the pages of a start lack, before a publish needs them. */
+static void attach(struct queue *queue)
+{
+    dead_restore(queue);
+    if (queue->settings.effective.max_bytes != QUEUE_NO_LIMIT && queue_count(queue).ready > 0)
+        queue_mark_dirty(queue);
+}
+
 static uint64_t purge(struct queue *queue, lsn_t *lsn)
 {
     stories_purge(queue);
@@ -55,7 +63,7 @@ static uint64_t purge(struct queue *queue, lsn_t *lsn)
         .name = "classic", .enqueue = (enqueue_function), .settle = classic_settle,                \
         .dispatch = classic_dispatch, .get = classic_get, .purge = purge, .count = classic_count,  \
         .length_of = classic_length_of, .clear = classic_clear, .make = classic_new,               \
-        .configure = configure, .attach = dead_restore, .return_tickets = queue_return_tickets,    \
+        .configure = configure, .attach = attach, .return_tickets = queue_return_tickets,          \
         .available = classic_available, .follow = consumer_cancel_all,                             \
     }
 

@@ -439,6 +439,11 @@ void entries_set_page(struct entries *entries, struct entry_store *store, uint64
         free_chunk(store, chunk);
     put_chunk(entries, number, NULL, copy);
     entries->page_count++;
+    store->index_bytes += page->sizes ? PAGE_SIZES_BYTES : 0;
+    if (page->sizing == PAGE_SIZES_UNKNOWN) {
+        entries->unsized_from = entries->unsized_to ? MIN(entries->unsized_from, first) : first;
+        entries->unsized_to = MAX(entries->unsized_to, chunk_end(first));
+    }
     entries_recount(entries, 0, page_bytes(copy));
 }
 
@@ -457,6 +462,8 @@ static void free_page(struct entries *entries, struct entry_store *store, struct
     entries_recount(entries, page_bytes(page), 0);
     page_expiry_free(page->expiry, store);
     holds_free(page->holds, store);
+    store->index_bytes -= page->sizes ? PAGE_SIZES_BYTES : 0;
+    mem_free(page->sizes);
     pool_give(&store->pages, page);
     entries->page_count--;
 }

@@ -95,6 +95,8 @@ struct entries {
     struct message_keys *keys;     /* NULL: none */
     struct gauge *gauge;           /* the queue's; NULL: bytes are not counted */
     uint64_t bytes;                /* entry_bytes of all live entries, also of those in pages */
+    uint64_t unsized_from; /* all pages with PAGE_SIZES_UNKNOWN lie between this position ... */
+    uint64_t unsized_to;   /* ... and this one, which is 0 if there are none */
 };
 
 /* Memory for the chunks and pages of all queues of a shard. Owner: the host. */
@@ -109,7 +111,7 @@ struct entry_store {
     timer_fn hold_due;      /* what holds.timer calls */
     uint64_t holds_bytes;   /* memory of all holds */
     uint64_t expiry_bytes;  /* memory of all page_expiry */
-    uint64_t index_bytes;   /* memory of all rings and tables of old chunks */
+    uint64_t index_bytes;   /* memory of all rings, tables of old chunks and entry_page.sizes */
     uint64_t bodies_bytes;  /* memory of all entry_chunk.bodies on the heap */
     uint64_t returns_bytes; /* memory of all entries.returns, entries.keys, and keys of exchanges */
 };
@@ -273,7 +275,7 @@ static inline struct entry_page *entries_page(const struct entries *entries, uin
     return entries->pages[(position / ENTRIES_PER_CHUNK) & (entries->ring_capacity - 1)];
 }
 
-/* Chunk `number` becomes `page` (copied; its `expiry` is taken). A chunk in memory is freed; its
+/* Chunk `number` becomes `page` (copied; its `expiry` and `sizes` are taken). A chunk in memory is freed; its
  * entries must hold no bytes any more. */
 void entries_set_page(struct entries *entries, struct entry_store *store, uint64_t number,
                       const struct entry_page *page);

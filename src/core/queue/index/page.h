@@ -32,8 +32,17 @@ struct part_span {
     uint64_t last;
 };
 
-/* What a queue knows of a chunk without reading it: 168 bytes per 128 messages, so 20 million
- * waiting messages take 26 MB. The record in the log has what never changes: ids of bodies, expiry
+/* What a page knows of the size of each body (paging/sizes.h). */
+enum page_sizing {
+    PAGE_SIZES_UNKNOWN,    /* each entry counts for the average */
+    PAGE_SIZES_UNREADABLE, /* the same, and the record cannot tell them either */
+    PAGE_SIZES_KNOWN,
+};
+
+#define PAGE_SIZES_BYTES (ENTRIES_PER_CHUNK * sizeof(uint32_t))
+
+/* What a queue knows of a chunk without reading it: 176 bytes per 128 messages, so 20 million
+ * waiting messages take 28 MB. The record in the log has what never changes: ids of bodies, expiry
  * times, sizes. What changes is here, so messages are settled, requeued and purged without reading
  * anything.
  *
@@ -48,14 +57,16 @@ struct entry_page {
     struct entry_bits kept; /* their bodies are in the log: they survive a restart */
     struct entry_bits unacked;
     struct entry_bits redelivered;
-    uint64_t body_bytes;         /* sum of the live entries; each counts for an equal share */
+    uint64_t body_bytes;         /* sum of the live entries */
     uint64_t expires_ms;         /* shard clock: no entry expires before this; 0: none ever does */
     struct part_span kept_in;    /* parts of the log that have bodies of these entries */
     struct part_span spilled_in; /* parts of the spill that have bodies of these entries */
     struct page_expiry *expiry;  /* when entries expire (expiry.h); NULL: never */
     struct holds *holds;         /* until when entries are held back (holds.h); NULL: none is */
+    uint32_t *sizes;             /* heap: of each body; NULL if they are unknown or all equal */
+    uint8_t sizing;              /* enum page_sizing */
     bool is_loading;             /* the record is being read */
-    uint32_t head_bytes;         /* names and properties of the live entries, shared like bodies */
+    uint32_t head_bytes;         /* names and properties of the live entries, in equal shares */
 };
 
 static inline bool bits_has(const struct entry_bits *bits, uint32_t i)
@@ -108,12 +119,14 @@ uint32_t bits_next(const struct entry_bits *bits, uint32_t from);
  * none. */
 bool bits_next_run(const struct entry_bits *bits, uint32_t *from, uint32_t *end);
 
-/* Bytes of the bodies of ready entries, by the average. */
+/* Returns the bytes of the bodies of `entries`, all of which are live. */
+uint64_t page_body_bytes(const struct entry_page *page, const struct entry_bits *entries);
+
 static inline uint64_t page_ready_bytes(const struct entry_page *page)
 {
-    uint32_t live = bits_count(&page->live);
-    uint32_t ready = live - bits_count(&page->unacked);
-    return live ? page->body_bytes * ready / live : 0;
+    const struct entry_bits ready = bits_without(&page->live, &page->unacked);
+
+    return page_body_bytes(page, &ready);
 }
 
 /* What its live entries count for limits of bytes. */

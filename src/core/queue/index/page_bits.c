@@ -33,11 +33,28 @@ bool bits_next_run(const struct entry_bits *bits, uint32_t *from, uint32_t *end)
     return *from < ENTRIES_PER_CHUNK;
 }
 
+uint64_t page_body_bytes(const struct entry_page *page, const struct entry_bits *entries)
+{
+    const uint32_t live = bits_count(&page->live);
+    const uint32_t count = bits_count(entries);
+    uint64_t sum = 0;
+
+    if (count == 0)
+        return 0;
+    if (count >= live)
+        return page->body_bytes;
+    if (!page->sizes)
+        return page->body_bytes * count / live;
+    for (uint32_t i = bits_next(entries, 0); i < ENTRIES_PER_CHUNK; i = bits_next(entries, i + 1))
+        sum += page->sizes[i];
+    return sum;
+}
+
 /* The last live entry takes all that is left, so that the sums of a queue end at 0. */
 void page_take(struct entry_page *page, const struct entry_bits *gone)
 {
     uint32_t live = bits_count(&page->live);
-    uint64_t share = live ? page->body_bytes * bits_count(gone) / live : 0;
+    uint64_t share = page_body_bytes(page, gone);
 
     page->live = bits_without(&page->live, gone);
     page->unacked = bits_without(&page->unacked, gone);

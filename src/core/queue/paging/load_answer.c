@@ -131,12 +131,13 @@ static void install_page(struct lane *lane, const struct load_request *load)
     const struct record_page_entry *entries = load->entries;
     uint64_t base = load->number * ENTRIES_PER_CHUNK;
     struct entry_page page = *entries_page(&lane->entries, base);
+    uint64_t ready_bytes = page_ready_bytes(&page); /* before its sizes are freed */
     int64_t lag_ms = page.expiry ? page.expiry->lag_ms : 0;
     struct entry_chunk *chunk =
         entries_unset_page(&lane->entries, &lane->host->store, load->number);
 
     entries_add_bodies(&lane->host->store, chunk);
-    lane->ready_bytes -= page_ready_bytes(&page);
+    lane->ready_bytes -= ready_bytes;
     for (uint32_t i = bits_next(&page.live, 0); i < ENTRIES_PER_CHUNK;
          i = bits_next(&page.live, i + 1)) {
         struct message *message = chunk_message(chunk, i);
@@ -176,10 +177,13 @@ static void page_failed(struct lane *lane, const struct load_request *load, stru
     if (has_log_ended(load, rc))
         return;
     page->is_loading = false;
-    if (is_worth_a_retry(lane, load, rc))
+    if (is_worth_a_retry(lane, load, rc)) {
         load_page(lane, page, load->number, load->failures + 1);
-    else
-        lane_set_aside(lane, load->number, &page->live, page->id, rc);
+        return;
+    }
+    if (page->sizing == PAGE_SIZES_UNKNOWN)
+        page->sizing = PAGE_SIZES_UNREADABLE;
+    lane_set_aside(lane, load->number, &page->live, page->id, rc);
 }
 
 static void page_arrived(struct lane *lane, const struct load_request *load)

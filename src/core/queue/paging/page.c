@@ -8,6 +8,7 @@
 #include "core/queue/lane/dead.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/load.h"
+#include "core/queue/paging/sizes.h"
 
 /* The log has the bodies already: they were written when the messages were published. So leaving
  * memory costs one PAGE record per 128 messages, and nothing when the chunk was a page before.
@@ -206,6 +207,7 @@ static void make_page(struct lane *lane, struct entry_chunk *chunk)
 
     describe_chunk(lane, chunk, &page, entries);
     set_expiry(lane, chunk, &page);
+    page_note_sizes(lane, &page, entries);
     page.id = chunk->page ? chunk->page : write_page(lane, &page, number, entries);
     if (is_mixed(&page))
         page.spilled_id =

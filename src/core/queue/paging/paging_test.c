@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests of queues that leave memory and come back: settling, purges and gets meanwhile. */
+#include "core/queue/classic/classic_internal.h"
 #include "core/queue/paging/paging_fixture.h"
 
 /* ---- out and back ---- */
@@ -367,6 +368,25 @@ static void test_two_loads_of_one_chunk(void **state)
     end(&p);
 }
 
+static void test_a_new_limit_of_bytes_reads_the_sizes_first(void **state)
+{
+    struct queue_effective effective = QUEUE_EFFECTIVE_DEFAULTS;
+    struct paging p;
+    (void)state;
+
+    begin(&p);
+    put(&p, 383, 10, 0);
+    put(&p, 1, 50000, 0);
+    page_out(&p);
+    lane_drop(queue_lane(p.f.queue, 0), 383, 384);
+    effective.max_bytes = 3800;
+    queue_set_effective(p.f.queue, &effective);
+    turns(&p);
+    page_out(&p);
+    assert_counts(&p, 380, 0, 3);
+    end(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -378,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_settle_leaves_ready_ones_alone),
         cmocka_unit_test(test_unacknowledged_pages_stay_out),
         cmocka_unit_test(test_purge),
+        cmocka_unit_test(test_a_new_limit_of_bytes_reads_the_sizes_first),
         cmocka_unit_test(test_what_was_asked_for_is_gone),
         cmocka_unit_test(test_clear),
         cmocka_unit_test(test_get_later),
