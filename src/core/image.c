@@ -14,6 +14,7 @@
  * before it is a number of deaths then (FORMAT.md). */
 #define DEAD_LETTER_MARK 0xDE
 #define MOVED_MARK 0xDD
+#define FORWARDED_MARK 0xDC
 /* A longer body is chained, in parts of this size. */
 #define BODY_PART_BYTES IMAGE_AROUND_BODY_MAX
 
@@ -125,6 +126,19 @@ void image_mark_moved(struct message *message)
 bool image_is_moved(const struct message *message)
 {
     return message_image(message)[message->names_len + 1] == MOVED_MARK;
+}
+
+void image_mark_forwarded(struct message *message)
+{
+    uint8_t *tail = (uint8_t *)(uintptr_t)message_image(message) + message->names_len;
+
+    if (!image_is_moved(message) && image_own_deaths(message) == 0)
+        tail[1] = FORWARDED_MARK;
+}
+
+bool image_is_forwarded(const struct message *message)
+{
+    return message_image(message)[message->names_len + 1] == FORWARDED_MARK;
 }
 
 /* An entry, without a block, for an image that ends with its header frame. */

@@ -30,6 +30,10 @@ void image_set_own_deaths(struct message *message, uint32_t count);
  * cannot set the mark. Nobody else may use the image yet, and image_set_own_deaths must not follow. */
 void image_mark_moved(struct message *message);
 bool image_is_moved(const struct message *message);
+/* This weaker mark is for a message that a link has taken out of another queue. It is never a duplicate, but may be
+ * the newest value of its key. A moved message or a dead letter keeps its own mark. */
+void image_mark_forwarded(struct message *message);
+bool image_is_forwarded(const struct message *message);
 
 /* A new message with these names and properties (flags and values), and without its body: `message->block` has one
  * reference, the body of `body_bytes` is to be chained to it. Names are at most 255 bytes long. Thread: the shard's. */

@@ -15,6 +15,7 @@ enum lane_key_kind {
 enum lane_key_flag {
     LANE_KEY_PERSISTENT = 1 << 0, /* The message was persistent, so the key is stored. */
     LANE_KEY_REPLACES = 1 << 1,   /* The message replaces older ones with this last-value key. */
+    LANE_KEY_CONVERTED = 1 << 2,  /* The id was transient until a conversion stored it. */
 };
 
 struct lane_key {

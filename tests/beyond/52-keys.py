@@ -54,6 +54,25 @@ def a_shovel_that_moves_messages_back_makes_no_duplicates_of_them():
 
 
 @check
+def lasting_and_remote_shovels_make_no_duplicates():
+    for kind in "local", "amqp091", "amqp10":
+        queue = Queue(ONCE)
+        vhost, parked = queue.tenant.name, queue.tenant.queue(None)
+        queue.tenant.api.put(f"/permissions/{vhost}/guest", dict.fromkeys(("configure", "write", "read"), ".*"))
+        for name in queue.name, parked, parked, parked:
+            offer(queue.ch, "", name, "same", {"x-deduplication-header": "id"})
+        host = "" if kind == "local" else f"guest:guest@127.0.0.1:{broker.port}"
+        shovel = {"src-uri": f"amqp:///{vhost}", "src-queue": parked, "dest-uri": f"amqp://{host}/{vhost}"}
+        if kind == "amqp10":
+            shovel |= {"dest-protocol": kind, "dest-address": f"/queues/{queue.name}"}
+        else:
+            shovel |= {"dest-queue": queue.name}
+        ctl(broker.data, "set_parameter", "-p", vhost, "shovel", "back", json.dumps(shovel))
+        until(lambda: queue.ch.count(queue.name) == 4, f"the messages of the {kind} shovel")
+        ctl(broker.data, "clear_parameter", "-p", vhost, "shovel", "back")
+
+
+@check
 def a_requeued_value_stays_before_a_newer_one():
     queue = Queue(LAST | {"x-queue-type": "quorum"})
     queue.put("old", k=1)

@@ -36,7 +36,8 @@ TRAITS = {
     "nacked": "it hears that a full queue has refused a message",
     "rights": "the topic permissions of its user hold at the exchange",
     "new": "interceptors stamp the message on this step",
-    "keyed": "it is no move, so a deduplication window and a last-value key act on its messages",
+    "keyed": "a last-value key acts on its messages",
+    "repeats": "it is no move, so a deduplication window acts on its messages",
     "traced": "the firehose shows the queues that get the message",
     "waits": "a pause or a quota makes it wait",
     "refused": "a pause or a quota refuses it",
@@ -46,7 +47,7 @@ TRAITS = {
     "local": "it is on the node of the queues",
 }
 USUAL = {"routed", "ordered", "delay", "memory", "drops", "once", "local"}
-PUBLISHER = USUAL | {"times", "new", "keyed", "traced", "waits", "blocked"}
+PUBLISHER = USUAL | {"times", "new", "keyed", "repeats", "traced", "waits", "blocked"}
 CLIENT = PUBLISHER | {"default", "replies", "rights", "nacked"}
 AMQP = CLIENT | {"cc", "bcc"}
 THROUGH_EXCHANGE = PUBLISHER | {"cc", "bcc", "nacked"}
@@ -191,7 +192,7 @@ def mqtt(cell, exchange, messages):
     return send
 
 
-@origin((USUAL | {"times", "new", "keyed", "traced", "passes", "blocked"}) - {"ordered"})
+@origin((USUAL | {"times", "new", "keyed", "repeats", "traced", "passes", "blocked"}) - {"ordered"})
 def will(cell, exchange, messages):
     bind_topics(cell, "amq.topic", exchange)
     wills = [(one.key.replace(".", "/"), one.body, 1, False, mqtt_properties(one)) for one in messages]
@@ -297,7 +298,7 @@ def remote_shovel(cell, exchange, messages):
     return shovel(cell, exchange, messages, f"amqp://guest:guest@127.0.0.1:{cell.site.port}")
 
 
-@origin(LINK | {"keyed"})
+@origin(LINK | {"keyed", "repeats"})
 def federation(cell, exchange, messages):
     def is_bound():
         bindings = cell.api.get("/exchanges/upstream/federated/bindings/source")

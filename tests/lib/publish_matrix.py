@@ -302,7 +302,7 @@ def deduplication_in_the_queue(cell):
     cell.gets()
 
 
-@target("ordered", "new", "keyed")
+@target("ordered", "new", "repeats")
 def deduplication_window(cell):
     send = yield cell.bound(queue_arguments={"x-deduplication-window": 3_600_000}), duplicates(cell)
     send()

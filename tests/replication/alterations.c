@@ -34,8 +34,9 @@ static bool prepare_copies(struct sim *sim, const struct sim_queue *queue)
         struct sim_node *node = &sim->nodes[queue->group.members[i].node];
         struct queue *copy = node->copies[queue->id].queue;
 
-        if (node_enter(node) && copy)
-            are_ready &= queue_store_transient(copy) && node->applied == sim->agreed.count &&
+        if (node_enter(node) && copy && !node_is(node, NODE_DEAF))
+            are_ready &= (sim->broken_rule == RULE_STOREFIRST || queue_store_transient(copy)) &&
+                         node->applied == sim->agreed.count &&
                          !replica_may_lack_transient(replica_of(copy));
         else
             are_ready &= queue->group.members[i].copy == 0;
@@ -50,7 +51,8 @@ static void convert_to_quorum(struct sim *sim, struct sim_queue *queue)
 
     copy_read(&sim->nodes[queue->group.leader].copies[queue->id], &content);
     for (uint32_t i = 1; i <= queue->count; i++) {
-        queue->fates[i].was_transient |= !queue->fates[i].is_kept;
+        if (!queue->fates[i].is_kept && content.has[i])
+            queue->fates[i].converted_at = queue->count;
         queue->fates[i].is_kept |= content.has[i];
     }
     queue->is_converting = false;
@@ -71,6 +73,22 @@ void alterations_step(struct sim *sim, struct sim_queue *queue)
         alter(sim, queue, MODE_SYNCED, queue->settings.max_priority);
     else
         queue->is_converting = queue->settings.durable;
+}
+
+void alterations_convert(struct sim *sim, struct sim_queue *queue)
+{
+    for (uint32_t tries = 0; tries < 300; tries++) {
+        if (prepare_copies(sim, queue)) {
+            convert_to_quorum(sim, queue);
+            return;
+        }
+        sim_wait(sim, 10);
+    }
+}
+
+void alterations_set_priorities(struct sim *sim, struct sim_queue *queue, uint8_t max_priority)
+{
+    alter(sim, queue, queue->mode, max_priority);
 }
 
 void alterations_apply(struct sim_copy *copy, const struct sim_alteration *alteration)

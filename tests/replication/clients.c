@@ -120,7 +120,7 @@ void client_publish(struct sim_copy *copy, uint32_t size)
 {
     struct sim *sim = copy->node->sim;
     struct sim_queue *of = copy->of;
-    bool is_persistent = !of->has_transients || !one_in(sim, 3);
+    bool is_persistent = !of->sends_transient && (!of->has_transients || !one_in(sim, 3));
     struct fate *fate = &of->fates[++of->count];
     struct message message;
 

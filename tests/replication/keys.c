@@ -12,7 +12,7 @@ static bool has_last_values(const struct sim_queue *queue)
 bool keys_fit_script(const struct sim_copy *copy, uint32_t number)
 {
     return !copy->node->sim->scenario || !has_last_values(copy->of) ||
-           (body_key(number) == 0 && !body_removes(number));
+           (body_key(number) == 0 && body_removes(number) == copy->of->sends_removal);
 }
 
 /* ---- publishing ---- */
@@ -33,7 +33,8 @@ static void check_duplicate(struct sim_copy *copy, const struct fate *fate, stru
     CHECK(copy->node->sim, body_id(original->number) == body_id(fate->number),
           "(i) an id belongs to another message: q%u n%u", copy->of->id, copy->node->id);
     CHECK(copy->node->sim,
-          !original->is_lost || replica_of(copy->queue)->epoch != copy->of->claimed_epoch,
+          !original->is_lost || replica_of(copy->queue)->epoch < copy->of->claimed_epoch ||
+              original->went_with_old_disk,
           "(i) a lost message keeps out its repetition: q%u n%u", copy->of->id, copy->node->id);
     totals.duplicates++;
     client_await_confirm(copy, original, round);
@@ -60,10 +61,11 @@ void keys_accepted(struct sim_copy *copy, struct fate *fate, struct fate *origin
 /* A message that expires at once may leave no id. */
 static bool has_stored_id(const struct fate *fate)
 {
-    return fate->is_kept && !fate->was_transient && !fate->is_duplicate && fate->expires_ms == 0;
+    return fate->is_kept && !fate->is_duplicate && fate->expires_ms == 0;
 }
 
-/* Clocks run fast, so only half of the window is certain. */
+/* Clocks run fast, so only half of the window is certain. Until its conversion, a transient message does not stand in
+ * for a persistent one. */
 void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate)
 {
     uint64_t window_ms = copy->of->settings.effective.deduplication_window_ms;
@@ -73,6 +75,7 @@ void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate)
     for (const struct fate *earlier = &copy->of->fates[1]; earlier < fate; earlier++)
         CHECK(copy->node->sim,
               !earlier->is_confirmed || !has_stored_id(earlier) ||
+                  (fate->number & ~NUMBER_BITS) <= earlier->converted_at ||
                   body_id(earlier->number) != body_id(fate->number) ||
                   fate->published_ms > earlier->published_ms + window_ms / 2,
               "(i) an id is taken twice: q%u n%u m%u", copy->of->id, copy->node->id,

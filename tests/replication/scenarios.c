@@ -155,6 +155,47 @@ static const struct scenario scenarios[] = {
     /* A mirror that has got only the id of a message is promoted. */
     {RULE(LOSTID), "(i) a lost message",
      "always 0 once; manual; publish 0; move 0 1; wait 2000; kill 0; wait 9000; publish 1"},
+    /* The same, but the winner loses power before it has stored anything. */
+    {"crashed-winner", .script = "always 0 once; manual; publish 0; move 0 1; wait 2000; stall 1, "
+                                 "kill 0, leads 1, unplug 1, heal 1; wait 9000; publish 1"},
+    /* The old leader is down while that mirror wins, and leads again later. Message 14 repeats message 12. */
+    {RULE(STALEID), "(i) a lost message",
+     "always 0 once; manual; publish 000000000000; move 0 1; publish 0; wait 2000; kill 0; wait "
+     "9000; heal 0; wait 3000; sync 1; wait 1000; hand-over 1 0; wait 3000; publish 0"},
+    /* The leader loses transient messages in a restart, while a mirror that has their ids is not in sync. */
+    {RULE(STALEID), "(i)",
+     "synced 01 once; transient 000000000000; publish 0; mute 1, block 0 1; wait 2000; kill 0, "
+     "heal 0; wait 5000; free 0 1, heal 1; wait 3000; purge 0; hand-over 0 1; wait 3000; transient "
+     "1; has-ready 1"},
+    /* A removal comes before the consumer of that value has made its claim. */
+    {"claimed-removal", .script = "quorum 012 last; subscribe 3; publish 0; wait 500; mute 2, kill "
+                                  "0, leads 1, removal 1; wait 5000; keeps 3"},
+    /* The same, but the consumer has gone with the leader. */
+    {"unclaimed-removal", .script = "quorum 012 last; consume 0; publish 0; wait 500; mute 2, kill "
+                                    "0, leads 1, removal 1; wait 5000; has-none 1"},
+    /* All copies restart after a transient value has replaced a persistent one. */
+    {"transient-value", .script = "synced 01 last; publish 0; transient 0; wait 2000; kill 01, "
+                                  "heal 01; wait 5000; has-ready 0"},
+    /* A follower gets messages of new priorities before it learns of the alteration. */
+    {RULE(ADDLANES), "(a)",
+     "synced 01; deafen 1, priorities 2; publish 0, publish 0, publish 0, publish 0, publish 0; "
+     "wait 2000"},
+    /* The queue loses its priorities between two tries of a sender. */
+    {RULE(ANYLANE), "(f)",
+     "synced 01; priorities 2; send 0, send 0, send 0, send 0; priorities 0; resend 0"},
+    /* All copies lose power right after a conversion. */
+    {RULE(STOREFIRST), "(a)", "synced 01; transient 0; convert, unplug 01"},
+    /* A mirror in sync has restarted, and its leader cannot take it out of the set yet. */
+    {RULE(WHOLEFIRST), "(a)",
+     "synced 01; transient 0; publish 0; mute 01, kill 1, heal 1, mute 1; convert; wait 2000"},
+    /* A mirror misses the conversion, returns with a transient message, and loses power when it is in sync. */
+    {RULE(UNSTORED), "(a)",
+     "synced 012; transient 0; deafen 2, mute 2, block 0 2; wait 5000; convert; free 0 2; wait "
+     "3000; unplug 2, heal 2"},
+    /* The id of a transient message outlives the conversion and all copies' restarts. */
+    {"converted-id",
+     .script =
+         "synced 01 once; transient 0; convert; unplug 01, heal 01, mute 1; wait 5000; publish 0"},
     /* The new value reaches no other node. */
     {RULE(REPLACEWAIT), "(a)", "quorum 012 last; publish 0; hold 0 12, publish 0; kill 0"},
     /* The leader dies between the commit of the new value and its next note. */

@@ -205,6 +205,21 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
     return true;
 }
 
+static bool act_on_keys(struct sim_copy *copy, const char *verb)
+{
+    if (is(verb, "has-none")) {
+        CHECK(copy->node->sim, queue_count(copy->queue).ready == 0, "(i) a removed value stays");
+        return true;
+    }
+    if (!is(verb, "transient") && !is(verb, "removal"))
+        return false;
+    copy->of->sends_transient = is(verb, "transient");
+    copy->of->sends_removal = is(verb, "removal");
+    client_publish(copy, NUMBER_SMALL);
+    copy->of->sends_transient = copy->of->sends_removal = false;
+    return true;
+}
+
 static bool act_as_holder(struct sim_copy *copy, const char *verb)
 {
     const struct sim *sim = copy->node->sim;
@@ -232,7 +247,8 @@ static bool act(struct sim_node *node, const char *verb, const char *others)
 
     if (!*others)
         return change_node(node, verb) ||
-               (has_queue && (act_as_client(copy, verb) || act_as_holder(copy, verb)));
+               (has_queue && (act_as_client(copy, verb) || act_on_keys(copy, verb) ||
+                              act_as_holder(copy, verb)));
     for (; *others; others++) {
         uint32_t other = (uint32_t)(*others - '0');
         if (!change_link(&node->sim->links[node->id][other], verb) &&
@@ -260,6 +276,14 @@ static void await_history(struct sim *sim, const struct sim_copy *copy)
     }
 }
 
+static void await_lead(struct sim *sim, const struct sim_copy *copy)
+{
+    for (uint32_t ms = 0; !copy_leads(copy); ms++) {
+        CHECK(sim, ms < 5 * FOUNDING_MS, "(d) the node does not lead");
+        sim_wait(sim, 1);
+    }
+}
+
 static void check_leader_delivers(struct sim *sim, const struct sim_queue *queue)
 {
     struct sim_copy *leader = &sim->nodes[queue->group.leader].copies[queue->id];
@@ -282,6 +306,12 @@ static void play(struct sim *sim, const char *step)
         await_confirm(sim);
     else if (is(verb, "recorded"))
         await_history(sim, &sim->nodes[*nodes - '0'].copies[0]);
+    else if (is(verb, "leads"))
+        await_lead(sim, &sim->nodes[*nodes - '0'].copies[0]);
+    else if (is(verb, "convert"))
+        alterations_convert(sim, &sim->queues[0]);
+    else if (is(verb, "priorities"))
+        alterations_set_priorities(sim, &sim->queues[0], (uint8_t)(*nodes - '0'));
     else if (is(verb, "serves"))
         ending_expect_service(sim, &sim->queues[0]);
     else if (is(verb, "delivers"))

@@ -15,8 +15,8 @@
 #define SENDERS_MAX 2U     /* of one queue */
 #define FOR_EVER UINT64_MAX
 
-/* The rules that the agreement keeps. They go on from enum replica_rule. */
-enum { RULE_REV = REPLICA_RULES, RULE_REGTOO, RULE_GEN, ALL_RULES };
+/* The rules that the agreement and the broker keep. They go on from enum replica_rule. */
+enum { RULE_REV = REPLICA_RULES, RULE_REGTOO, RULE_GEN, RULE_STOREFIRST, ALL_RULES };
 
 /* ---- what clients know ---- */
 
@@ -27,11 +27,11 @@ struct fate {
     uint32_t deliveries;
     uint32_t delivered_epoch; /* of the newest leader that has delivered it */
     uint64_t published_ms;
-    uint64_t expires_ms; /* the earliest that a fast clock allows; 0: never */
-    uint64_t due_ms;     /* the same of its delay */
-    bool is_kept;        /* it outlives a restart */
-    bool was_transient;  /* a conversion has stored it, but not its id */
-    bool is_founders;    /* it came before the queue had a group */
+    uint64_t expires_ms;   /* the earliest that a fast clock allows; 0: never */
+    uint64_t due_ms;       /* the same of its delay */
+    bool is_kept;          /* it outlives a restart */
+    uint32_t converted_at; /* a conversion stored it when the queue had so many fates; else 0 */
+    bool is_founders;      /* it came before the queue had a group */
     bool is_confirmed;
     bool may_go;     /* a copy has a reason not to have it */
     bool is_settled; /* and a client was told so */
@@ -88,7 +88,9 @@ struct sim_queue {
     bool has_lost_ending_leader;
     bool has_stuck_letters; /* no target takes its last dead letters */
     bool was_sync_cancelled;
-    bool is_converting; /* it is to become a quorum queue */
+    bool sends_transient; /* a script's next publish is transient */
+    bool sends_removal;   /* its next publish is a removal */
+    bool is_converting;   /* it is to become a quorum queue */
     struct sim_sender senders[SENDERS_MAX];
     uint32_t newest_confirmed;
     uint32_t count_before_goal; /* ending.c */
@@ -321,6 +323,9 @@ struct sim_alteration {
     struct alterations alterations;
 };
 void alterations_step(struct sim *sim, struct sim_queue *queue);
+/* For scripts. The conversion is given up after three seconds. */
+void alterations_convert(struct sim *sim, struct sim_queue *queue);
+void alterations_set_priorities(struct sim *sim, struct sim_queue *queue, uint8_t max_priority);
 void alterations_apply(struct sim_copy *copy, const struct sim_alteration *alteration);
 
 /* network.c */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients declare, delete, bind and unbind. */
 #include "core/queue/features/alter.h"
+#include "core/table.h"
 #include "torture.h"
 
 #include <stdio.h>
@@ -71,25 +72,31 @@ static void declare_queue(struct sim *sim, uint8_t name, struct str text)
         (unsigned long long)queue->ref.incarnation, settings.durable ? "" : ", not durable");
 }
 
-/* The queue gets one more priority, or loses all. */
-static void alter_queue(struct sim *sim, uint8_t name, struct str text)
+void alter_queue(struct sim *sim, uint8_t name, enum queue_type type)
 {
     struct queue *queue = sim->queues[name].queue;
+    const struct str text = queue->name;
     struct queue_settings settings = queue->settings;
     struct event event = {.kind = EVENT_QUEUE_ALTERED, .name = name};
     struct catalog_command command = {.kind = CATALOG_QUEUE_ALTER};
     struct catalog_result result;
+    char bytes[64];
+    struct writer arguments = writer_of(bytes, sizeof bytes);
 
+    table_put_longstr(&arguments, STR("x-queue-type"), str_from_c(queue_type_name(type)));
+    settings.effective = sim->rules[name].effective; /* The queue frees its own strings. */
     settings.alterations.last_lane = (uint8_t)(queue->lane_count - 1);
     settings.max_priority = max_priority_of(name, ++settings.alterations.count);
     command.queue_alter = (struct catalog_queue_alter){.queue = {text, queue->ref.incarnation},
-                                                       .arguments = STR(""),
+                                                       .arguments = writer_text(&arguments),
                                                        .alterations = settings.alterations};
     say(sim, "queue %u is altered: highest priority %u", name, settings.max_priority);
     apply(sim, &event, &command, &result);
     CHECK(sim, result.status == CATALOG_DONE, "queue %.*s is not altered", STR_ARG(text));
     shard_current = queue->host->shard;
-    queue_alter(queue, QUEUE_CLASSIC, &settings);
+    queue_alter(queue, type, &settings);
+    if (type != QUEUE_CLASSIC) /* A quorum queue would add a header to redeliveries. */
+        queue_alter(queue, QUEUE_CLASSIC, &settings);
 }
 
 static void delete_queue(struct sim *sim, uint8_t name, struct str text)
@@ -167,7 +174,7 @@ void catalog_random(struct sim *sim)
         delete_queue(sim, event.name, str_from_c(names.queue));
     else if (sim->seed % 4 == 0 && sim->style == STYLE_MIXED && sim->queues[event.name].queue &&
              hits(sim, 1, 2))
-        alter_queue(sim, event.name, str_from_c(names.queue));
+        alter_queue(sim, event.name, QUEUE_CLASSIC);
     else if (hits(sim, 1, 4))
         change_exchange(sim, event.exchange, str_from_c(names.exchange));
     else

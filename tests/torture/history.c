@@ -148,6 +148,9 @@ static bool live_on(struct sim *sim, uint64_t writes_of_8)
         fetched(sim);
     if (hits(sim, 1, 100) && !sim->is_unreadable && !shortage_live_through(sim))
         return false;
+    if (sim->seed % 4 == 0 && sim->style == STYLE_MIXED && hits(sim, 1, 40) &&
+        !conversion_live_through(sim))
+        return false;
     if (hits(sim, 1, 500) && !no_room_come(sim))
         return false;
     if (hits(sim, 1, is_bulk ? 12 : 400) && !sim->remains && !bound_look(sim))

@@ -34,6 +34,23 @@ static void note_id(struct sim *sim, const struct sim_queue *queue, uint64_t pos
                               .name = queue->name});
 }
 
+bool keys_need_stored(const struct sim_queue *queue, uint32_t number)
+{
+    if (classic_of(queue->queue)->stores_all)
+        return true;
+    if (!queue->queue->settings.durable ||
+        queue->queue->settings.effective.last_value_header.len == 0)
+        return false;
+    for (size_t i = 0; i < queue->count; i++) {
+        const struct live_message *old = &queue->messages[i];
+
+        if ((old->is_kept || old->has_stored_key) && !old->is_retired &&
+            body_key(old->number) == body_key(number))
+            return true;
+    }
+    return false;
+}
+
 void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_message *taken,
                    bool is_durable)
 {
@@ -51,7 +68,8 @@ void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_m
         if (old->position == taken->position)
             continue;
         CHECK(sim,
-              rules->deduplication_window_ms == 0 || !old->is_kept ||
+              rules->deduplication_window_ms == 0 || !old->is_kept || old->may_lack_id ||
+                  (classic_of(queue->queue)->is_converting && !old->has_stored_key) ||
                   body_id(old->number) != body_id(taken->number),
               "queue %u takes message %u, and has one with its id", queue->name, taken->number);
         if (rules->last_value_header.len == 0 || body_key(old->number) != body_key(taken->number) ||
@@ -78,7 +96,7 @@ bool keys_take(struct sim *sim, struct sim_queue *queue, const struct message *m
     if (original.is_stored)
         note_id(sim, queue, original.position, EVENT_DUPLICATE);
     if (!original.is_found)
-        keys_accepted(sim, queue, live, is_durable);
+        keys_accepted(sim, queue, live, is_durable || classic_of(queue->queue)->stores_all);
     torture_counts.duplicates += original.is_found;
     queue_observe(sim, queue);
     return true;

@@ -164,6 +164,7 @@ bool life_begin(struct sim *sim)
         compare(sim, &restoring.found);
         model_settle(&sim->model, &restoring.found);
         clock_settle(sim, &restoring.found);
+        conversion_settle(sim);
         for (int i = 0; i < SIM_QUEUES; i++)
             torture_counts.messages += restoring.found.queues[i].count;
         sim->lives++;

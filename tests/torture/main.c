@@ -60,6 +60,10 @@ static void tell_of_rules(const struct torture_counts *counts)
     printf("%llu dead letters came from deleted queues\n", U(counts->letters[DEATH_QUEUE_DELETED]));
     printf("%llu duplicates were dropped, %llu messages were replaced\n", U(counts->duplicates),
            U(counts->replaced));
+    printf("%llu conversions, of which %llu were cut short, met %llu transient messages and %llu "
+           "ids\n",
+           U(counts->conversions), U(counts->cut_conversions), U(counts->converted_messages),
+           U(counts->converted_ids));
     printf("%llu messages were shared with a fork\n", U(counts->shared));
     printf(
         "%llu messages were retired, %llu forgotten; %llu deleted queues were there at a start\n",

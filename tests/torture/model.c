@@ -41,6 +41,7 @@ void model_fini(struct model *model)
     mem_free(model->committed);
     mem_free(model->events.all);
     mem_free(model->dead.all);
+    mem_free(model->converted_ids.all);
 }
 
 /* The queue that an event is about, unless it is gone. */
@@ -70,7 +71,8 @@ static void add_message(struct model_queue *queue, const struct event *event)
         queue->capacity = MAX(queue->capacity * 2, (size_t)16);
         queue->messages = mem_resize(queue->messages, queue->capacity * sizeof *queue->messages);
     }
-    lane->tail = MAX(lane->tail, (event->position & LANE_REST) + 1);
+    if (event->sure_from == 0)
+        lane->tail = MAX(lane->tail, (event->position & LANE_REST) + 1);
     at = queue->count++;
     for (; at > 0 && place_of(queue->messages[at - 1].position) > place_of(event->position); at--)
         queue->messages[at] = queue->messages[at - 1];
@@ -79,6 +81,7 @@ static void add_message(struct model_queue *queue, const struct event *event)
         .expires_ms = event->expires_ms,
         .steps_before = event->steps_before,
         .number = event->number,
+        .sure_from = event->sure_from,
         .added_by = event->transaction,
     };
 }
@@ -283,7 +286,7 @@ static const char *queue_differs(const struct model *model, const struct model_q
 
     if (there->alterations != queue->alterations)
         return "the alterations of a queue";
-    if (there->ids != digest_of_ids(model, queue)) {
+    if (there->ids != digest_of_ids(model, queue) + conversion_digest(model, queue, there)) {
         snprintf(text, 256, "queue q%u remembers other ids", queue->name);
         return text;
     }
@@ -296,7 +299,8 @@ static const char *queue_differs(const struct model *model, const struct model_q
         return text;
     }
     for (size_t i = 0; i < queue->count && !why; i++) {
-        if (!is_there(model, queue, &queue->messages[i]))
+        if (!is_there(model, queue, &queue->messages[i]) ||
+            conversion_excuses(model, queue, &queue->messages[i], there, at))
             continue;
         if (at == there->count) {
             snprintf(text, 256, "queue q%u: message %u at %llu is missing", queue->name,
@@ -347,10 +351,13 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
 
     for (size_t i = 0; i < queue->count; i++) {
         struct model_message message = queue->messages[i];
-        if (!is_there(model, queue, &message))
+        if (!is_there(model, queue, &message) ||
+            conversion_excuses(model, queue, &message, found, kept))
             continue;
         message.is_gone = false;
         message.added_by = 0;
+        message.may_lack_id |= queue->alterations < message.sure_from;
+        message.sure_from = 0;
         message.gone_by = 0;
         message.retired_by = 0;
         message.is_retired = found->messages[kept].is_retired;
@@ -368,6 +375,7 @@ void model_settle(struct model *model, const struct found *found)
         if (model->queues[name])
             settle_queue(model, model->queues[name], &found->queues[name]);
     model->committed_count = 0;
+    model->converted_ids.count = 0;
     model->events.count = 0;
     model->applied = 0;
 }

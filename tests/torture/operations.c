@@ -41,6 +41,7 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
         operation_dispatch(sim, queue);
     if (keys_take(sim, queue, message, &live))
         return;
+    is_durable |= keys_need_stored(queue, number);
     noted = queue_remember(queue, &live); /* it may be delivered at once */
     is_refused = queue_enqueue(queue->queue, message).is_refused;
     rules_enqueued(sim, queue, noted, is_refused);
@@ -49,6 +50,7 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
                !(rules_keep_letters(queue) || needs_steering(&queue->queue->settings.effective));
     is_kept = is_durable && (noted->is_dead || (!is_refused && !is_late));
     noted->is_kept = is_kept;
+    noted->has_stored_key = is_durable;
     if (!is_refused && position_with_lane(lane, lane->entries.tail) > live.position)
         keys_accepted(sim, queue, noted, is_durable);
     queue_observe(sim, queue); /* what became of others is in the log before the message */

@@ -10,7 +10,7 @@ struct original original_find(const struct queue *queue, const struct message *m
 {
     const struct keyed_publish publish = keyed_read(queue, message);
     bool must_be_stored = ((message->flags & MESSAGE_PERSISTENT) && queue->settings.durable) ||
-                          classic_of(queue_lane(queue, 0)->queue)->stores_all;
+                          queue->ref.type == QUEUE_QUORUM;
     struct original found = {0};
     const struct lane *lane;
 

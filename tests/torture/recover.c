@@ -211,6 +211,7 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
     const struct lane *lane;
     int rc = find_messages(restoring, queue, found);
 
+    found->queue = queue;
     found->incarnation = queue->ref.incarnation;
     if (rc == 0)
         rc = restore_queue(queue, &restoring->recovery, sim->log, &restoring->error);
@@ -263,6 +264,7 @@ static int declare_again(struct found_state *restoring, const struct catalog_com
     shard_current = sim->shards[copy.queue_declare.shard].shard;
     queue = queue_new(&sim->shards[copy.queue_declare.shard].host, result.queue->ref, STR("/"),
                       copy.queue_declare.name, &settings);
+    queue->ref.type = QUEUE_CLASSIC; /* as after alter_queue */
     queue_table_set(queue->host->table, queue->ref.slot, queue);
     queue_attach(queue);
     queue_begin(sim, name, queue);

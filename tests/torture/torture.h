@@ -60,6 +60,7 @@ struct event {
     uint32_t steps_before; /* of the clock, in this life */
     uint32_t number;       /* of the message: its bytes follow from it */
     uint32_t returns;      /* how often it came back */
+    uint32_t sure_from;    /* a start may miss it until its queue has so many alterations */
     uint8_t name;          /* of the queue */
     uint8_t exchange;
     uint8_t key;
@@ -77,12 +78,14 @@ struct model_message {
     uint32_t number;
     uint32_t returns;
     uint32_t steps_before; /* as in its event */
+    uint32_t sure_from;    /* the same */
     bool is_restored;      /* a start has found it, so its date stays */
     uint64_t added_by;     /* transaction */
     uint64_t gone_by;
     uint64_t retired_by;
     bool is_retired;
     bool is_gone;
+    bool may_lack_id;     /* as in struct live_message */
     bool was_redelivered; /* when it was last recovered: that may never be forgotten */
 };
 
@@ -123,6 +126,7 @@ struct model {
     struct model_queue *queues[SIM_QUEUES]; /* by name; NULL: none */
     struct events
         dead; /* messages that a queue gave up: when they come back, they may be flagged */
+    struct events converted_ids; /* were transient when a conversion of this life began */
     uint64_t last_incarnation;
     struct model_clock clock;
     uint64_t *committed;
@@ -143,6 +147,7 @@ struct found_message {
 };
 
 struct found_queue {
+    const struct queue *queue;
     uint64_t incarnation;
     uint64_t tail[SIM_LANES];
     uint64_t ids; /* their digest */
@@ -192,6 +197,8 @@ struct live_message {
     uint32_t number;
     uint32_t returns; /* how often it came back */
     bool is_kept;
+    bool has_stored_key; /* even if it was delivered at once, without a record */
+    bool may_lack_id;    /* the conversion that stored it was cut short */
     bool is_unacked;
     bool is_redelivered;          /* what its next delivery must say */
     bool is_leaving;              /* its settle is under way */
@@ -487,9 +494,24 @@ bool keys_take(struct sim *sim, struct sim_queue *queue, const struct message *m
                const struct live_message *live);
 void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_message *taken,
                    bool is_durable);
+/* Returns whether the queue must store this message although it is transient. */
+bool keys_need_stored(const struct sim_queue *queue, uint32_t number);
 /* The digest of a queue's ids is the sum over their positions. */
 uint64_t keys_digest(uint64_t position);
 uint64_t keys_digest_of_ids(const struct queue *queue);
+
+/* conversions.c */
+/* After model_settle, the queues learn which messages are from a conversion that was cut short. */
+void conversion_settle(struct sim *sim);
+/* Converts some queue. Returns false if the life ends meanwhile. */
+bool conversion_live_through(struct sim *sim);
+/* Returns whether a start has missed this message, and was allowed to. It would be number `at` of those found. */
+bool conversion_excuses(const struct model *model, const struct model_queue *queue,
+                        const struct model_message *message, const struct found_queue *found,
+                        size_t at);
+/* Returns the digest of the converted ids that the start must have found. */
+uint64_t conversion_digest(const struct model *model, const struct model_queue *queue,
+                           const struct found_queue *found);
 
 /* past.c */
 uint64_t on_undo_window(const struct queue_host *host);
@@ -594,6 +616,8 @@ void damage_each_way(struct sim *sim);
 /* catalog.c: what clients declare and delete. */
 /* x-max-priority of a queue of this name, after so many alterations. */
 uint8_t max_priority_of(uint8_t name, uint32_t alterations);
+/* The queue gets one more priority, or loses all. Only the catalog keeps a new type. */
+void alter_queue(struct sim *sim, uint8_t name, enum queue_type type);
 void catalog_random(struct sim *sim);
 void add_vhost(struct sim *sim);
 
@@ -675,6 +699,10 @@ struct torture_counts {
     uint64_t refused;
     uint64_t duplicates;
     uint64_t replaced;
+    uint64_t conversions;
+    uint64_t cut_conversions; /* by the end of a life */
+    uint64_t converted_messages;
+    uint64_t converted_ids;
     uint64_t retired;
     uint64_t forgotten;
     uint64_t remains;               /* deleted queues that a start found */

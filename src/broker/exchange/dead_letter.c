@@ -387,6 +387,8 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     /* The letters of a deleted queue are not in the order of their age, so none may replace a last value. */
     if (is_due ? image_is_moved(message) : death_is_of_queue(reason))
         image_mark_moved(&copy);
+    else if (is_due && image_is_forwarded(message))
+        image_mark_forwarded(&copy);
     copy.expires_ms = 0;
     copy.state = MESSAGE_READY;
     copy.flags &= (uint8_t) ~(MESSAGE_REDELIVERED | MESSAGE_PERSISTENT);

@@ -10,7 +10,10 @@
 #include "broker/exchange/interceptors.h"
 #include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
+#include "broker/state/connection.h"
+#include "core/image.h"
 #include "core/image_limits.h"
+#include "core/queue/features/keyed.h"
 
 /* What happens to a message when publishing is paused, or a quota is used up. */
 enum throttling {
@@ -191,10 +194,25 @@ static COLD void mark_and_send(struct session *session, const struct publication
     publication_send(session, &marked, message);
 }
 
+void intake_note_client_name(struct connection *connection, struct str name)
+{
+    connection->is_forwarder = str_starts_with(name, STR("Shovel ")) ||
+                               str_starts_with(name, STR("Federation link of queue ")) ||
+                               str_starts_with(name, STR("TokkiMQ migration"));
+}
+
+static inline bool forwards_an_id(const struct session *session, const struct intake *intake)
+{
+    return session->connection && UNLIKELY(session->connection->is_forwarder) &&
+           keyed_has_id(&intake->publication.props);
+}
+
 bool intake_publish(struct session *session, const struct intake *intake, struct message *message)
 {
     bool is_over_quota = count_and_copy(session, intake, message);
 
+    if (forwards_an_id(session, intake))
+        image_mark_forwarded(message);
     if (UNLIKELY(session->trace != NULL))
         mark_and_send(session, &intake->publication, message);
     else
@@ -209,5 +227,5 @@ bool intake_is_repeatable(const struct session *session, const struct intake *in
     return !publication->has_replies && !publication->has_copies && !publication->wants_reply &&
            !publication->has_mqtt_headers && !publication->mandatory && publication->due_ms == 0 &&
            session->route->is_valid && session->route->copies == 1 &&
-           !interceptors_are_on(session->broker->node);
+           !interceptors_are_on(session->broker->node) && !forwards_an_id(session, intake);
 }

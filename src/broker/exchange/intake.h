@@ -77,6 +77,10 @@ bool intake_publish(struct session *session, const struct intake *intake, struct
 /* The admitted message waits in a transaction, and comes again as ORIGIN_COMMIT. The result is that of intake_publish. */
 bool intake_defer(struct session *session, const struct intake *intake, struct message *message);
 
+/* A shovel or a federated queue may bring a message back to a queue that remembers its id, and then drops the only
+ * other copy. So their messages are never duplicates. The links of both brokers are known by their connection names. */
+void intake_note_client_name(struct connection *connection, struct str name);
+
 /* This is the condition of the fast path. If it is true after intake_publish, then both functions would do just three things
  * to a message with the same names and properties, for as long as session_route_is_current: set MESSAGE_PERSISTENT, set its
  * expiry, and call session_publish. Whatever else is due for each message (a quota, a trace, a delay, routing by headers)

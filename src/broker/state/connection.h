@@ -58,6 +58,7 @@ struct connection {
     bool has_departed;    /* its client has left, and its publishes wait (limits/departed.h) */
     bool is_broadcasting; /* its input waits for its last publish (session/broadcast.h) */
     bool had_auto_delete; /* one of its exclusive queues may have ended by itself */
+    bool is_forwarder;    /* it brings messages from other queues (exchange/intake.h) */
     uint32_t session_count;
     uint32_t channel_count; /* the sessions that users see as channels */
     uint32_t

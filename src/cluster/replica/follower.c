@@ -5,6 +5,8 @@
 #include "core/image.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/features/alter.h"
+#include "core/queue/features/store_transient.h"
+#include "core/queue/lane/keys.h"
 
 /* No leader counts that far. */
 #define SEQUENCE_MAX LANE_REST
@@ -82,9 +84,11 @@ static void describe_lane(struct replica *replica, const struct lane *lane)
 /* A start loses transient messages, of which a quorum queue has none. */
 static uint8_t state_flags(const struct replica *replica)
 {
+    uint8_t transient = queue_may_have_transient(replica->queue) ? NOTE_MAY_HAVE_TRANSIENT : 0;
+
     if (!replica->is_newcomer)
-        return 0;
-    return NOTE_IS_NEWCOMER |
+        return transient;
+    return transient | NOTE_IS_NEWCOMER |
            (!replica_is_quorum(replica) || replica_was_damaged(replica) ? NOTE_MAY_HAVE_LOST : 0);
 }
 
@@ -229,7 +233,11 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
 {
     switch (note->kind) {
     case NOTE_CUT:
-        lane_copy_cut(lane, note->first); /* rule 7 */
+        lane_copy_cut(lane, note->first);                 /* rule 7 */
+        if (lane->keys && OBEYS(replica, RULE_STALEID)) { /* rule 61 */
+            lane_forget_ids(lane, lane_copy_position(lane, note->value));
+            lane_forget_transient_ids(lane, lane_copy_position(lane, note->end));
+        }
         history_begin_empty(replica);
         break;
     case NOTE_DROP:
@@ -268,7 +276,8 @@ static struct lane *lane_of_note(struct queue *queue, const struct replica_note 
 {
     struct lane *lane = queue_lane(queue, note->lane);
 
-    if (LIKELY(lane) || stream_of(queue) || note->lane > UINT8_MAX)
+    if (LIKELY(lane) || stream_of(queue) || note->lane > UINT8_MAX ||
+        !OBEYS(replica_of(queue), RULE_ADDLANES))
         return lane;
     queue_add_lanes(queue, note->lane + 1U);
     return queue_lane(queue, note->lane);

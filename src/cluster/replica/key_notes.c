@@ -80,7 +80,7 @@ void follower_expect_key(struct replica *replica, const struct replica_note *not
         .word = {note->first | 1, note->end},
         .order = (int64_t)(kind == LANE_KEY_ID ? host_now(replica->host) - value : value),
         .kind = kind,
-        .flags = note->flags & (LANE_KEY_PERSISTENT | LANE_KEY_REPLACES)};
+        .flags = note->flags & (LANE_KEY_PERSISTENT | LANE_KEY_REPLACES | LANE_KEY_CONVERTED)};
     replica->following.key_kinds |= (uint8_t)(1U << kind);
 }
 

@@ -11,6 +11,7 @@
  * (rule 23). Any other copy may just lack the message: it is cut at its first hole, and gets the rest again. */
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/features/past.h"
+#include "core/queue/lane/keys.h"
 
 #define NO_HOLE UINT64_MAX
 #define NO_SURPLUS UINT64_MAX
@@ -153,6 +154,32 @@ static void send_returns(struct feed *feed, const struct lane *lane)
         }
 }
 
+/* ---- ids and conversions ---- */
+
+/* Rule 61. A leader that may have lost messages has lost all its ids, or all transient ones, up to some position. */
+static void name_first_ids(const struct lane *lane, struct replica_note *cut)
+{
+    const struct lane_key *first = lane_next_id(lane, 0);
+
+    cut->value = spans_sequence_of(&lane->spans, first ? first->position : lane->entries.tail);
+    cut->end = spans_sequence_of(&lane->spans, lane_first_transient_id(lane));
+}
+
+/* Rule 53. A mirror that has missed the conversion must not count for a majority with messages that are only in its
+ * memory. If it has restarted instead, it lacks their ids. Returns the sequence from which it gets all again. */
+static uint64_t first_unstored(const struct comparison *c, const struct replica_note *state)
+{
+    const struct replica *replica = c->feed->replica;
+    const struct group_member *member = group_find(&replica->group, c->feed->peer->node);
+
+    if (c->feed->is_needed || !member || !member->is_joining ||
+        !replica->queue->settings.alterations.is_converted || !OBEYS(replica, RULE_UNSTORED))
+        return NO_HOLE;
+    if (state->flags & NOTE_MAY_HAVE_TRANSIENT)
+        return 0;
+    return spans_sequence_of(&c->lane->spans, lane_first_transient_id(c->lane));
+}
+
 /* ---- the outcome ---- */
 
 /* `syncs` false: ha-sync-mode manual. The member keeps what it has, and gets only new messages. */
@@ -160,10 +187,11 @@ static void start_lane(struct comparison *c, bool syncs)
 {
     uint64_t from = MIN(c->common, c->first_hole);
     uint64_t position = lane_copy_position(c->lane, from);
+    struct replica_note cut = {
+        .kind = NOTE_CUT, .lane = (uint16_t)c->lane->number, .first = syncs ? from : c->common};
 
-    feed_send(c->feed, (struct replica_note){.kind = NOTE_CUT,
-                                             .lane = (uint16_t)c->lane->number,
-                                             .first = syncs ? from : c->common});
+    name_first_ids(c->lane, &cut);
+    feed_send(c->feed, cut);
     c->feed->lanes[c->lane->number].next = position;
     c->feed->lanes[c->lane->number].told = syncs ? from : c->common;
     if (!syncs && lane_next_current(c->lane, position) < c->lane->entries.tail)
@@ -328,6 +356,7 @@ void match_copies(struct feed *feed, const struct replica_note *state)
         /* It gets all messages again, with their times. A member in sync is not cut, because a majority may need it. */
         if (!feed->is_needed && has_early_times(&c))
             c.first_hole = 0;
+        c.first_hole = MIN(c.first_hole, first_unstored(&c, state));
         /* It must leave the set before it is cut: the cut may take confirmed messages. */
         if (c.first_hole != NO_HOLE && feed->is_needed)
             return;

@@ -12,8 +12,8 @@ enum note_kind {
     /* From the leader. */
     NOTE_BEAT = 1, /* for all queues. value: the sender's clock */
     NOTE_HELLO,    /* I lead; what do you have? value: the revision of my group */
-    NOTE_CUT,      /* forget everything from `first` on */
-    NOTE_ADD,      /* the message (value, first), which comes with the note */
+    NOTE_CUT, /* forget everything from `first` on; also ids before `value`, and transient ids before `end` */
+    NOTE_ADD, /* the message (value, first), which comes with the note */
     NOTE_DROP, /* [first, end) are gone. value not 0: keep them as past (core/queue/features/past.h) */
     NOTE_RETURN, /* they came back for the `value`th time */
     NOTE_HOLD,   /* they wait for `value` more milliseconds; first == end: the next ADD does */
@@ -57,6 +57,8 @@ enum note_flag {
     NOTE_IS_NEWCOMER =
         1 << 0, /* the copy has not been whole since it was made, or since its node started */
     NOTE_MAY_HAVE_LOST = 1 << 1, /* a message that it lacks need not be settled: see match.c */
+    NOTE_MAY_HAVE_TRANSIENT =
+        1 << 2, /* a crash may take some of its messages; 0 before version 9 */
     /* Of NOTE_SEAL. */
     NOTE_IS_WHOLE = 1 << 2,      /* you were sent all messages that I have */
     NOTE_HAD_CONSUMER = 1 << 3,  /* an auto-delete queue ends when it has none now */

@@ -57,10 +57,19 @@ static enum number_state look_up(struct replica *replica, const struct lane *lan
         return NUMBER_NEW;
     if (!lane)
         return stream_look_up_number(stream_of(replica->queue), tag);
-    if (UNLIKELY(lane->queue->settings.alterations.count > 0) &&
+    if (UNLIKELY(lane->queue->settings.alterations.count > 0) && OBEYS(replica, RULE_ANYLANE) &&
         is_taken_in_any_lane(lane->queue, tag))
         return NUMBER_TAKEN;
     return receipts_look_up(&lane->receipts, tag->sender, tag->number);
+}
+
+/* The queue stores a transient message that replaces a persistent one. Rule 35 then needs its receipt stored too. */
+static bool has_persistent_value(const struct lane *lane, uint64_t sequence)
+{
+    const struct lane_key *key =
+        key_table_at(&lane->keys->tables[LANE_KEY_LAST_VALUE], lane_copy_position(lane, sequence));
+
+    return key && (key->flags & LANE_KEY_PERSISTENT);
 }
 
 static struct enqueue_result enqueue_in_lane(struct lane *lane, const struct message *message,
@@ -71,7 +80,9 @@ static struct enqueue_result enqueue_in_lane(struct lane *lane, const struct mes
     struct enqueue_result result = queue_enqueue(lane->queue, message);
 
     if (!result.is_refused)
-        lane_copy_note_receipt(lane, &receipt, message->flags & MESSAGE_PERSISTENT);
+        lane_copy_note_receipt(lane, &receipt,
+                               (message->flags & MESSAGE_PERSISTENT) ||
+                                   (lane->keys && has_persistent_value(lane, sequence)));
     return result;
 }
 

@@ -136,6 +136,13 @@ static bool names_this_run(const struct replica *replica, const struct replica_g
            (group->leader_run == replica->host->run || !OBEYS(replica, RULE_INC));
 }
 
+/* A node may crash after its claim has won, and is then elected as a copy in sync. A mirror that was not sent some
+ * messages still shows that, because it has no round in its history. */
+static bool may_have_holes(const struct replica *replica)
+{
+    return replica->may_be_old && copy_history_of(replica->queue)->reached.epoch == 0;
+}
+
 static void take_lead(struct replica *replica, bool was_claimed)
 {
     struct replica_host *host = replica->host;
@@ -149,6 +156,8 @@ static void take_lead(struct replica *replica, bool was_claimed)
     else
         log_info("this node leads the queue now", QUEUE_FORMAT " epoch=%u", QUEUE_ARG(replica),
                  replica->epoch);
+    if ((was_claimed || may_have_holes(replica)) && OBEYS(replica, RULE_LOSTID))
+        queue_forget_ids(replica->queue); /* rule 61 */
     if (replica->group.was_handed_over)
         replica->quiet_until_ms = 0;
     if (was_claimed || replica->group.was_handed_over)
@@ -184,8 +193,6 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
         members_follow_group(replica->leader);
     else if (is_new_epoch && names_this_run(replica, &replica->group) && !replica->host->is_stopped)
         take_lead(replica, was_claimed);
-    if (was_claimed && OBEYS(replica, RULE_LOSTID))
-        queue_forget_ids(replica->queue); /* rule 61 */
     replica_mark_dirty(replica);
 }
 
@@ -311,7 +318,8 @@ bool replica_is_new(const struct replica *replica)
 
 bool replica_may_lack_transient(const struct replica *replica)
 {
-    return replica->is_newcomer && group_copy_of(&replica->group, replica->host->node) != 0;
+    return replica->is_newcomer && group_copy_of(&replica->group, replica->host->node) != 0 &&
+           OBEYS(replica, RULE_WHOLEFIRST);
 }
 
 bool replica_has_all(const struct replica *replica, uint64_t synced_copy)

@@ -445,6 +445,7 @@ static struct connection *find_or_connect(struct end_site *site, const struct ad
     list_init(&local->ends);
     local->sharing_key = address->sharing_key;
     local->properties = properties_new(title);
+    intake_note_client_name(&local->connection, title);
     if (enter(&local->connection, site->broker, address, &refusal) != 0) {
         snprintf(why, END_ERROR_MAX, "NOT_ALLOWED - %.380s", refusal.text);
         free_connection(local, site->broker);

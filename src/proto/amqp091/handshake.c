@@ -2,6 +2,7 @@
 /* Methods of class connection: start, login, tune, open, close. */
 #include "auth/login/login.h"
 #include "base/mem.h"
+#include "broker/exchange/intake.h"
 #include "broker/events/client_audit.h"
 #include "broker/events/event.h"
 #include "broker/limits/entry.h"
@@ -207,6 +208,8 @@ static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_sta
 
     keep_client_properties(conn, args->client_properties);
     conn_log_client_name(conn);
+    if (table_find_longstr(conn->client_properties, STR("connection_name"), &name))
+        intake_note_client_name(&conn->base, name);
     conn->mechanism = sasl_mechanism_find(args->mechanism);
     if (!sasl_is_offered(sasl, conn->mechanism))
         conn->mechanism = SASL_UNKNOWN;

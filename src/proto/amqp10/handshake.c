@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/exchange/intake.h"
 #include "broker/session/far.h"
 #include "broker/state/peers.h"
 #include "broker/state/product.h"
@@ -150,6 +151,7 @@ static void keep_for_listings(struct amqp10_conn *conn, const struct frame *open
     amqp10_to_table(&w, &open->fields.at[OPEN_PROPERTIES]);
     conn->properties = str_dup(writer_text(&w));
     w.pos = w.start;
+    intake_note_client_name(&conn->client.base, open->fields.at[OPEN_CONTAINER].bytes);
     table_put_longstr(&w, STR("container_id"),
                       str_valid_utf8(open->fields.at[OPEN_CONTAINER].bytes));
     conn->details = str_dup(writer_text(&w));

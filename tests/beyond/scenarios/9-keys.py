@@ -72,6 +72,30 @@ def a_replacement_pushes_no_other_message_out(site):
 
 
 @scenario
+def a_limit_of_bytes_knows_which_values_have_left_a_page(site):
+    contents = [body.ljust(10 if i % 4 else 8000) for i, body in enumerate(numbers(0, 1280))]
+    limit = {"x-max-length-bytes": sum(map(len, contents))}
+    queues = [site.declare(LAST | limit | {"x-overflow": overflow}) for overflow in ("drop-head", "reject-publish")]
+    for queue in queues:
+        send(site, queue, [(body, {"headers": {"k": i}}) for i, body in enumerate(contents)])
+        send(site, queue, [(b"", {"headers": {"k": i, **REMOVE}}) for i in range(0, 1280, 4)])
+        site.fill(queue, contents[::4])
+    yield
+    for queue in queues:
+        site.expect(queue, [body for i, body in enumerate(contents) if i % 4] + contents[::4])
+
+
+@scenario
+def a_transient_value_is_stored_in_place_of_a_persistent_one(site):
+    queue = site.declare(LAST)
+    site.fill(queue, [b"persistent"], k=1)
+    send(site, queue, [(b"transient", {"delivery_mode": 1, "headers": {"k": 1}})])
+    site.fill(queue, [b"other"], k=2)
+    yield
+    site.expect(queue, [b"transient", b"other"])
+
+
+@scenario
 def ids_outlive_their_messages(site):
     queue = site.declare(ONCE)
     send(site, queue, with_id(*BACKLOG, BACKLOG[0]))

@@ -26,6 +26,11 @@ static bool find_id(const struct content_props *props, struct table_value *value
            (props->origin.len > 0 && find_value(props->headers, STR("x-message-id"), value));
 }
 
+bool keyed_has_id(const struct content_props *props)
+{
+    return find_id(props, &(struct table_value){0});
+}
+
 static bool has_died_in(const struct queue *queue, struct str deaths)
 {
     struct table_value death;
@@ -56,7 +61,8 @@ struct keyed_publish keyed_read(const struct queue *queue, const struct message 
     if (effective->deduplication_window_ms > 0 && find_id(&props, &value)) {
         publish.has_id = true;
         publish.id = message_key_of(&value, STR(""));
-        publish.may_be_duplicate = !image_is_moved(message) && !has_died;
+        publish.may_be_duplicate =
+            !image_is_moved(message) && !image_is_forwarded(message) && !has_died;
     }
     if (effective->last_value_header.len > 0 &&
         find_value(props.headers, effective->last_value_header, &value)) {
@@ -95,7 +101,8 @@ static bool secure_original(struct queue *queue, const struct message *message,
     struct lane *lane;
 
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
-        bool must_be_stored = is_kept(lane, message) || classic_of(queue)->stores_all;
+        bool must_be_stored = is_kept(lane, message) ||
+                              (classic_of(queue)->stores_all && queue->ref.type == QUEUE_QUORUM);
         const struct lane_key *original = find_original(lane, id, must_be_stored);
 
         if (original) {
@@ -143,10 +150,11 @@ static lsn_t take_removal(struct lane *lane, const struct message *message,
 struct enqueue_result keyed_enqueue(struct queue *queue, const struct message *message)
 {
     const struct keyed_publish publish = keyed_read(queue, message);
-    const uint8_t flags = message->flags & MESSAGE_PERSISTENT ? LANE_KEY_PERSISTENT : 0;
+    uint8_t flags = message->flags & MESSAGE_PERSISTENT ? LANE_KEY_PERSISTENT : 0;
     struct lane *lane = classic_lane_for(classic_of(queue), message);
     const uint64_t position = lane->entries.tail;
     struct enqueue_result result = {0};
+    struct message taken = *message;
 
     if (publish.may_be_duplicate && secure_original(queue, message, &publish.id, &result.lsn)) {
         discard(lane, message, "duplicate");
@@ -154,7 +162,12 @@ struct enqueue_result keyed_enqueue(struct queue *queue, const struct message *m
     }
     if (publish.only_removes)
         return (struct enqueue_result){.lsn = take_removal(lane, message, &publish, flags)};
-    result = classic_enqueue(queue, message);
+    if (publish.replaces && !(flags & LANE_KEY_PERSISTENT) &&
+        last_value_is_persistent(queue, publish.last_value.word)) {
+        taken.flags |= MESSAGE_PERSISTENT; /* or else a restart would leave neither value */
+        flags |= LANE_KEY_PERSISTENT;
+    }
+    result = classic_enqueue(queue, &taken);
     if (result.is_refused || lane->entries.tail == position)
         return result;
     if (publish.has_id)

@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_FEATURES_KEYED_H
 #define TOKKI_CORE_QUEUE_FEATURES_KEYED_H
 
+#include "core/content.h"
 #include "core/queue/model/queue.h"
 
 /* What a message means to such a queue. */
@@ -17,6 +18,8 @@ struct keyed_publish {
     bool only_removes;
 };
 
+/* Returns whether a deduplication window would find an id in these properties. */
+bool keyed_has_id(const struct content_props *props);
 /* The bytes of `message` must be in memory. */
 struct keyed_publish keyed_read(const struct queue *queue, const struct message *message);
 /* This is the queue_ops.enqueue of these queues, so other queues need no test for either feature. */

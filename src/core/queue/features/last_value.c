@@ -11,7 +11,10 @@
 /* Consumers may hold any number of messages with one key. A publish looks for requeued messages behind at most so many. */
 #define HELD_BY_CONSUMERS_MAX 256U
 
-/* A new message that is not committed yet. */
+/* The clock of an earlier leader may have ended a delay so much sooner. */
+#define DELAY_TOLERANCE_MS 10000U
+
+/* A new message that is not committed yet, or a removal that waits for the claims of consumers. */
 struct replacement {
     uint64_t word[2];
     int64_t rank;
@@ -31,6 +34,23 @@ static struct replacements *find_replacements(const struct queue *queue)
     struct queue_extension *extension = queue_find_extension(queue, last_values_reset);
 
     return extension ? CONTAINER_OF(extension, struct replacements, extension) : NULL;
+}
+
+/* The messages with this key below `rank` go when the next round is committed. */
+static void drop_at_commit(struct queue *queue, const uint64_t word[2], int64_t rank,
+                           struct length_credit credit)
+{
+    struct replacements *replacements = find_replacements(queue);
+
+    if (!replacements) {
+        replacements = mem_alloc_zero(sizeof *replacements);
+        queue_add_extension(queue, &replacements->extension, last_values_reset);
+    }
+    *RING_PUSH(&replacements->pending, struct replacement) = (struct replacement){
+        {word[0], word[1]}, rank, queue->copy->events->next_round(queue), credit};
+    replacements->last_rank = rank;
+    classic_of(queue)->replaced.messages += credit.messages;
+    classic_of(queue)->replaced.bytes += credit.bytes;
 }
 
 static struct key_table *table_of(const struct lane *lane)
@@ -69,9 +89,41 @@ struct last_value last_value_find(const struct queue *queue, const uint64_t word
     return newest;
 }
 
+/* A transient message that replaces others had no persistent one before it, so the search ends there. */
+bool last_value_is_persistent(const struct queue *queue, const uint64_t word[2])
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        struct lane_key *key = newest_in(lane, word);
+
+        while (key && !(key->flags & (LANE_KEY_PERSISTENT | LANE_KEY_REPLACES)))
+            key = skip_unused(lane, key_table_find_older(table_of(lane), key));
+        if (key && (key->flags & LANE_KEY_PERSISTENT))
+            return true;
+    }
+    return false;
+}
+
+static bool awaits_claims(const struct queue *queue)
+{
+    return queue->copy && queue->copy->awaits_claims;
+}
+
+/* Until the claims are in, a new leader cannot tell whether a consumer holds a message below the mark. */
+static bool may_be_claimed(const struct lane *lane, uint64_t position)
+{
+    if (!awaits_claims(lane->queue) || position >= lane->marked)
+        return false;
+    return !is_held(lane, position) || holds_until(entries_holds(&lane->entries, position),
+                                                   (uint32_t)(position % ENTRIES_PER_CHUNK)) <
+                                           lane->host->shard->now_ms + DELAY_TOLERANCE_MS;
+}
+
 static bool is_waiting(const struct lane *lane, uint64_t position)
 {
-    return lane_is_ready(lane, position) || is_held(lane, position);
+    return (lane_is_ready(lane, position) || is_held(lane, position)) &&
+           !may_be_claimed(lane, position);
 }
 
 /* ---- dropping ---- */
@@ -109,11 +161,6 @@ static void drop_below_rank(struct queue *queue, const uint64_t word[2], int64_t
     }
 }
 
-void last_value_remove(struct queue *queue, const uint64_t word[2])
-{
-    drop_below_rank(queue, word, INT64_MAX);
-}
-
 /* ---- a new message ---- */
 
 static int64_t next_rank(const struct queue *queue)
@@ -128,36 +175,30 @@ static int64_t next_rank(const struct queue *queue)
     return rank + 1;
 }
 
-/* Returns what the message counts for in the queue's length. A page knows only the average size of its messages. */
+/* Returns what the message counts for in the queue's length. Its page may be read before the commit, so an unknown
+ * size must not be guessed too low where that would drop other messages. */
 static struct length_credit credit_for(struct last_value old)
 {
-    const struct entries *entries = &old.lane->entries;
-    const struct entry_page *page = entries_page(entries, old.key->position);
+    const uint64_t position = old.key->position;
+    const struct entry_page *page = entries_page(&old.lane->entries, position);
+    const struct entry_bits one = bits_from(position, position + 1);
 
-    if (!lane_is_ready(old.lane, old.key->position))
-        return (struct length_credit){is_held(old.lane, old.key->position), 0};
-    return (struct length_credit){1, page ? page->body_bytes / bits_count(&page->live)
-                                          : entries_at(entries, old.key->position)->body_bytes};
+    if (!lane_is_ready(old.lane, position))
+        return (struct length_credit){is_held(old.lane, position), 0};
+    if (!page)
+        return (struct length_credit){1, entries_at(&old.lane->entries, position)->body_bytes};
+    if (page->sizing != PAGE_SIZES_KNOWN &&
+        old.lane->queue->settings.effective.overflow == OVERFLOW_DROP_HEAD)
+        return (struct length_credit){1, UINT32_MAX};
+    return (struct length_credit){1, page_body_bytes(page, &one)};
 }
 
 static void replace_at_commit(struct queue *queue, const struct lane_key *key)
 {
     const struct last_value old = last_value_find(queue, key->word);
-    struct replacements *replacements = find_replacements(queue);
-    struct length_credit credit;
 
-    if (!old.key)
-        return;
-    if (!replacements) {
-        replacements = mem_alloc_zero(sizeof *replacements);
-        queue_add_extension(queue, &replacements->extension, last_values_reset);
-    }
-    credit = credit_for(old);
-    *RING_PUSH(&replacements->pending, struct replacement) = (struct replacement){
-        {key->word[0], key->word[1]}, key->order, queue->copy->events->next_round(queue), credit};
-    replacements->last_rank = key->order;
-    classic_of(queue)->replaced.messages += credit.messages;
-    classic_of(queue)->replaced.bytes += credit.bytes;
+    if (old.key)
+        drop_at_commit(queue, key->word, key->order, credit_for(old));
 }
 
 void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags)
@@ -174,6 +215,13 @@ void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags)
     (void)lane_add_key(lane, &key);
     if ((flags & LANE_KEY_REPLACES) && !queue->copy)
         drop_below_rank(queue, word, key.order);
+}
+
+void last_value_remove(struct queue *queue, const uint64_t word[2])
+{
+    drop_below_rank(queue, word, INT64_MAX);
+    if (awaits_claims(queue) && last_value_find(queue, word).key)
+        drop_at_commit(queue, word, next_rank(queue), (struct length_credit){0});
 }
 
 /* ---- commits ---- */

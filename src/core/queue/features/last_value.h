@@ -19,9 +19,11 @@ struct last_value {
 
 /* Returns the newest message with this key, in whatever state. */
 struct last_value last_value_find(const struct queue *queue, const uint64_t word[2]);
+/* Returns whether a persistent message has this key. Its successor must then be persistent too. */
+bool last_value_is_persistent(const struct queue *queue, const uint64_t word[2]);
 /* Gives the lane's newest message this key, with `flags` of enum lane_key_flag. */
 void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags);
-/* Drops the waiting messages with this key. */
+/* Drops the waiting messages with this key. Those that a consumer may still claim go after the claims. */
 void last_value_remove(struct queue *queue, const uint64_t word[2]);
 
 /* ---- for the leader of a replicated queue ---- */

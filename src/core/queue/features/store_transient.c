@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replay can only append to a queue, so no command can add a message at an old position. Instead each transient message gets a
  * BODY record, and is persistent in memory from then on. The next checkpoint lists it like any other message. A crash before
- * that checkpoint loses only messages that were transient. */
+ * that checkpoint loses only messages that were transient.
+ *
+ * Their ids follow in a second checkpoint. An id that was stored before its message could outlive that in a crash, and
+ * would keep out its repetition. */
 #include "core/queue/features/store_transient.h"
 
 #include "base/mem.h"
@@ -36,13 +39,23 @@ struct storing {
     uint64_t unsynced_bytes;
     lsn_t awaited_lsn;
     bool has_seen_messages;
+    bool has_skipped; /* an unreadable message, whose id must not be stored */
     bool is_written;
-    uint64_t checkpoint; /* the first one that has all messages; 0: none is awaited */
+    bool has_marked_ids;
+    uint64_t checkpoint; /* the first one that has all that is written; 0: none is awaited */
 };
 
 /* ---- messages ---- */
 
-/* The message's id stays transient, or else a duplicate could be confirmed before the checkpoint has the original. */
+/* A checkpoint leaves out a lane that never had a command. */
+static void ensure_command(struct lane *lane)
+{
+    struct queue_identity identity = identity_of(lane);
+
+    if (lane->sequence == 0)
+        (void)stage_settle(lane->host->stage, &identity, RECORD_SETTLE, 0, 0);
+}
+
 static void store_last_value_key(const struct lane *lane, uint64_t position)
 {
     struct lane_key *key =
@@ -56,10 +69,8 @@ static void store_message(struct lane *lane, uint64_t position, struct message *
 {
     struct queue_host *host = lane->host;
     struct entry_chunk *chunk = entry_chunk_of(&lane->entries, position);
-    struct queue_identity identity = identity_of(lane);
 
-    if (lane->sequence == 0) /* A checkpoint leaves out a lane that never had a command. */
-        (void)stage_settle(host->stage, &identity, RECORD_SETTLE, position, 0);
+    ensure_command(lane);
     note_spilled_gone(lane, position);
     lane_disown_page(lane, chunk);
     chunk->spilled_page = 0;
@@ -105,6 +116,7 @@ static uint64_t request_message(struct storing *storing, struct lane *lane, uint
     if (lane_load_from(lane, position) && position == storing->position &&
         ++storing->requests > REQUESTS_MAX) {
         storing->position = chunk ? position + 1 : chunk_end(position);
+        storing->has_skipped = true;
         storing->requests = 0;
     }
     return chunk ? chunk->out_bytes : 0;
@@ -143,6 +155,36 @@ static bool step_in_lane(struct storing *storing, struct lane *lane)
     return !is_waiting && position >= entries->tail;
 }
 
+/* ---- ids ---- */
+
+/* Makes the lane's ids persistent. Returns whether any was transient. */
+static bool mark_ids_in(struct lane *lane)
+{
+    bool has_marked = false;
+
+    for (struct lane_key *id = lane_next_id(lane, 0); id;
+         id = key_table_after(&lane->keys->tables[LANE_KEY_ID], id)) {
+        if (id->flags & LANE_KEY_PERSISTENT)
+            continue;
+        id->flags |= LANE_KEY_PERSISTENT | LANE_KEY_CONVERTED;
+        has_marked = true;
+    }
+    return has_marked;
+}
+
+static void mark_ids(struct storing *storing)
+{
+    struct lane *lane;
+
+    storing->has_marked_ids = true;
+    for (uint32_t i = 0; !storing->has_skipped && (lane = queue_lane(storing->queue, i)); i++) {
+        if (!mark_ids_in(lane))
+            continue;
+        ensure_command(lane);
+        storing->checkpoint = log_ask_for_checkpoint(lane->host->stage->stream->log);
+    }
+}
+
 /* ---- steps ---- */
 
 static void write_some(struct storing *storing)
@@ -166,10 +208,15 @@ static void write_some(struct storing *storing)
         storing->checkpoint = log_ask_for_checkpoint(stage->stream->log);
 }
 
-static bool is_done(const struct storing *storing)
+static bool has_checkpoint(const struct storing *storing)
 {
     return storing->is_written &&
            log_has_checkpoint(storing->queue->host->stage->stream->log, storing->checkpoint);
+}
+
+static bool is_done(const struct storing *storing)
+{
+    return storing->has_marked_ids && has_checkpoint(storing);
 }
 
 /* Returns the time until the next step. */
@@ -177,15 +224,17 @@ static uint64_t step(struct storing *storing)
 {
     struct log *log = storing->queue->host->stage->stream->log;
 
+    if (!storing->is_written) {
+        if (log_is_short_of_room(log))
+            return WAIT_MS;
+        write_some(storing);
+    } else if (!has_checkpoint(storing)) {
+        (void)log_ask_for_checkpoint(log); /* The last one may have failed. */
+    }
+    if (!storing->has_marked_ids && has_checkpoint(storing))
+        mark_ids(storing);
     if (is_done(storing))
         return ABANDONED_MS;
-    if (storing->is_written) {
-        (void)log_ask_for_checkpoint(log); /* The last one may have failed. */
-        return WAIT_MS;
-    }
-    if (log_is_short_of_room(log))
-        return WAIT_MS;
-    write_some(storing);
     return storing->is_written ? WAIT_MS : STEP_MS;
 }
 
@@ -248,10 +297,17 @@ bool queue_store_transient(struct queue *queue)
         queue_add_extension(queue, &storing->extension, free_storing);
         set_converting(queue, true);
         timer_init(&storing->timer, on_timer);
-        timer_start(&shard->timers, &storing->timer, shard->now_ms + step(storing));
     }
+    timer_start(&shard->timers, &storing->timer, shard->now_ms + step(storing));
     storing->asked_ms = shard->now_ms;
     return is_done(storing);
+}
+
+bool queue_may_have_transient(const struct queue *queue)
+{
+    const struct storing *storing = find_storing(queue);
+
+    return storing ? !is_done(storing) : queue->ref.type == QUEUE_CLASSIC;
 }
 
 void queue_stop_storing(struct queue *queue)

@@ -9,6 +9,8 @@
  * true when a crash would keep them all. A classic queue stops if nobody has called for a minute, so an abandoned conversion
  * needs no cleanup. Thread: the queue's shard. */
 bool queue_store_transient(struct queue *queue);
+/* Returns false if a crash is certain to keep all messages and ids. */
+bool queue_may_have_transient(const struct queue *queue);
 /* The messages that are stored already stay so. */
 void queue_stop_storing(struct queue *queue);
 

@@ -129,18 +129,46 @@ void lane_cut_keys(struct lane *lane, uint64_t first, uint64_t end)
         key_table_cut(&lane->keys->tables[kind], first, end);
 }
 
+void lane_forget_ids(struct lane *lane, uint64_t end)
+{
+    const struct lane_key *first = lane_next_id(lane, 0);
+
+    if (!first || first->position >= end)
+        return;
+    key_table_cut(&lane->keys->tables[LANE_KEY_ID], 0, end);
+    (void)lane_log_key(
+        lane,
+        &(struct lane_key){.position = end - 1, .kind = LANE_KEY_ID, .flags = LANE_KEY_PERSISTENT});
+}
+
 void queue_forget_ids(struct queue *queue)
 {
     struct lane *lane;
 
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
-        if (!lane_next_id(lane, 0))
-            continue;
-        key_table_cut(&lane->keys->tables[LANE_KEY_ID], 0, lane->entries.tail);
-        (void)lane_log_key(lane, &(struct lane_key){.position = lane->entries.tail - 1,
-                                                    .kind = LANE_KEY_ID,
-                                                    .flags = LANE_KEY_PERSISTENT});
-    }
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        lane_forget_ids(lane, lane->entries.tail);
+}
+
+static bool was_transient(const struct lane_key *id)
+{
+    return !(id->flags & LANE_KEY_PERSISTENT) || (id->flags & LANE_KEY_CONVERTED);
+}
+
+void lane_forget_transient_ids(struct lane *lane, uint64_t end)
+{
+    for (struct lane_key *id = lane_next_id(lane, 0); id && id->position < end;
+         id = key_table_after(&lane->keys->tables[LANE_KEY_ID], id))
+        if (was_transient(id))
+            key_table_remove(&lane->keys->tables[LANE_KEY_ID], id);
+}
+
+uint64_t lane_first_transient_id(const struct lane *lane)
+{
+    const struct lane_key *id = lane_next_id(lane, 0);
+
+    while (id && !was_transient(id))
+        id = key_table_after(&lane->keys->tables[LANE_KEY_ID], id);
+    return id ? id->position : lane->entries.tail;
 }
 
 void lane_free_keys(struct lane *lane)
@@ -199,6 +227,9 @@ lsn_t lane_add_key(struct lane *lane, const struct lane_key *key)
 {
     struct lane_key added = *key;
 
+    if (classic_of(lane->queue)->is_converting && key->kind == LANE_KEY_ID &&
+        !(key->flags & LANE_KEY_PERSISTENT))
+        added.flags |= LANE_KEY_CONVERTED;
     if (classic_of(lane->queue)->stores_all)
         added.flags |= LANE_KEY_PERSISTENT;
     lane_restore_key(lane, &added);

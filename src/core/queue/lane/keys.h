@@ -29,6 +29,12 @@ void lane_restore_key(struct lane *lane, const struct lane_key *key);
 void lane_cut_keys(struct lane *lane, uint64_t first, uint64_t end);
 /* Forgets all ids, also in the message store, because their messages may be lost. */
 void queue_forget_ids(struct queue *queue);
+/* The same for the lane's ids before position `end`. */
+void lane_forget_ids(struct lane *lane, uint64_t end);
+/* Forgets only those that are or were transient, and writes no record. */
+void lane_forget_transient_ids(struct lane *lane, uint64_t end);
+/* Returns the position of the first id that is or was transient, or else the lane's tail. It may visit every id. */
+uint64_t lane_first_transient_id(const struct lane *lane);
 void lane_free_keys(struct lane *lane);
 
 /* Returns the first id at or behind `position`, or NULL. */
