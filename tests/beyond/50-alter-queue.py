@@ -64,6 +64,7 @@ def ids_and_last_values_follow_alterations():
     put("original", 2)
     crash()
     put("original", 3)
+    put("replaced", 4)
     put("last", 1)
     alter(queue, dict.fromkeys(keys))
     put("last", 1)
@@ -93,6 +94,19 @@ def declarations_during_and_after_a_rollout():
     eq([takes_declaration(queue, each) for each in (first, second, third)], [False, False, True])
     eq(bodies(empty(node, queue)), [b"kept"])
     eq(bodies(empty(node, target)), [b"rejected"])
+
+
+@check
+def a_rollout_goes_on_after_an_undelete():
+    first = {"x-max-length": 5}
+    queue = declare(first)
+    fill(node, queue, [b"kept"])
+    alter(queue, {"x-max-length": 9, **QUORUM})
+    api().delete(f"/queues/%2F/{queue}")
+    crash()
+    node.ctl("undelete_queue", queue)
+    eq([takes_declaration(queue, each) for each in (first, {"x-max-length": 9, **QUORUM}, {})], [True, True, False])
+    eq(bodies(empty(node, queue)), [b"kept"])
 
 
 @check

@@ -61,6 +61,7 @@ static int plan_in_vhost(const struct node *node, const struct vhost *vhost,
                                                .queue = view_find_queue(view, order->name),
                                                .changes = order->changes,
                                                .ends_rollout = order->ends_rollout,
+                                               .resumed_rollout = order->resumed_rollout,
                                                .level = node_limits(node)->level};
     int rc =
         check_permission(order->by, vhost, PERMISSION_CONFIGURE, "queue", order->name, refusal);

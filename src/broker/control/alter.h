@@ -11,8 +11,9 @@ struct alter_order {
     struct requester by;
     struct str vhost;
     struct str name;
-    struct str changes; /* as in struct alteration_request, like `ends_rollout` */
+    struct str changes; /* as in struct alteration_request, like the next two */
     bool ends_rollout;
+    struct str resumed_rollout;
 };
 
 /* Checks rights and limits too, and changes nothing. `out` always needs alteration_fini. ERR_NOT_FOUND: there is no such

@@ -41,7 +41,7 @@ static struct node *node_of(const struct queue *queue)
 
 static size_t description_size(const struct vhost_view *view, const struct queue_record *record)
 {
-    size_t size = ITEM_BYTES_MAX + record->arguments.len;
+    size_t size = 2 * ITEM_BYTES_MAX + record->arguments.len + record->former_arguments.len;
     const struct binding *binding;
     struct hamt_iter iter;
 
@@ -86,6 +86,9 @@ struct str undo_describe(const struct node *node, const struct vhost *vhost,
     table_put_longstr(&w, STR("arguments"), record->arguments);
     if (record->level != 0)
         table_put_i32(&w, STR("level"), record->level);
+    if (record->former_arguments.len > 0 &&
+        writer_len(&w) + ITEM_BYTES_MAX + record->former_arguments.len <= size)
+        table_put_longstr(&w, STR("former_arguments"), record->former_arguments);
     hamt_iter_init(&iter, &record->bindings_to);
     while ((binding = view_next_binding_to(view, &iter)) && describe_binding(&w, binding))
         ;

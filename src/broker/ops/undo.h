@@ -17,7 +17,8 @@ void undo_adapt_window(struct node *node);
 /* ---- the three steps of a queue's end (operation_queue_end.c) ---- */
 
 /* What it takes to declare the queue again, on the heap: a table of "vhost", "name", "arguments" and a table "binding" for each,
- * with "source", "routing_key" and "arguments". Without data: such a queue is not kept. */
+ * with "source", "routing_key" and "arguments". During a rollout it has "former_arguments" too.
+ * Without data: such a queue is not kept. */
 struct str undo_describe(const struct node *node, const struct vhost *vhost,
                          const struct vhost_view *view, const struct queue_record *record);
 /* Step 1. The queue gets remains (remains_of) if this node will keep it. `description` is borrowed. */

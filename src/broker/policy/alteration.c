@@ -69,9 +69,12 @@ static uint32_t list_former_arguments(const struct alteration_request *request,
                                       struct catalog_queue_alter *command)
 {
     const struct queue_record *queue = request->queue;
-    size_t size = queue->former_arguments.len + sizeof(uint32_t) + queue->arguments.len;
+    struct str former = request->resumed_rollout.len > 0 && queue->former_arguments.len == 0
+                            ? request->resumed_rollout
+                            : queue->former_arguments;
+    size_t size = former.len + sizeof(uint32_t) + queue->arguments.len;
     struct writer w = writer_of(mem_alloc(size), size);
-    struct cursor earlier = cursor_of_str(queue->former_arguments);
+    struct cursor earlier = cursor_of_str(former);
     uint32_t count = 0;
 
     for (struct str set = queue->arguments; !request->ends_rollout && !earlier.failed;
@@ -271,8 +274,9 @@ int alteration_plan(const struct alteration_request *request, struct alteration 
     *out = (struct alteration){.command = {.queue = {str_dup(queue->name), queue->ref.incarnation},
                                            .arguments = merge_arguments(request)}};
     former_sets = list_former_arguments(request, command);
-    out->changes_queue = !str_equals(command->arguments, queue->arguments) ||
-                         !str_equals(command->former_arguments, queue->former_arguments);
+    out->changes_arguments = !str_equals(command->arguments, queue->arguments);
+    out->changes_queue =
+        out->changes_arguments || !str_equals(command->former_arguments, queue->former_arguments);
     note_history(request, out);
     if (!out->changes_queue)
         return 0;

@@ -16,6 +16,8 @@ struct alteration_request {
     const struct queue_record *queue;
     struct str changes; /* a table of arguments to set; one with a void value is removed */
     bool ends_rollout;  /* declarations must have the new arguments from now on */
+    struct str
+        resumed_rollout; /* the former arguments for a queue that has none, as in its record */
     enum compatibility_level level; /* of a queue that becomes a quorum queue */
 };
 
@@ -23,6 +25,7 @@ struct alteration_request {
 struct alteration {
     struct catalog_queue_alter command; /* its strings are on the heap */
     bool changes_queue;
+    bool changes_arguments;
     bool becomes_quorum;
     /* Each is a constant phrase for one way in which the queue could drop messages that it keeps today. */
     const char *risks[ALTERATION_RISKS_MAX];

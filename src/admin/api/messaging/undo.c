@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Purged and deleted queues are listed, brought back, or given up. Names are vhost and queue. */
 #include "admin/api/routes.h"
+#include "broker/control/alter.h"
 #include "broker/ops/undo.h"
 #include "admin/request/object_answer.h"
 #include "admin/jobs/queue_request.h"
@@ -125,6 +126,31 @@ static bool make(struct request *request, const struct object_change *change, in
     return rc == 0;
 }
 
+/* A queue that a client has declared with other arguments meanwhile is not the one whose rollout this was. */
+static void resume_rollout(const struct request *request, const struct undo_row *row)
+{
+    const struct alter_order order = {.by.identity = caller_identity(&request->caller),
+                                      .vhost = row->vhost,
+                                      .name = row->name,
+                                      .changes = text_in(row->description, STR("arguments")),
+                                      .resumed_rollout =
+                                          text_in(row->description, STR("former_arguments"))};
+    struct refusal refusal;
+    struct alteration plan;
+    int rc;
+
+    if (order.resumed_rollout.len == 0)
+        return;
+    rc = alter_plan(request->node, &order, &plan, &refusal);
+    if (rc == 0 && plan.changes_queue)
+        rc = plan.changes_arguments ? ERR_REFUSED
+                                    : alter_commit(request->node, order.vhost, &plan, &refusal);
+    if (rc != 0)
+        log_warn("undelete could not resume the rollout of a queue; use alter_queue again",
+                 "queue='%.*s' vhost='%.*s'", STR_ARG(row->name), STR_ARG(row->vhost));
+    alteration_fini(&plan);
+}
+
 /* Meanwhile a client may have declared the queue with other arguments, or deleted an exchange. */
 static bool declare_again(struct request *request, const struct undo_row *row)
 {
@@ -137,6 +163,8 @@ static bool declare_again(struct request *request, const struct undo_row *row)
     struct table_iter iter;
     struct str name;
 
+    if (goes_on)
+        resume_rollout(request, row);
     table_iter_init(&iter, row->description);
     while (goes_on && table_next(&iter, &name, &binding)) {
         if (binding.tag != 'F')
