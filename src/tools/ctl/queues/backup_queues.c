@@ -142,7 +142,8 @@ static void warn_of_memories(struct transfer *transfer, const struct contents *c
             count += remembers(exchange);
         if (count > 0 && is_in_chosen_vhost(transfer, vhost->name))
             lines_add(&transfer->warnings,
-                      "deduplication keys and recent histories are not restored: vhost '%.*s' has "
+                      "x-lvc values, deduplication keys and recent histories are not restored: "
+                      "vhost '%.*s' has "
                       "%llu such exchange(s) in the backup",
                       STR_ARG(vhost->name), (unsigned long long)count);
     }
