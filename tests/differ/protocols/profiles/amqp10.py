@@ -65,6 +65,7 @@ KNOWN = [
     Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
     Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
     Known(r"resource-limit-exceeded' \| 'refused with amqp:precondition-failed", "both refuse beyond max-queues"),
+    Known(r"^send/.*unauthorized-access' \| 'rejected", "a forbidden `to` fails only its message", "4.2", ends=True),
     Known(r"/consumer.deleted: .* \| \d", "RabbitMQ sends no event for consumers whose connection ends"),
     Known(r"/(b/0|amq.dyn-\*/\d|body)/arguments/x-queue-type: absent", "a link's queue names its type, too"),
     Known(r"(/amq.dyn-\*/\d|/c/0|/body)/durable: True \| False", "an exclusive queue is never listed as durable"),
