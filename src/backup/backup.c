@@ -181,17 +181,10 @@ static bool choose_rest(struct backup *backup)
     return backup->count > 0;
 }
 
-static bool leaves_out(const struct manifest *manifest, uint64_t incarnation)
-{
-    if (manifest_is_carried(manifest))
-        return !manifest_of_queue(manifest, "carried", incarnation);
-    return manifest_of_queue(manifest, "left_out", incarnation) != NULL;
-}
-
 static bool is_held(const struct backup *backup, uint64_t incarnation)
 {
     for (size_t i = 0; i < backup->count; i++)
-        if (!leaves_out(backup->parts[i].manifest, incarnation))
+        if (!manifest_of_queue(backup->parts[i].manifest, "left_out", incarnation))
             return true;
     return false;
 }
@@ -263,7 +256,7 @@ static json_int_t claim_of(const struct backup_part *part, uint64_t incarnation)
 {
     const json_t *epoch = manifest_of_queue(part->manifest, "epochs", incarnation);
 
-    if (leaves_out(part->manifest, incarnation))
+    if (manifest_of_queue(part->manifest, "left_out", incarnation))
         return -1;
     return epoch ? (json_int_t)(uint32_t)json_integer_value(epoch) + 1 : 0;
 }

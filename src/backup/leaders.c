@@ -2,7 +2,6 @@
 /* A leader's log has all that was confirmed. If it has led in one epoch before and after the pin, it led at the pin. */
 #include "backup/leaders.h"
 
-#include "base/err.h"
 #include "core/catalog/replicated.h"
 
 #include <stdio.h>
@@ -131,11 +130,10 @@ static bool is_from_old_leader(const json_t *claims, const char *key)
     return epoch >= 0 && epoch < highest_epoch(claims, "known_epochs", key);
 }
 
-json_t *leaders_list_missing(const json_t *claims)
+const char *leaders_find_missing(const json_t *claims)
 {
     /* Version 0.9.0 knows no epochs of other leaders. Readers must accept what its coordinator has accepted. */
     bool has_epochs = true;
-    json_t *missing = json_object();
     const char *key;
     json_t *name;
 
@@ -145,34 +143,7 @@ json_t *leaders_list_missing(const json_t *claims)
         json_object_foreach(json_object_get(json_array_get(claims, i), "left_out"), key, name)
         {
             if (is_left_out_by_all(claims, key) || (has_epochs && is_from_old_leader(claims, key)))
-                json_object_set(missing, key, name);
+                return json_is_string(name) ? json_string_value(name) : key;
         }
-    return missing;
-}
-
-/* The title belongs to `claims`, too. */
-const char *leaders_find_missing(const json_t *claims)
-{
-    json_t *missing = leaders_list_missing(claims);
-    const json_t *first = json_object_iter_value(json_object_iter(missing));
-    const char *title = json_is_string(first) ? json_string_value(first) : "a queue";
-    bool is_found = first != NULL;
-
-    json_decref(missing);
-    return is_found ? title : NULL;
-}
-
-enum leader_lack leaders_explain(const json_t *claims, const char *key)
-{
-    if (!is_left_out_by_all(claims, key))
-        return LEADER_WAS_REPLACED;
-    return highest_epoch(claims, "known_epochs", key) > 0 ? LEADER_MAY_BE_ELECTED : LEADER_IS_AWAY;
-}
-
-int leaders_refuse(const char *title, struct backup_failure *failure)
-{
-    return backup_fail(failure, ERR_NOT_FOUND,
-                       "%s had no leader among the nodes that run. Start its node, or try again if "
-                       "its leader was just changing",
-                       title);
+    return NULL;
 }

@@ -21,18 +21,5 @@ json_t *leaders_claims(const struct manifest *manifest);
  * only a replaced leader has; NULL: there is none. A queue that a part does not know was declared or deleted while the
  * backup ran. */
 const char *leaders_find_missing(const json_t *claims);
-/* Returns all such queues, with what people call them, as an object that the caller owns. */
-json_t *leaders_list_missing(const json_t *claims);
-
-enum leader_lack {
-    LEADER_IS_AWAY,        /* The queue has no replicas. */
-    LEADER_MAY_BE_ELECTED, /* No part has the queue, but it has replicas. */
-    LEADER_WAS_REPLACED,   /* A part has an outdated state of the queue. */
-};
-
-/* `key` is that of a missing queue. */
-enum leader_lack leaders_explain(const json_t *claims, const char *key);
-/* Returns ERR_NOT_FOUND. */
-int leaders_refuse(const char *title, struct backup_failure *failure);
 
 #endif

@@ -59,8 +59,7 @@ struct manifest {
      *     set nodes              a text that all parts have, and the names of their nodes
      *     left_out               queues that another node leads: by incarnation, what people call them
      *     epochs                 replicated queues that this node leads: by incarnation, the epoch
-     *     known_epochs           replicated queues that it leaves out: the epoch that it knew after the pin
-     *     carried                only in a part that is taken from an earlier backup: the queues that count in it */
+     *     known_epochs           replicated queues that it leaves out: the epoch that it knew after the pin */
     json_t *about;
     struct backup_piece *pieces; /* sorted by manifest_sort */
     size_t count;
@@ -95,11 +94,6 @@ bool piece_is_copy(const struct backup_piece *piece);
 
 /* Does it begin like the name of a file that a backup holds? A restore makes no others. */
 bool manifest_knows_name(const char *name);
-
-static inline bool manifest_is_carried(const struct manifest *manifest)
-{
-    return json_object_get(manifest->about, "carried") != NULL;
-}
 
 /* A text of `about`; "" when it has none. */
 const char *manifest_text(const struct manifest *manifest, const char *name);

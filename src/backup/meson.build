@@ -21,7 +21,6 @@ sources += files(
   'owner.c',
   'plan.c',
   'reading.c',
-  'repository/carry.c',
   'repository/download.c',
   'repository/index.c',
   'repository/lineage.c',

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# Backups and their standby go on through an upgrade, changes of leaders, and the loss of a node with its own queues.
+# Backups and their standby lose nothing through an upgrade, changes of leaders, and the loss of a node.
 # timeout: 300
 import os
 import time
 
 import s3
 import streams
-from backups import backs_up, begin, counts, ctl, listing
+from backups import backs_up, counts
 from cluster import Node
 from harness import check, eq, main, skip, until
 from replicated import QUORUM, bodies, empty, fill, in_sync, numbers, send, shows, tool
@@ -28,13 +28,8 @@ def pass_on():
     return store.proxy.downloaded() - before
 
 
-def back_up_partly(queues):
-    def is_partial():
-        code, _, error = a.tool("backup", PLACE)
-        assert code in (65, 69), (code, error)
-        return code == 65 and f"partial: {queues} queue(s) had no leader" in error
-
-    until(is_partial, "a partial backup", 60)
+def is_refused(cause):
+    return cause in a.ctl("backup", PLACE, code=69)
 
 
 def lead(node, name):
@@ -77,56 +72,24 @@ def a_new_leader_costs_no_new_download():
 
 
 @check
-def the_queues_of_a_node_that_is_down_keep_their_last_backup():
-    kinds = {"plain": None, "single": {**QUORUM, "x-quorum-initial-group-size": 1}}
-    for node, name in (c, "plain"), (c, "single"), (c, "deleted"), (a, "moves"):
-        node.declare(name, kinds.get(name))
-        fill(node, name, numbers(0, 5))
-    lead(c, "same")
+def no_backup_replaces_the_last_while_a_queue_is_away():
+    """The messages have moved into that queue, so only the last backup has them."""
+    c.declare("plain")
+    a.declare("moves")
+    fill(a, "moves", numbers(0, 5))
     pass_on()
-    whole = int(time.time())
-    until(lambda: time.time() >= whole + 1)
     fill(c, "plain", bodies(empty(a, "moves")))
-    c.ctl("delete_queue", "deleted")
-    c.declare("young")
-    c.power_off()
-    for body in numbers(0, 2):
-        send(a, "same", [body])
-        back_up_partly(3)
-    rows = sorted((row["name"], row["messages"]) for row in listing(PLACE))
-    eq(rows, [("log", 15), ("moves", 0), ("plain", 5), ("same", 302), ("shifted", 300), ("single", 5)])
-    assert "the backup is partial" in begin("nowhere", "verify-backup", PLACE).communicate()[1]
-    ctl(a.data, "restore", PLACE, "--at", f"@{whole}", "--queue", "^moves$")
-    eq(bodies(empty(a, "moves")), numbers(0, 5))
-
-
-@check
-def its_return_ends_the_partial_backups():
-    c.start()
-    pass_on()
-    eq(counts(PLACE)["plain"], 10)
-    assert "The place keeps" not in ctl("nowhere", "verify-backup", PLACE)
-    eq(b.halt(), [])
-    with open(f"{b.directory}/rabbitmq.conf", "a") as file:
-        file.write(f"tokkimq.backup.place = {PLACE}\ntokkimq.backup.interval = 1\n")
-    b.start()
-    for name in "shifted", "same", "log":
-        until(lambda name=name: in_sync(a, name) == "abc", name, 60)
-
-
-@check
-def a_promotion_has_the_carried_queues_and_says_so():
     c.wipe()
-    lost = time.time()
-    send(a, "same", [b"last"])
-    back_up_partly(3)
-    until(lambda: "partial" in b.schedule()["error"], "the schedule's warning")
-    assert int(time.time() - lost) <= b.metric("backup_age_seconds")
-    code, _, warning = standby.tool("promote")
-    assert code == 0 and "the backup is partial" in warning, warning
-    eq([bodies(empty(standby, name)) for name in ("plain", "single", "young")], [numbers(0, 5) * 2, numbers(0, 5), []])
-    assert bodies(empty(standby, "shifted")) == [*BACKLOG[1:], b"new"]
-    assert bodies(empty(standby, "same")) == [*BACKLOG[1:], b"new", b"0", b"1", b"last"]
+    until(lambda: is_refused("queue 'plain'"), "the refusal", 60)
+    eq(counts(PLACE)["moves"], 5)
+
+
+@check
+def a_promotion_has_every_message():
+    standby.ctl("promote")
+    eq(bodies(empty(standby, "moves")), numbers(0, 5))
+    for name in "shifted", "same":
+        assert bodies(empty(standby, name)) == [*BACKLOG[1:], b"new"]
     with standby.visit() as ch:
         assert streams.read(ch, "log", "first", len(LOG)) == list(enumerate(LOG))
     eq(standby.halt() + b.halt() + a.halt(), [])

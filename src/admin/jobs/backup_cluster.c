@@ -301,9 +301,13 @@ static int take_parts(struct coordinator *self, struct node *node)
         rc = take_own_part(self, node);
     for (size_t i = 1; i < self->started && rc == 0; i++)
         rc = await_part(self, name_at(self->order->nodes, i), false);
-    /* A repository can take such a queue from its last backup. */
-    missing = rc == 0 && self->order->number == 0 ? leaders_find_missing(self->claims) : NULL;
-    return missing ? leaders_refuse(missing, self->failure) : rc;
+    missing = rc == 0 ? leaders_find_missing(self->claims) : NULL;
+    if (!missing)
+        return rc;
+    return backup_fail(self->failure, ERR_NOT_FOUND,
+                       "%s had no leader among the nodes that run. Start its node, or try again if "
+                       "its leader was just changing",
+                       missing);
 }
 
 /* ---- the second ---- */

@@ -4,7 +4,6 @@
 
 #include "admin/json/json.h"
 #include "backup/owner.h"
-#include "backup/repository/carry.h"
 #include "backup/repository/ownership.h"
 #include "backup/repository/prune.h"
 #include "base/clock.h"
@@ -27,7 +26,7 @@ static int find_owner(struct node *node, const struct backup_order *order, uint6
     return 0;
 }
 
-static int commit(struct claim *claim, const json_t *parts, uint64_t time_ms, json_t **warning,
+static int commit(struct claim *claim, const json_t *parts, uint64_t time_ms,
                   struct backup_failure *failure)
 {
     struct kept_backup backup = {
@@ -45,12 +44,7 @@ static int commit(struct claim *claim, const json_t *parts, uint64_t time_ms, js
                              json_string_in(part, "node"));
     }
     if (rc == 0)
-        rc = carry_missing_queues(claim, parts, &backup, failure);
-    if (rc == 0)
         rc = claim_commit_backup(claim, &backup, failure);
-    if (rc == 0 && backup.partial)
-        *warning = json_string(kept_warning(&backup));
-    json_decref(backup.partial);
     json_decref(backup.parts);
     return rc;
 }
@@ -69,7 +63,7 @@ static void prune(const struct claim *claim, uint64_t backup_ms)
 
 int backup_into_repository(struct node *node, struct backup_order *order,
                            struct backup_progress *progress, backup_parts_fn *write_parts,
-                           void *context, json_t **warning, struct backup_failure *failure)
+                           void *context, struct backup_failure *failure)
 {
     struct repository repository = {.place = order->path,
                                     .settings = order->settings,
@@ -88,7 +82,7 @@ int backup_into_repository(struct node *node, struct backup_order *order,
     if (rc == 0)
         rc = write_parts(context, order, parts, failure);
     if (rc == 0)
-        rc = commit(&claim, parts, time_ms, warning, failure);
+        rc = commit(&claim, parts, time_ms, failure);
     /* Backups that keep failing must not fill the store either. */
     if (order->number != 0 && !progress->must_stop)
         prune(&claim, clock_mono_ms() - began_ms);

@@ -9,11 +9,10 @@
 typedef int backup_parts_fn(void *context, struct backup_order *order, json_t *parts,
                             struct backup_failure *failure);
 
-/* Gives the order its number, has the parts written, commits them, and prunes. If the backup is partial,
- * `*warning` becomes a JSON string that says so, which the caller owns. */
+/* Gives the order its number, has the parts written, commits them, and prunes. */
 MUST_CHECK int backup_into_repository(struct node *node, struct backup_order *order,
                                       struct backup_progress *progress,
-                                      backup_parts_fn *write_parts, void *context, json_t **warning,
+                                      backup_parts_fn *write_parts, void *context,
                                       struct backup_failure *failure);
 
 #endif

@@ -38,9 +38,7 @@ struct backup_schedule {
     struct backup_facts facts;
     struct backup_failure of_backup; /* why the last backup has failed here; or empty */
     struct backup_failure of_index;
-    struct backup_failure of_newest; /* why the newest backup is partial; or empty */
-    uint64_t newest_wall_ms;         /* facts.newest_ms counts only backups of all queues */
-    json_t *last_id;                 /* of the last backup whose end was noted */
+    json_t *last_id; /* of the last backup whose end was noted */
     uint64_t next_look_ms;
     uint64_t next_try_ms;
 };
@@ -54,8 +52,7 @@ static uint64_t period_ms(const struct backup_schedule *schedule)
 
 static void note_index(struct backup_schedule *schedule, const struct backup_index *index)
 {
-    const struct kept_backup *newest = index_newest(index);
-    const char *warning = newest ? kept_warning(newest) : NULL;
+    uint64_t newest_ms = index->count > 0 ? index_newest(index)->time_ms : 0;
     json_t *kept = json_array();
 
     for (size_t i = index->count; i-- > 0;)
@@ -66,9 +63,7 @@ static void note_index(struct backup_schedule *schedule, const struct backup_ind
     json_decref(schedule->kept);
     schedule->kept = kept;
     pthread_mutex_unlock(&schedule->mutex);
-    schedule->newest_wall_ms = newest ? newest->time_ms : 0;
-    schedule->facts.newest_ms = newest ? kept_whole_ms(newest) : 0;
-    (void)backup_fail(&schedule->of_newest, 0, "%s", warning ? warning : "");
+    schedule->facts.newest_ms = newest_ms;
     schedule->facts.is_refused = false;
     schedule->of_index.text[0] = '\0';
 }
@@ -93,8 +88,6 @@ static void read_index(struct backup_schedule *schedule)
     repository_close(&repository);
     schedule->facts.error =
         schedule->of_index.text[0] != '\0' ? schedule->of_index : schedule->of_backup;
-    if (schedule->facts.error.text[0] == '\0')
-        schedule->facts.error = schedule->of_newest;
     backup_status_set(schedule->program->backup_status, &schedule->facts);
     schedule->next_look_ms = clock_mono_ms() + period_ms(schedule);
 }
@@ -134,7 +127,7 @@ static bool coordinates(const struct node *node)
 static bool is_due(const struct backup_schedule *schedule)
 {
     return clock_mono_ms() >= schedule->next_try_ms &&
-           clock_wall_ms() - schedule->newest_wall_ms >=
+           clock_wall_ms() - schedule->facts.newest_ms >=
                schedule->program->backup->interval_s * 1000ULL;
 }
 

@@ -246,23 +246,6 @@ static int write_all_parts(void *context, struct backup_order *order, json_t *pa
     return rc;
 }
 
-static int take_into_repository(struct backups *backups, struct backup_order *order,
-                                struct backup_failure *failure)
-{
-    json_t *warning = NULL;
-    int rc = backup_into_repository(backups->node, order, &backups->progress, write_all_parts,
-                                    backups, &warning, failure);
-
-    if (!warning)
-        return rc;
-    log_warn("some queues could not be backed up; start their nodes", "path='%s' reason=\"%s\"",
-             order->path, json_string_value(warning));
-    pthread_mutex_lock(&backups->mutex);
-    json_object_set_new(backups->order, "warning", warning);
-    pthread_mutex_unlock(&backups->mutex);
-    return rc;
-}
-
 static int take_whole(struct backups *backups, struct backup_order *order,
                       struct backup_failure *failure)
 {
@@ -270,7 +253,8 @@ static int take_whole(struct backups *backups, struct backup_order *order,
     int rc;
 
     if (repository_is_meant(order->path, order->settings))
-        return take_into_repository(backups, order, failure);
+        return backup_into_repository(backups->node, order, &backups->progress, write_all_parts,
+                                      backups, failure);
     parts = json_array();
     rc = write_all_parts(backups, order, parts, failure);
     json_decref(parts);

@@ -56,8 +56,7 @@ json_t *backup_cluster_id(const struct node *node);
 /* Returns the names of the members that run, this one first; the caller's. NULL: `failure` says why not. */
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
                              bool is_for_repository, struct backup_failure *failure);
-/* As backup_take, on all of order->nodes. It counts when all have finished and, in a plain directory, no
- * queue is missing. The array
+/* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. The array
  * `older` gets the names of the nodes that cannot pause, and so have pinned at another moment. The array `claims` gets those of
  * each part. */
 MUST_CHECK int backup_cluster_take(const struct program_access *program, struct node *node,

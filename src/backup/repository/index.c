@@ -25,20 +25,18 @@ void index_add(struct backup_index *index, const struct kept_backup *backup)
     index->kept = mem_resize(index->kept, (index->count + 1) * sizeof *backup);
     index->kept[index->count++] = *backup;
     json_incref(backup->parts);
-    json_incref(backup->partial);
 }
 
-void index_drop(struct backup_index *index, size_t i)
+void index_drop_oldest(struct backup_index *index)
 {
-    json_decref(index->kept[i].parts);
-    json_decref(index->kept[i].partial);
-    memmove(index->kept + i, index->kept + i + 1, (--index->count - i) * sizeof *index->kept);
+    json_decref(index->kept[0].parts);
+    memmove(index->kept, index->kept + 1, --index->count * sizeof *index->kept);
 }
 
 void index_fini(struct backup_index *index)
 {
-    while (index->count > 0)
-        index_drop(index, index->count - 1);
+    for (size_t i = 0; i < index->count; i++)
+        json_decref(index->kept[i].parts);
     mem_free(index->kept);
     *index = (struct backup_index){0};
 }
@@ -59,10 +57,9 @@ struct str index_format(const struct backup_index *index)
         const struct kept_backup *kept = &index->kept[i];
 
         json_array_append_new(backups,
-                              json_pack("{s:I, s:I, s:I, s:O, s:O*}", "number",
-                                        (json_int_t)kept->number, "time_ms",
-                                        (json_int_t)kept->time_ms, "bytes", (json_int_t)kept->bytes,
-                                        "parts", kept->parts, "partial", kept->partial));
+                              json_pack("{s:I, s:I, s:I, s:O}", "number", (json_int_t)kept->number,
+                                        "time_ms", (json_int_t)kept->time_ms, "bytes",
+                                        (json_int_t)kept->bytes, "parts", kept->parts));
     }
     text = json_dumps(all, JSON_COMPACT);
     BUG_ON(!text, "an index that is no JSON");
@@ -81,8 +78,7 @@ static bool read_number(const json_t *object, const char *name, uint64_t *out)
 static bool read_backup(const json_t *json, struct backup_index *out)
 {
     const struct kept_backup *previous = index_newest(out);
-    struct kept_backup backup = {.parts = json_object_get(json, "parts"),
-                                 .partial = json_object_get(json, "partial")};
+    struct kept_backup backup = {.parts = json_object_get(json, "parts")};
 
     if (!read_number(json, "number", &backup.number) ||
         !read_number(json, "time_ms", &backup.time_ms) ||

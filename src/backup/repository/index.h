@@ -11,24 +11,7 @@ struct kept_backup {
     uint64_t time_ms; /* The backup holds what was confirmed before this time. */
     uint64_t bytes;   /* before compression, and with what it shares */
     json_t *parts;    /* the tags of its manifests, by the names of their nodes */
-    /* This is NULL unless some queues had no leader (carry.h). Then it is an object:
-     *     warning     a sentence that says so
-     *     whole_ms    the time of the last backup that had all queues; 0 if there was none
-     *     spares      the numbers of the backups that must be kept while this is the newest */
-    json_t *partial;
 };
-
-/* Returns NULL for a backup of all queues. */
-static inline const char *kept_warning(const struct kept_backup *kept)
-{
-    return json_string_value(json_object_get(kept->partial, "warning"));
-}
-
-static inline uint64_t kept_whole_ms(const struct kept_backup *kept)
-{
-    return kept->partial ? (uint64_t)json_integer_value(json_object_get(kept->partial, "whole_ms"))
-                         : kept->time_ms;
-}
 
 /* Freed by: index_fini, also after an error. */
 struct backup_index {
@@ -54,9 +37,9 @@ static inline struct object_id kept_manifest(const struct kept_backup *kept, con
 
 /* Returns NULL if that backup is not kept. */
 const struct kept_backup *index_find(const struct backup_index *index, uint64_t number);
-/* It takes references of its own. */
+/* It takes a reference of its own to the parts. */
 void index_add(struct backup_index *index, const struct kept_backup *backup);
-void index_drop(struct backup_index *index, size_t i);
+void index_drop_oldest(struct backup_index *index);
 void index_fini(struct backup_index *index);
 
 /* The result is the caller's (str_free). */

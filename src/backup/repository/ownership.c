@@ -114,32 +114,12 @@ int claim_begin_backup(struct claim *claim, struct backup_failure *failure)
 
 /* ---- a backup is committed ---- */
 
-static bool is_spared(const struct backup_index *index, uint64_t number)
-{
-    const json_t *spares = json_object_get(index_newest(index)->partial, "spares");
-
-    for (size_t i = 0; i < json_array_size(spares); i++)
-        if ((uint64_t)json_integer_value(json_array_get(spares, i)) == number)
-            return true;
-    return false;
-}
-
 /* The newest backup is never too old, since ages count from it. */
-static bool keeps(const struct backup_index *index, size_t i,
-                  const struct backup_settings *settings)
+static bool keeps_oldest(const struct backup_index *index, const struct backup_settings *settings)
 {
-    return index->count - i <= settings->keep &&
+    return index->count <= settings->keep &&
            (settings->max_age_s == 0 ||
-            index->kept[i].time_ms + settings->max_age_s * 1000ULL >= index_newest(index)->time_ms);
-}
-
-static void drop_old_backups(struct backup_index *index, const struct backup_settings *settings)
-{
-    for (size_t i = 0; i + 1 < index->count && !keeps(index, i, settings);)
-        if (is_spared(index, index->kept[i].number))
-            i++;
-        else
-            index_drop(index, i);
+            index->kept[0].time_ms + settings->max_age_s * 1000ULL >= index_newest(index)->time_ms);
 }
 
 static int commit(void *context, struct backup_index *index, struct backup_failure *failure)
@@ -156,7 +136,8 @@ static int commit(void *context, struct backup_index *index, struct backup_failu
                            repository->place);
     if (!index_find(index, change->backup->number))
         index_add(index, change->backup);
-    drop_old_backups(index, repository->settings);
+    while (index->count > 1 && !keeps_oldest(index, repository->settings))
+        index_drop_oldest(index);
     return 0;
 }
 

@@ -106,19 +106,6 @@ int repository_get_manifest(const struct repository *repository, struct object_i
     return fail_in(repository, name, rc, failure);
 }
 
-/* The name is random, so an object that has it already is from our own first try. */
-int repository_put_manifest(const struct repository *repository, struct object_id id,
-                            const struct manifest *manifest, struct backup_failure *failure)
-{
-    struct str text = manifest_write(manifest);
-    char name[OBJECT_NAME_MAX];
-    int rc = repository_put(repository, object_name(OBJECT_MANIFEST, id, name), text,
-                            &(struct object_version){""}, failure);
-
-    str_free(text);
-    return rc == ERR_EXISTS ? 0 : rc;
-}
-
 int repository_get_range(const struct repository *repository, const struct backup_range *range,
                          struct str *out, struct backup_failure *failure)
 {

@@ -41,9 +41,6 @@ MUST_CHECK int repository_put(const struct repository *repository, const char *n
 /* The caller frees `out`, also after an error. */
 MUST_CHECK int repository_get_manifest(const struct repository *repository, struct object_id id,
                                        struct manifest *out, struct backup_failure *failure);
-MUST_CHECK int repository_put_manifest(const struct repository *repository, struct object_id id,
-                                       const struct manifest *manifest,
-                                       struct backup_failure *failure);
 /* Reads the object of a range, and checks it against that range. */
 MUST_CHECK int repository_get_range(const struct repository *repository,
                                     const struct backup_range *range, struct str *out,

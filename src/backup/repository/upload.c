@@ -382,13 +382,18 @@ static int send_snapshot(struct upload *upload)
     return sender_finish(&upload->sender, rc, upload->failure);
 }
 
+/* The name is random, so an object that has it already is from our own first try. */
 static int send_manifest(struct upload *upload, json_t **claims)
 {
     const struct manifest *manifest = &upload->snapshot.manifest;
     const struct object_id id = {manifest->generation, backup_random_id()};
-    int rc = repository_put_manifest(&upload->repository, id, manifest, upload->failure);
+    struct str text = manifest_write(manifest);
+    char name[OBJECT_NAME_MAX];
+    int rc = repository_put(&upload->repository, object_name(OBJECT_MANIFEST, id, name), text,
+                            &(struct object_version){""}, upload->failure);
 
-    if (rc != 0)
+    str_free(text);
+    if (rc != 0 && rc != ERR_EXISTS)
         return rc;
     *claims = leaders_claims(manifest);
     json_object_update_new(*claims,

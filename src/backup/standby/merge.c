@@ -126,8 +126,7 @@ static const struct contents *find_newest_catalog(const struct merge_round *roun
     const struct contents *newest = round->contents[0];
 
     for (size_t i = 1; i < round->download->backup.count; i++)
-        if (!manifest_is_carried(round->download->backup.parts[i].manifest) &&
-            round->contents[i]->recovery.applied.place > newest->recovery.applied.place)
+        if (round->contents[i]->recovery.applied.place > newest->recovery.applied.place)
             newest = round->contents[i];
     return newest;
 }

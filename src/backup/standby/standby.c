@@ -22,7 +22,6 @@ struct standby {
     struct spool spool;
     struct merge merge;
     struct backup_facts facts;
-    struct backup_failure partial; /* why the backup that it has is partial; or empty */
     uint32_t retry_ms;
     struct chore chore;
     bool has_thread;
@@ -52,16 +51,6 @@ static int read_index(struct standby *standby, struct backup_index *index,
     return 0;
 }
 
-static void note_partial(struct standby *standby, const struct kept_backup *kept)
-{
-    const char *warning = kept_warning(kept);
-
-    if (warning && strcmp(warning, standby->partial.text) != 0)
-        log_warn("some queues of the standby are older than its lag says; start their nodes",
-                 "reason=\"%s\"", warning);
-    (void)backup_fail(&standby->partial, 0, "%s", warning ? warning : "");
-}
-
 static int catch_up(struct standby *standby, const struct backup_index *index,
                     struct backup_failure *failure)
 {
@@ -71,10 +60,8 @@ static int catch_up(struct standby *standby, const struct backup_index *index,
     struct download download = {.repository = &standby->repository, .spool = &standby->spool};
     int rc;
 
-    if (next.number == standby->marker.number) {
-        note_partial(standby, newest);
+    if (next.number == standby->marker.number)
         return 0;
-    }
     standby->spool.reserve_bytes = newest->bytes;
     rc = download_open(&download, newest, false, failure);
     if (rc == 0)
@@ -86,7 +73,6 @@ static int catch_up(struct standby *standby, const struct backup_index *index,
         return rc;
     spool_trim(&standby->spool);
     standby->marker = next;
-    note_partial(standby, newest);
     log_info("the standby has a new backup", "number=%llu bytes=%llu",
              (unsigned long long)next.number, (unsigned long long)newest->bytes);
     return 0;
@@ -220,8 +206,6 @@ int standby_promote(struct standby *standby, enum promotion kind, struct patienc
         standby_follow(standby);
         return rc;
     }
-    if (standby->partial.text[0] != '\0')
-        lines_add(warnings, "%s", standby->partial.text);
     standby->facts.promoted_ms = marker.time_ms;
     standby->facts.role = kind == PROMOTION_DRILL ? BACKUP_ROLE_DRILL : BACKUP_ROLE_NONE;
     report(standby, NULL);

@@ -25,9 +25,9 @@ const Start = ({ backup, refresh }) => (
   </Section>
 );
 
-function outcome({ state, reason, warning }) {
+function outcome({ state, reason }) {
   if (state === "running") return t("The backup is running.");
-  if (state === "done") return warning || t("The backup is complete.");
+  if (state === "done") return t("The backup is complete.");
   return t("No backup was made, and a previous one is unchanged: {reason}", { reason });
 }
 

@@ -159,7 +159,6 @@ static void warn_of_older_nodes(const json_t *backup)
 static int tell_end(const struct invocation *invocation, const json_t *backup)
 {
     size_t nodes = json_array_size(json_object_get(backup, "nodes"));
-    const char *warning = json_string_value(json_object_get(backup, "warning"));
     struct backup_failure failure;
 
     if (!backup) {
@@ -178,17 +177,15 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
     if (invocation->format == FORMAT_JSON)
         print_json_line(backup);
     if (shows_remarks(invocation))
-        printf("Backup %s: %.1f MB, of which %.1f MB were copied now.\n",
-               warning ? "made" : "complete", (double)json_count(backup, "bytes") / MB,
+        printf("Backup complete: %.1f MB, of which %.1f MB were copied now.\n",
+               (double)json_count(backup, "bytes") / MB,
                (double)json_count(backup, "bytes_copied") / MB);
     if (shows_remarks(invocation) && nodes > 1 && !place_is_s3(json_string_in(backup, "path")))
         printf(
             "Each of the %zu nodes has written its part into that directory on its own machine.\n",
             nodes);
-    if (warning)
-        print_error(warning);
     if (json_count(backup, "damaged_queues") == 0)
-        return warning ? EXIT_DATA : EXIT_SUCCESS;
+        return EXIT_SUCCESS;
     print_error("the backup was made, but some messages were already damaged on the node's disk. "
                 "verify-backup lists them by queue, and 'restore --recover' takes all others");
     return EXIT_DATA;

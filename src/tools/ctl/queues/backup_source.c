@@ -48,16 +48,6 @@ static int refuse_time(uint64_t oldest_ms, struct backup_failure *failure)
                        backup_time_text(oldest_ms, text));
 }
 
-static void warn_if_partial(const struct kept_backup *kept)
-{
-    if (!kept_warning(kept))
-        return;
-    escape_print_line(stderr, "Warning: %s", kept_warning(kept));
-    if (kept_whole_ms(kept) != 0)
-        fprintf(stderr, "For the last backup of all queues before it, use --at @%llu\n",
-                (unsigned long long)(kept_whole_ms(kept) / 1000));
-}
-
 static int open_kept(struct backup_source *source, uint64_t until_s, bool takes_rest,
                      struct backup_failure *failure)
 {
@@ -74,7 +64,6 @@ static int open_kept(struct backup_source *source, uint64_t until_s, bool takes_
     }
     if (!chosen)
         return refuse_time(oldest_ms, failure);
-    warn_if_partial(chosen);
     if (source->download.repository)
         download_close(&source->download);
     source->download =
