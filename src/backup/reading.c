@@ -102,6 +102,7 @@ struct message_reader {
     struct browsed_message batch[BROWSE_BATCH];
     uint64_t ids[BROWSE_BATCH]; /* of the batch as it was before it was read */
     uint64_t due_ms[BROWSE_BATCH];
+    struct str annotations[BROWSE_BATCH]; /* They belong to the models. */
     uint32_t count;
     uint64_t bytes;
     struct recovered_hold *holds; /* of a delayed exchange's lane, by position; heap, or NULL */
@@ -109,6 +110,14 @@ struct message_reader {
     void *context;
     struct backup_failure *failure;
 };
+
+static int hand_over(const struct message_reader *reader, struct browsed_message *message,
+                     uint32_t i)
+{
+    if (reader->annotations[i].len > 0)
+        browse_annotate(message, reader->annotations[i]);
+    return reader->each(reader->context, message->copy, reader->due_ms[i]);
+}
 
 static int read_batch(struct message_reader *reader)
 {
@@ -121,14 +130,14 @@ static int read_batch(struct message_reader *reader)
 
     browse_read_bodies(&browsing);
     for (uint32_t i = 0; i < reader->count && rc == 0; i++) {
-        const struct browsed_message *message = &reader->batch[next];
+        struct browsed_message *message = &reader->batch[next];
         bool is_found = next < browsing.count && message->body == reader->ids[i];
 
         next += is_found;
         if (!is_found || !message->copy)
             rc = complain(reader->contents, reader->ids[i], "a message", reader->failure);
         else if (reader->each)
-            rc = reader->each(reader->context, message->copy, reader->due_ms[i]);
+            rc = hand_over(reader, message, i);
     }
     for (uint32_t i = 0; i < browsing.count; i++)
         mem_free(reader->batch[i].copy);
@@ -177,6 +186,7 @@ static int add_entry(void *context, uint64_t position, const struct record_page_
         return complain(reader->contents, entry->body, "a message", reader->failure);
     reader->ids[reader->count] = entry->body;
     reader->due_ms[reader->count] = find_due(reader, position);
+    reader->annotations[reader->count] = return_counts_annotations(reader->lane->returns, position);
     reader->batch[reader->count++] = (struct browsed_message){
         .place.position = position, .body = entry->body, .body_bytes = entry->body_bytes};
     reader->bytes += entry->body_bytes;

@@ -305,7 +305,7 @@ static void cut_batch(struct browsing *browsing)
 }
 
 /* As with a dead letter, the annotations are left out if no queue would take the message with them. */
-static void annotate(struct browsed_message *message, struct str annotations)
+void browse_annotate(struct browsed_message *message, struct str annotations)
 {
     struct message_copy *plain = message->copy;
     struct str properties = amqp10_annotate_properties(plain->properties, annotations);
@@ -324,7 +324,7 @@ static void apply_attachment(const struct browsing *browsing, const struct attac
 
         if (message->copy && message->place.lane == attachment->place.lane &&
             message->place.position == attachment->place.position)
-            annotate(message, attachment->annotations);
+            browse_annotate(message, attachment->annotations);
     }
 }
 

@@ -68,6 +68,8 @@ MUST_CHECK int browse_begin_exchange(struct browsing *browsing, struct node *nod
 /* The next batch, which may be empty. ERR_NOT_FOUND: the queue is gone. ERR_STOPPED, -ETIMEDOUT. */
 MUST_CHECK int browse_next(struct browsing *browsing);
 void browse_end(struct browsing *browsing);
+/* Replaces the message's copy by one with these valid annotations. */
+void browse_annotate(struct browsed_message *message, struct str annotations);
 
 /* ---- browse_stream.c ---- */
 
