@@ -56,6 +56,7 @@ struct manifest {
      *     lengths                queues with messages: by incarnation, what people call them and how many they have
      *     lineage                in a repository: a text that stays the same while each log continues the one before
      * and in the part of a cluster's backup:
+     *     duties                 by incarnation, the deleted queues whose dead letters this node has to keep
      *     set nodes              a text that all parts have, and the names of their nodes
      *     left_out               queues that another node leads: by incarnation, what people call them
      *     epochs                 replicated queues that this node leads: by incarnation, the epoch

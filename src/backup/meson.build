@@ -9,6 +9,7 @@ sources += files(
   'directory.c',
   'failure.c',
   'leaders.c',
+  'letters.c',
   'manifest.c',
   'objects/directory_store.c',
   'objects/envelope.c',

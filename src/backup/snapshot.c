@@ -4,6 +4,7 @@
 #include "backup/snapshot.h"
 
 #include "backup/leaders.h"
+#include "backup/letters.h"
 #include "backup/plan.h"
 #include "backup/reading.h"
 #include "backup/view.h"
@@ -137,23 +138,35 @@ static int plan_pinned(struct snapshot *snapshot, const struct manifest *pinned,
     return rc;
 }
 
+/* A duty may begin or end while the state is pinned, so those from before and after count. `duties` may be NULL. */
+static int note_duties(struct snapshot *snapshot, json_t *duties)
+{
+    return duties ? letters_note_duties(snapshot->node, snapshot->order->nodes, duties,
+                                        snapshot->failure)
+                  : 0;
+}
+
 int snapshot_take(struct snapshot *snapshot, uint64_t generation)
 {
     const struct backup_order *order = snapshot->order;
     json_t *before = order->set ? leaders_sample(snapshot->node) : NULL;
+    json_t *duties = order->set ? json_object() : NULL;
     struct manifest pinned = {0};
     uint64_t end = 0;
-    int rc;
+    int rc = note_duties(snapshot, duties);
 
     /* Before the pin: a file goes only when the log has durably forgotten it. */
     archive_hold_removals(snapshot->node->archive, true);
-    rc = pin(snapshot, &pinned, &end);
+    if (rc == 0)
+        rc = pin(snapshot, &pinned, &end);
+    if (rc == 0)
+        rc = note_duties(snapshot, duties);
     snapshot->manifest.generation = generation;
     snapshot->manifest.about =
-        json_pack("{s:s, s:s, s:o, s:I, s:I, s:s*, s:O*}", "node", order->node_name, "program",
-                  TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
+        json_pack("{s:s, s:s, s:o, s:I, s:I, s:s*, s:O*, s:o*}", "node", order->node_name,
+                  "program", TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
                   (json_int_t)clock_wall_ms(), "end", (json_int_t)end, "set", order->set, "nodes",
-                  order->nodes);
+                  order->nodes, "duties", duties);
     if (rc == 0)
         rc = measure_whole_files(snapshot, &pinned);
     if (rc == 0)

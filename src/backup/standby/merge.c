@@ -3,6 +3,7 @@
  * new messages are copied. One node's backup takes the same way. */
 #include "backup/standby/merge.h"
 
+#include "backup/letters.h"
 #include "backup/owner.h"
 #include "backup/standby/lanes.h"
 #include "backup/standby/streams.h"
@@ -143,6 +144,28 @@ static void apply_growing(void *catalog, const struct catalog_command *command)
     catalog_apply(catalog, &copy, &result);
 }
 
+struct late_deletions {
+    const struct backup *backup;
+    const struct backup_part *part;
+    struct catalog *catalog;
+};
+
+/* A queue that was deleted after its leader's pin stays, because no part need have its last dead letters. */
+static void declare_if_held(void *context, const struct catalog_command *command)
+{
+    const struct catalog_queue_declare *declare = &command->queue_declare;
+    const struct late_deletions *late = context;
+    const struct vhost *vhost;
+
+    if (command->kind != CATALOG_QUEUE_DECLARE || queue_name_is_hidden(declare->name))
+        return;
+    vhost = catalog_find_working_vhost(late->catalog, command->vhost);
+    if (vhost && vhost->incarnation < declare->incarnation &&
+        !view_find_queue(catalog_working_view(vhost), declare->name) &&
+        backup_holds(late->backup, late->part, declare->incarnation))
+        apply_growing(late->catalog, command);
+}
+
 static void write_catalog(struct merge_round *round)
 {
     struct log_gather *state = &round->merge->target.state;
@@ -153,7 +176,10 @@ static void write_catalog(struct merge_round *round)
     owner_set(scratch.catalog, round->merge->owner);
     for (size_t i = 0; i < round->download->backup.count; i++) {
         const struct recovery *part = &round->contents[i]->recovery;
+        const struct backup *backup = &round->download->backup;
 
+        catalog_emit(part->catalog, declare_if_held,
+                     &(struct late_deletions){backup, &backup->parts[i], scratch.catalog});
         catalog_reserve_incarnations(
             scratch.catalog, MAX(part->last_incarnation, catalog_last_incarnation(part->catalog)));
     }
@@ -206,6 +232,33 @@ static bool stands_alone(const struct recovered_queue *model)
            (model->deleted_s != 0 || (model->keys && model->tail == 0));
 }
 
+static uint64_t rank_letters(const struct merge_round *round, size_t index, uint64_t incarnation)
+{
+    const struct backup *backup = &round->download->backup;
+    const struct contents *contents = round->contents[index];
+    struct stored_queue queue;
+
+    if (!backup_holds(backup, &backup->parts[index], incarnation) ||
+        letters_unsent(backup->parts[index].manifest, contents,
+                       recovery_find(&contents->recovery, incarnation), &queue) == 0)
+        return 0;
+    return letters_rank(contents, &queue);
+}
+
+/* Several parts may have a deleted queue, and not all of them its unsent dead letters. */
+static bool is_best_copy(const struct merge_round *round, size_t index,
+                         const struct recovered_queue *model)
+{
+    const struct backup *backup = &round->download->backup;
+    uint64_t own = rank_letters(round, index, model->incarnation);
+
+    for (size_t i = 0; i < backup->count; i++)
+        if (i != index && rank_letters(round, i, model->incarnation) > own)
+            return false;
+    return backup_holds(backup, &backup->parts[index], model->incarnation) &&
+           !letters_are_settled(backup->parts[index].manifest, model);
+}
+
 static int take_part(struct merge_round *round, size_t index)
 {
     const struct backup *backup = &round->download->backup;
@@ -233,8 +286,8 @@ static int take_part(struct merge_round *round, size_t index)
     for (size_t i = 0; i < contents->recovery.queue_capacity && rc == 0; i++) {
         const struct recovered_queue *model = contents->recovery.queues[i];
 
-        if (model && stands_alone(model) && backup_holds(backup, part, model->incarnation) &&
-            !is_in_round(merge, model->incarnation))
+        if (model && stands_alone(model) && !is_in_round(merge, model->incarnation) &&
+            is_best_copy(round, index, model))
             rc =
                 take_lanes(merge, &copier, &contents->recovery, part->manifest, model->incarnation);
     }

@@ -11,7 +11,6 @@
 #include "core/table.h"
 
 /* These are in a description, beside the entries of undo_describe. */
-#define EXCHANGE STR("dead_letter_exchange")
 #define KEY STR("dead_letter_key")
 #define MUST_ARRIVE STR("at_least_once")
 #define HAS_EXPIRED STR("expired")
@@ -115,12 +114,12 @@ static struct str describe(const struct queue *queue, struct str for_undo, bool 
         writer_str(&w, for_undo);
     else
         describe_queue(&w, queue);
-    table_put_longstr(&w, EXCHANGE, exchange);
+    table_put_longstr(&w, DUTY_EXCHANGE, exchange);
     if (key.data)
         table_put_longstr(&w, KEY, key);
     table_put_bool(&w, MUST_ARRIVE, effective->dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE);
     table_put_bool(&w, HAS_EXPIRED, queue->has_expired);
-    table_put_bool(&w, DUTY_STANDS_BY, stands_by);
+    table_put_bool(&w, DUTY_STANDS_BY, stands_by); /* store_takeover needs it last. */
     return writer_text(&w);
 }
 
@@ -128,14 +127,14 @@ static bool describes_letters(struct str description)
 {
     struct str exchange;
 
-    return table_find_longstr(description, EXCHANGE, &exchange);
+    return table_find_longstr(description, DUTY_EXCHANGE, &exchange);
 }
 
 static void follow_description(struct queue *queue, struct str description)
 {
     struct queue_effective effective = queue->settings.effective;
 
-    if (!table_find_longstr(description, EXCHANGE, &effective.dead_letter_exchange))
+    if (!table_find_longstr(description, DUTY_EXCHANGE, &effective.dead_letter_exchange))
         return;
     if (!table_find_longstr(description, KEY, &effective.dead_letter_key))
         effective.dead_letter_key = (struct str){0};
@@ -273,6 +272,20 @@ static void end_duty(struct deleted_letters *letters, const struct letter_duties
     letters->has_ended_duty = true;
 }
 
+/* A restored or promoted node has no duty, so it would drop a spare copy at its first start in a new cluster. */
+static void store_takeover(struct queue *queue)
+{
+    struct str old = remains_of(queue)->description;
+    struct writer w;
+
+    if (!table_is_true(old, DUTY_STANDS_BY))
+        return;
+    w = writer_of(mem_alloc(old.len), old.len);
+    writer_str(&w, str_of(old.data, old.len - 1));
+    writer_u8(&w, 0);
+    remains_describe(queue, writer_text(&w));
+}
+
 bool deleted_letters_go_on(struct queue *queue)
 {
     struct deleted_letters *letters = letters_of(queue);
@@ -281,6 +294,8 @@ bool deleted_letters_go_on(struct queue *queue)
     if (!letters || letters->has_ended_duty || catalog_view(letters->vhost)->deleted)
         return false;
     duties = duties_of(queue, letters->vhost);
+    if (!letters->stands_by)
+        store_takeover(queue);
     if (letters->stands_by && !letter_duty_find(&duties).data) {
         letters->has_ended_duty = true;
         return false;

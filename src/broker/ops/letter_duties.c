@@ -35,11 +35,16 @@ bool letter_duties_are_possible(const struct node *node)
     return node->agreed && !peers_have_older(node, PEER_VERSION_0_12);
 }
 
-struct str letter_duty_find(const struct letter_duties *duties)
+struct str letter_duty_of(const struct letter_duties *duties, uint32_t home)
 {
-    const struct setting *duty = find_duty(duties, duties->node->home);
+    const struct setting *duty = find_duty(duties, home);
 
     return duty ? duty->value : (struct str){0};
+}
+
+struct str letter_duty_find(const struct letter_duties *duties)
+{
+    return letter_duty_of(duties, duties->node->home);
 }
 
 uint64_t letter_duty_queue(const struct setting *duty, uint32_t home)

@@ -14,10 +14,12 @@
  * 4. A node that has sent everything ends its duty. If its replica had all messages, it ends the other duties too.
  *
  * Only rule 4 lets a node drop unsent messages, so a wrong guess in rule 3 causes duplicates and no loss.
- * Thread: any shard. Changes take effect when the cluster has agreed on them. */
+ * Thread: any shard, or any thread to read. Changes take effect when the cluster has agreed on them. */
 
 /* This entry of a duty is true unless its node has deleted the queue. */
 #define DUTY_STANDS_BY STR("stands_by")
+/* Only the description of a queue that sends letters has this entry. */
+#define DUTY_EXCHANGE STR("dead_letter_exchange")
 
 /* The duties for one queue. It is valid as long as `view` is. */
 struct letter_duties {
@@ -31,6 +33,8 @@ struct letter_duties {
 bool letter_duties_are_possible(const struct node *node);
 /* Returns the description in this node's duty. It has no data if there is none. */
 struct str letter_duty_find(const struct letter_duties *duties);
+/* Returns the same for the node `home`. */
+struct str letter_duty_of(const struct letter_duties *duties, uint32_t home);
 /* Returns the incarnation of the queue if `duty` is one of the node `home`, and else 0. */
 uint64_t letter_duty_queue(const struct setting *duty, uint32_t home);
 /* Returns whether this node hears one that sends before it. */

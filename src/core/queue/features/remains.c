@@ -48,6 +48,17 @@ void remains_begin(struct queue *queue, struct str description)
         stage_remains(queue->host->stage, queue->ref.incarnation, remains->deleted_s, description);
 }
 
+void remains_describe(struct queue *queue, struct str description)
+{
+    struct remains *remains = remains_of(queue);
+
+    str_free(remains->description);
+    remains->description = description;
+    if (queue->settings.durable && stage_keeps(queue->host->stage))
+        stage_remains(queue->host->stage, queue->ref.incarnation & LANE_REST, remains->deleted_s,
+                      description);
+}
+
 /* This needs no records: a start does it again. */
 static void retire_all(struct lane *lane, const struct remains *remains)
 {

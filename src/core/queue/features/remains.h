@@ -31,6 +31,8 @@ struct remains *remains_of(const struct queue *queue);
 void remains_begin(struct queue *queue, struct str description);
 /* The same at a start: it writes nothing. */
 void remains_restore(struct queue *queue, struct str description, uint32_t deleted_s);
+/* Replaces the description, also in the log. It takes `description`, which is on the heap. */
+void remains_describe(struct queue *queue, struct str description);
 /* The queue has no consumers and no replica any more. */
 void remains_keep(struct queue *queue);
 void remains_end(struct queue *queue);

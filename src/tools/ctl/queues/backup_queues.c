@@ -7,6 +7,7 @@
 #include "admin/json/json.h"
 #include "admin/json/json_base64.h"
 #include "auth/user/pattern.h"
+#include "backup/letters.h"
 #include "backup/rescue_file.h"
 #include "base/array.h"
 #include "base/err.h"
@@ -149,6 +150,62 @@ static void warn_of_memories(struct transfer *transfer, const struct contents *c
     }
 }
 
+static void add_chosen(struct transfer *transfer, struct chosen_queue chosen)
+{
+    ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
+    transfer->queues[transfer->count++] = chosen;
+}
+
+/* Several parts may have the letters of a queue, and only one counts. They get a queue of their own,
+ * because another queue may have the old name by now. */
+static void choose_letters(struct transfer *transfer, struct contents *contents,
+                           const struct stored_queue *deleted)
+{
+    struct stored_queue *queue = arena_take(&contents->texts, sizeof *queue);
+    struct str name = arena_print(&contents->texts, "dead-letters.%llu.%.*s",
+                                  (unsigned long long)deleted->incarnation, STR_ARG(deleted->name));
+    const struct chosen_queue chosen = {.contents = contents, .stored = queue};
+
+    *queue = *deleted;
+    queue->name = str_valid_utf8(str_of(name.data, MIN(name.len, (size_t)UINT8_MAX)));
+    for (size_t i = 0; i < transfer->count; i++) {
+        struct chosen_queue *other = &transfer->queues[i];
+
+        if (other->stored->incarnation != queue->incarnation)
+            continue;
+        if (letters_rank(contents, queue) > letters_rank(other->contents, other->stored))
+            *other = chosen;
+        return;
+    }
+    lines_add(&transfer->warnings,
+              "the unsent dead letters of a deleted queue are now in queue '%.*s' in vhost '%.*s'; "
+              "move_messages can pass them on",
+              STR_ARG(queue->name), STR_ARG(queue->vhost));
+    add_chosen(transfer, chosen);
+}
+
+static int choose_deleted_in(struct transfer *transfer, const struct backup *backup, size_t part)
+{
+    struct contents *contents = transfer->parts[part].contents;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < contents->recovery.queue_capacity; i++) {
+        struct stored_queue queue;
+
+        if (letters_unsent(backup->parts[part].manifest, contents, contents->recovery.queues[i],
+                           &queue) == 0 ||
+            !backup_holds(backup, &backup->parts[part], queue.incarnation) ||
+            !is_in_chosen_vhost(transfer, queue.vhost) ||
+            !pattern_matches(&transfer->pattern, queue.name))
+            continue;
+        rc = findings_read_queue(&transfer->findings, &transfer->parts[part], &queue,
+                                 &transfer->failure);
+        transfer->has_real_queue = true;
+        choose_letters(transfer, contents, &queue);
+    }
+    return rc;
+}
+
 static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
 {
     struct examined_part *examined = &transfer->parts[part];
@@ -173,11 +230,9 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         }
         rc = findings_read_queue(&transfer->findings, examined, queue, &transfer->failure);
         transfer->has_real_queue |= !queue->exchange.data;
-        ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
-        transfer->queues[transfer->count++] =
-            (struct chosen_queue){.contents = contents, .stored = queue};
+        add_chosen(transfer, (struct chosen_queue){.contents = contents, .stored = queue});
     }
-    return rc;
+    return rc == 0 ? choose_deleted_in(transfer, backup, part) : rc;
 }
 
 static int check_can_be_declared(struct transfer *transfer, const struct stored_queue *queue)
@@ -267,9 +322,7 @@ static int choose_in_file(struct transfer *transfer, const struct rescue_file *f
         if (!is_in_chosen_vhost(transfer, queue->vhost) ||
             !pattern_matches(&transfer->pattern, stored_queue_name(queue)))
             continue;
-        ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
-        transfer->queues[transfer->count++] =
-            (struct chosen_queue){.rescued = &file->queues[i], .stored = queue};
+        add_chosen(transfer, (struct chosen_queue){.rescued = &file->queues[i], .stored = queue});
     }
     return transfer->count > 0
                ? 0
