@@ -106,6 +106,8 @@ def open_files(pid):
 class Alone:
     """The company of a broker in an ordinary run: there is none. three_nodes.Cluster does each step for two more nodes."""
 
+    others = ()
+
     def __init__(self, first):
         self.first = first
 
@@ -187,6 +189,10 @@ class TokkiMQ:
                 self.remove()
                 raise RuntimeError(f"{self.binary} did not start listening on {self.port}:\n{log}")
             time.sleep(0.01)  # a process that starts tells nobody; this is the poll of a condition
+
+    def all_logs(self):
+        """The logs of this broker and of its company, for what any node may have said."""
+        return b"".join(node.log() for node in (self, *self.company.others))
 
     def log(self):
         with open(self.log_path, "rb") as log:

@@ -119,7 +119,7 @@ def retries_do_not_use_up_a_delivery_limit():
         source.queue("in", x_queue_type="quorum", x_delivery_limit=1)
         source.fill("in", numbers(6))
         here.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=target.local, dest_exchange="x")
-        until(lambda: ours.log().count(f"no exchange 'x' in vhost '{target.vhost}'".encode()) >= 3)
+        until(lambda: ours.all_logs().count(f"no exchange 'x' in vhost '{target.vhost}'".encode()) >= 3)
         target.queue("out", x_max_length=1, x_overflow="reject-publish")
         target.ch.bind("out", "amq.fanout")
         target.ch.exchange("x", arguments={"alternate-exchange": "amq.fanout"})

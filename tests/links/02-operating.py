@@ -110,8 +110,8 @@ def passwords_are_not_told():
     here = Site(ours)
     uri = here.uri.replace("guest:guest", "nobody:sesame") + "?password=sesame"
     assert "ACCESS_REFUSED" in here.shovel(state="terminated", **plain(here, src_uri=uri, reconnect_delay=0))["reason"]
-    until(lambda: f"{here.vhost}: ACCESS_REFUSED".encode() in ours.log())
-    assert "sesame" not in ours.log().decode() + ctl(ours, "shovel_status") + str(here.api.get("/shovels"))
+    until(lambda: f"{here.vhost}: ACCESS_REFUSED".encode() in ours.all_logs())
+    assert "sesame" not in ours.all_logs().decode() + ctl(ours, "shovel_status") + str(here.api.get("/shovels"))
     assert "sesame" not in ctl(ours, "list_parameters", "--hide-secrets", "-p", here.vhost) + ctl(ours, "report")
     assert "sesame" in ctl(ours, "list_parameters", "-p", here.vhost)
 

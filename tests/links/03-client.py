@@ -140,7 +140,7 @@ def a_silent_server_is_noticed():
     pull(here.uri_at(cable.port) + "?heartbeat=1")
     cable.flows.clear()
     here.status(state="terminated")
-    until(lambda: b"missed heartbeats from server" in ours.log() or b"closed the socket" in ours.log())
+    until(lambda: b"missed heartbeats from server" in ours.all_logs() or b"closed the socket" in ours.all_logs())
     here.delete_shovel()
     fails(here.uri_at(cable.port) + "?connection_timeout=200", "timeout in the handshake")
     cable.cut()
