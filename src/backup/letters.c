@@ -82,8 +82,9 @@ int letters_note_duties(const struct node *node, const json_t *nodes, json_t *ow
     reclaim_pin(node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(node->catalog));
     while (rc == 0 && (vhost = catalog_next_vhost(&iter)))
-        rc = note_vhost((struct letter_duties){node, vhost, catalog_view(vhost), 0}, nodes, own,
-                        failure);
+        rc = note_vhost(
+            (struct letter_duties){.node = node, .vhost = vhost, .view = catalog_view(vhost)},
+            nodes, own, failure);
     reclaim_unpin(node->reclaim, &pin);
     return rc;
 }
@@ -126,4 +127,12 @@ uint64_t letters_rank(const struct contents *contents, const struct stored_queue
         model && model->deleted_s != 0 && table_is_true(model->description, DUTY_STANDS_BY);
 
     return (was_in_sync ? UINT64_MAX / 2 : 0) + contents_messages(contents, queue);
+}
+
+struct str letters_queue_name(struct arena *texts, uint64_t incarnation, struct str name)
+{
+    struct str whole = arena_print(texts, "dead-letters.%llu.%.*s", (unsigned long long)incarnation,
+                                   STR_ARG(name));
+
+    return str_valid_utf8(str_of(whole.data, MIN(whole.len, (size_t)UINT8_MAX)));
 }

@@ -20,6 +20,8 @@ uint64_t letters_unsent(const struct manifest *manifest, const struct contents *
 /* Of several parts with unsent letters of a queue, the highest counts: a replica that was in sync, and then the one
  * with the most letters. */
 uint64_t letters_rank(const struct contents *contents, const struct stored_queue *queue);
+/* Returns the name under which a deleted queue's letters come back, since another queue may have its own by now. */
+struct str letters_queue_name(struct arena *texts, uint64_t incarnation, struct str name);
 /* Returns whether `model` is a spare copy of letters that another node has sent, or an operator has discarded. */
 bool letters_are_settled(const struct manifest *manifest, const struct recovered_queue *model);
 

@@ -12,8 +12,6 @@ store = s3.Store()
 PLACE, LETTERS = store.place(), numbers(0, 5)
 standby = Standby(PLACE)
 a, b, c, new = (Site(letter) for letter in "abcn")
-b.join(a)
-c.join(a)
 
 
 def delete_with_unsent(node, queue, arguments=None):
@@ -34,6 +32,25 @@ def arrive(node, queue):
     eq(set(bodies(empty(node, target))), set(LETTERS))
 
 
+def is_needed(node, queue):
+    """The node goes off, and then no backup succeeds."""
+    node.power_off()
+    try:
+        until(lambda: f"the deleted queue '{queue}'" in c.ctl("backup", PLACE, code=69), "the refusal", 60)
+    finally:
+        node.start()
+    until(lambda: all(each.nodes() == ("abc", "abc") for each in (a, b, c)), "the links")
+
+
+@check
+def a_backup_needs_the_letters_from_before_the_cluster():
+    delete_with_unsent(a, "early")
+    b.join(a)
+    c.join(a)
+    is_needed(a, "early")
+    arrive(a, "early")
+
+
 @check
 def a_restore_keeps_attached_headers_and_an_early_delivery():
     a.declare("marked")
@@ -52,12 +69,7 @@ def a_restore_keeps_attached_headers_and_an_early_delivery():
 @check
 def a_backup_needs_the_only_node_with_some_letters():
     delete_with_unsent(b, "alone")
-    b.power_off()
-    try:
-        until(lambda: "the deleted queue 'alone'" in a.ctl("backup", PLACE, code=69), "the refusal", 60)
-    finally:
-        b.start()
-    until(lambda: all(node.nodes() == ("abc", "abc") for node in (a, b, c)), "the links")
+    is_needed(b, "alone")
 
 
 @check

@@ -148,6 +148,7 @@ struct late_deletions {
     const struct backup *backup;
     const struct backup_part *part;
     struct catalog *catalog;
+    struct arena *texts;
 };
 
 /* A queue that was deleted after its leader's pin stays, because no part need have its last dead letters. */
@@ -155,15 +156,24 @@ static void declare_if_held(void *context, const struct catalog_command *command
 {
     const struct catalog_queue_declare *declare = &command->queue_declare;
     const struct late_deletions *late = context;
+    struct catalog_command kept = *command;
+    const struct queue_record *namesake;
     const struct vhost *vhost;
 
     if (command->kind != CATALOG_QUEUE_DECLARE || queue_name_is_hidden(declare->name))
         return;
     vhost = catalog_find_working_vhost(late->catalog, command->vhost);
-    if (vhost && vhost->incarnation < declare->incarnation &&
-        !view_find_queue(catalog_working_view(vhost), declare->name) &&
-        backup_holds(late->backup, late->part, declare->incarnation))
-        apply_growing(late->catalog, command);
+    if (!vhost || vhost->incarnation >= declare->incarnation)
+        return;
+    namesake = view_find_queue(catalog_working_view(vhost), declare->name);
+    if ((namesake && namesake->ref.incarnation == declare->incarnation) ||
+        !backup_holds(late->backup, late->part, declare->incarnation))
+        return;
+    if (namesake)
+        kept.queue_declare.name =
+            letters_queue_name(late->texts, declare->incarnation, declare->name);
+    if (!view_find_queue(catalog_working_view(vhost), kept.queue_declare.name))
+        apply_growing(late->catalog, &kept);
 }
 
 static void write_catalog(struct merge_round *round)
@@ -179,7 +189,8 @@ static void write_catalog(struct merge_round *round)
         const struct backup *backup = &round->download->backup;
 
         catalog_emit(part->catalog, declare_if_held,
-                     &(struct late_deletions){backup, &backup->parts[i], scratch.catalog});
+                     &(struct late_deletions){backup, &backup->parts[i], scratch.catalog,
+                                              &round->contents[i]->texts});
         catalog_reserve_incarnations(
             scratch.catalog, MAX(part->last_incarnation, catalog_last_incarnation(part->catalog)));
     }

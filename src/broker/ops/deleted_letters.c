@@ -15,6 +15,8 @@
 #define MUST_ARRIVE STR("at_least_once")
 #define HAS_EXPIRED STR("expired")
 #define CANNOT_BE_UNDONE STR("final")
+/* The catalog takes such a duty although its queue is gone (core/catalog/settings.c). */
+#define IS_LATE STR("late")
 /* They take so much, without the texts in them. */
 #define FIXED_BYTES 256U
 
@@ -29,6 +31,8 @@ struct deleted_letters {
     const struct vhost *vhost; /* The catalog keeps the handle of a deleted one. */
     bool stands_by;            /* it keeps the messages only as long as it has a duty */
     bool has_all;              /* no other node has a confirmed message that this one lacks */
+    bool lacks_duty;           /* the queue was deleted before this node was in its cluster */
+    bool has_asked_for_duty;
     bool has_given_up;
     bool has_ended_duty;
     uint64_t earlier_letters; /* so many were left at the last look */
@@ -119,6 +123,7 @@ static struct str describe(const struct queue *queue, struct str for_undo, bool 
         table_put_longstr(&w, KEY, key);
     table_put_bool(&w, MUST_ARRIVE, effective->dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE);
     table_put_bool(&w, HAS_EXPIRED, queue->has_expired);
+    table_put_bool(&w, IS_LATE, letters_of(queue)->has_asked_for_duty);
     table_put_bool(&w, DUTY_STANDS_BY, stands_by); /* store_takeover needs it last. */
     return writer_text(&w);
 }
@@ -203,6 +208,7 @@ bool deleted_letters_begin(struct queue *queue, struct str description, struct d
     letters = letters_new(queue, vhost);
     letters->stands_by = !is_first && table_is_true(duty, DUTY_STANDS_BY);
     letters->has_all = has_all(queue, role);
+    letters->lacks_duty = queue->settings.durable && !duties.node->agreed;
     if (role.decides)
         give_duties(&duties, queue);
     else
@@ -232,6 +238,7 @@ void deleted_letters_restore(struct queue *queue)
         return;
     letters_new(queue, vhost)->stands_by =
         table_is_true(description, DUTY_STANDS_BY) && duties.node->agreed;
+    letters_of(queue)->lacks_duty = !letters_of(queue)->stands_by;
     if (table_is_true(description, CANNOT_BE_UNDONE))
         queue->settings.effective.undo_window_ms = 0;
     follow_description(queue, description);
@@ -286,6 +293,19 @@ static void store_takeover(struct queue *queue)
     remains_describe(queue, writer_text(&w));
 }
 
+/* Only a duty tells a cluster's backup that it needs this node. Returns whether one is on its way. */
+static bool awaits_duty(struct deleted_letters *letters, const struct letter_duties *duties,
+                        const struct queue *queue)
+{
+    letters->lacks_duty = letters->lacks_duty && !letter_duty_find(duties).data;
+    if (letters->lacks_duty && !letters->has_asked_for_duty && last_letters_count(queue) > 0 &&
+        letter_duties_are_possible(duties->node)) {
+        letters->has_asked_for_duty = true;
+        give_duty(duties, queue, duties->node->home);
+    }
+    return letters->lacks_duty && letters->has_asked_for_duty;
+}
+
 bool deleted_letters_go_on(struct queue *queue)
 {
     struct deleted_letters *letters = letters_of(queue);
@@ -306,7 +326,7 @@ bool deleted_letters_go_on(struct queue *queue)
         letters->has_given_up = true;
         last_letters_give_up_all(queue);
     }
-    if (last_letters_count(queue) > 0)
+    if (awaits_duty(letters, &duties, queue) || last_letters_count(queue) > 0)
         return true;
     end_duty(letters, &duties);
     return false;

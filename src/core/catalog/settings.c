@@ -134,7 +134,7 @@ static enum catalog_status check_put(const struct catalog *catalog, const struct
         !settings_find(of_node, SETTING_USER, command->name, str_of(NULL, 0)))
         return CATALOG_NO_USER;
     if (command->kind == SETTING_LAST_LETTERS && !catalog->replaying &&
-        !has_its_queue(vhost, command))
+        !has_its_queue(vhost, command) && !table_is_true(command->value, STR("late")))
         return CATALOG_MISSING;
     if (!present)
         return command->condition == SETTING_MUST_EXIST ? CATALOG_MISSING : CATALOG_DONE;

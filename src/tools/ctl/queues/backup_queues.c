@@ -162,12 +162,10 @@ static void choose_letters(struct transfer *transfer, struct contents *contents,
                            const struct stored_queue *deleted)
 {
     struct stored_queue *queue = arena_take(&contents->texts, sizeof *queue);
-    struct str name = arena_print(&contents->texts, "dead-letters.%llu.%.*s",
-                                  (unsigned long long)deleted->incarnation, STR_ARG(deleted->name));
     const struct chosen_queue chosen = {.contents = contents, .stored = queue};
 
     *queue = *deleted;
-    queue->name = str_valid_utf8(str_of(name.data, MIN(name.len, (size_t)UINT8_MAX)));
+    queue->name = letters_queue_name(&contents->texts, deleted->incarnation, deleted->name);
     for (size_t i = 0; i < transfer->count; i++) {
         struct chosen_queue *other = &transfer->queues[i];
 
