@@ -8,7 +8,8 @@
 
 /* Messages and bindings have room for 255 bytes, so they hold a long key in its short form: its start, a slash and its
  * SHA-256. No MQTT topic has a slash in its key. The whole key is in a hidden header of the message, or in an argument
- * of the binding. Topic exchanges and topic permissions use the whole key, and everything else uses the short form. */
+ * of the binding. Topic exchanges, topic permissions and deliveries over STOMP and AMQP 1.0 use the whole key, and
+ * everything else uses the short form. */
 #define LONG_KEY_FIELD STR("x-whole-key")
 /* What that field takes in a table, without the key. */
 #define LONG_KEY_FIELD_BYTES 17U

@@ -136,6 +136,14 @@ def requests_and_responses_of_mqtt():
 
 
 @check
+def a_long_topic_of_mqtt_arrives_whole():
+    new, stomp = Amqp10(f"*.{(end := unique())}"), Stomp(f"*.{end}")
+    Mqtt(f"{'%' * 9000}/{end}").publish("long")
+    eq(new.into.get().annotations["x-routing-key"], f"{'%' * 9000}.{end}")
+    eq(stomp.receive()["destination"], f"/topic/{'%25' * 9000}.{end}")
+
+
+@check
 def user_properties_of_mqtt():
     old, mqtt = Amqp091(key := unique()), Mqtt(key)
     mqtt.publish("a", "user-property n 1", "user-property n 2")

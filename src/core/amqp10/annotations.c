@@ -7,6 +7,7 @@
 #include "core/amqp10/last_deaths.h"
 #include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
+#include "core/long_key.h"
 
 #define SECONDS_MAX ((uint64_t)INT64_MAX / 1000)
 
@@ -281,6 +282,15 @@ static uint32_t put_text(struct writer *w, struct str name, struct str text)
     return 2;
 }
 
+/* A stream keeps the short form of a long key, from which its readers get their routing key. */
+static struct str key_to_tell(const struct amqp10_outgoing *outgoing,
+                              const struct content_props *props)
+{
+    struct str key = outgoing->draft.routing_key;
+
+    return outgoing->purpose == AMQP10_TO_STORE ? key : long_key_whole(key, props->hidden);
+}
+
 void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *outgoing,
                               const struct content_props *props, bool has_type, struct str original)
 {
@@ -293,7 +303,7 @@ void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *ou
     amqp10_put_descriptor(w, AMQP10_MESSAGE_ANNOTATIONS);
     mark = amqp10_begin(w, AMQP10_MAP);
     count += put_text(w, ANNOTATION_EXCHANGE, outgoing->draft.exchange);
-    count += put_text(w, ANNOTATION_ROUTING_KEY, outgoing->draft.routing_key);
+    count += put_text(w, ANNOTATION_ROUTING_KEY, key_to_tell(outgoing, props));
     if (has_type)
         count += put_text(w, ANNOTATION_TYPE, props->type);
     if (original.len > 0)

@@ -5,17 +5,19 @@
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
 #include "core/amqp10/data_sections.h"
+#include "core/long_key.h"
 #include "core/stream/raw_entry.h"
 #include "core/table.h"
 #include "links/endpoint/amqp10_fields.h"
 
 /* Our brokers and RabbitMQ say in annotations how a message was published. */
-static struct str annotated_name(const struct amqp10_sections *sections, struct str key)
+static struct str annotated_name(const struct amqp10_sections *sections, struct str key,
+                                 char room[UINT8_MAX])
 {
     struct amqp10_value map = amqp10_decode(sections->annotations);
     struct amqp10_value value = amqp10_find(&map, key);
 
-    return amqp10_is_text(&value) && value.bytes.len <= UINT8_MAX ? value.bytes : STR("");
+    return amqp10_is_text(&value) ? long_key_shorten(value.bytes, room) : STR("");
 }
 
 bool amqp10_parcel_init(struct amqp10_parcel *out, const struct end *source,
@@ -24,14 +26,16 @@ bool amqp10_parcel_init(struct amqp10_parcel *out, const struct end *source,
     const struct compatibility *level = node_compatibility(source->owner.site->broker->node);
     void *joined = level->has_amqp10_plugin ? NULL : amqp10_join_data(&sections);
     size_t room = amqp10_properties_max(&sections, more_headers);
-    struct writer w = writer_of(mem_alloc(room), room);
+    struct writer w = writer_of(mem_alloc(room + 2 * (size_t)UINT8_MAX), room);
+    char *short_names = (char *)w.start + room;
 
     amqp10_write_properties(&w, &sections, more_headers);
     out->properties = w.start;
     out->joined_body = joined;
     out->parcel = (struct parcel){
-        .message.exchange = annotated_name(&sections, STR("x-exchange")),
-        .message.routing_key = annotated_name(&sections, STR("x-routing-key")),
+        .message.exchange = annotated_name(&sections, STR("x-exchange"), short_names),
+        .message.routing_key =
+            annotated_name(&sections, STR("x-routing-key"), short_names + UINT8_MAX),
         .message.properties = writer_text(&w),
         .message.body = sections.body,
         .needs_amqp10 = amqp10_fields_need_protocol(&sections),

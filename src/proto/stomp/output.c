@@ -6,11 +6,14 @@
 #include "base/text.h"
 #include "broker/exchange/interceptors.h"
 #include "core/image.h"
+#include "core/long_key.h"
 #include "io/websocket.h"
 #include "proto/stomp/mapping.h"
 
 /* The fixed headers of a MESSAGE with the longest names, escaped, take 3.4 KiB. */
 #define HEAD_SPARE 4096U
+_Static_assert(STOMP_HEADER_GROWTH >= 3,
+               "a long key is among the properties, and is percent-encoded");
 
 static bool prefers_text(const struct stomp_conn *conn)
 {
@@ -118,7 +121,7 @@ static void put_delivery_id(struct writer *w, struct str start,
 }
 
 static void put_delivery(struct writer *w, const struct subscription *subscription,
-                         const struct message *message, uint64_t tag)
+                         const struct message *message, struct str key, uint64_t tag)
 {
     const struct stomp_conn *conn = STOMP_OF(subscription->session, session);
     struct str id = stomp_subscription_id(subscription);
@@ -126,7 +129,7 @@ static void put_delivery(struct writer *w, const struct subscription *subscripti
     if (id.data)
         stomp_put_header(w, STR("subscription"), id);
     writer_str(w, STR("destination:"));
-    stomp_destination_put(w, message_exchange(message), message_routing_key(message),
+    stomp_destination_put(w, message_exchange(message), key,
                           str_from_c(conn->settings->topic_exchange));
     put_delivery_id(w, STR("\nmessage-id:"), subscription, tag);
     writer_str(w, message->flags & MESSAGE_REDELIVERED ? STR("redelivered:true\n")
@@ -141,11 +144,13 @@ static void send_delivery(struct subscription *subscription, struct message *mes
     struct str properties = message_properties(message);
     struct content_props props;
     struct stomp_output out;
+    struct str key;
     bool is_text;
 
     BUG_ON(content_props_parse(properties, &props) != 0, "a queued message has broken properties");
+    key = long_key_whole(message_routing_key(message), props.hidden);
     stomp_begin_frame(&out, STR("MESSAGE"), properties.len * STOMP_HEADER_GROWTH);
-    put_delivery(&out.head, subscription, message, tag);
+    put_delivery(&out.head, subscription, message, key, tag);
     stomp_put_properties(&out.head, &props);
     is_text = send_head(conn, &out, message->body_bytes) && is_body_utf8(message);
     client_write_body(&conn->client, message);
