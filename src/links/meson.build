@@ -52,6 +52,7 @@ sources += files(
   'run/topology.c',
   'run/topology_fetch.c',
   'run/topology_route.c',
+  'run/vouchers.c',
   'run/witnesses.c',
 )
 

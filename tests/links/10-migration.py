@@ -17,6 +17,19 @@ CRASH_ON_MESSAGE = """
     {ok, Queue} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"%s">>, queue, <<"%s">>)),
     Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
     ok = sys:install(amqqueue:get_pid(Queue), {Crash, none})."""
+# This one answers counts, which overtake messages, but never takes its next message. It dies at its next consumer.
+STALL_ON_MESSAGE = """
+    {ok, Queue} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"%s">>, queue, <<"%s">>)),
+    Count = fun Again() ->
+        receive
+            {'$gen_call', From, stat} -> gen_server2:reply(From, {ok, 0, 1}), Again();
+            {'$gen_call', _, Call} when element(1, Call) == basic_consume -> exit(self(), kill)
+        end
+    end,
+    Stall = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> Count(); (State, _, _) -> State end,
+    ok = sys:install(amqqueue:get_pid(Queue), {Stall, none})."""
+# A TokkiMQ does not show which queue has failed, so each one gets a nacked message again.
+COPIES = 2 if TOKKI else 1
 
 
 def sites():
@@ -124,7 +137,7 @@ def subscribe(site, exchange, key):
 
 
 @check
-def a_full_queue_of_the_other_broker_causes_no_loss_and_no_duplicate():
+def a_full_queue_of_the_other_broker_gets_its_messages_later():
     here, there = sites()
     limit = {"max-length": 3, "overflow": "reject-publish"}
     there.api.put(f"/policies/{there.vhost}/limit", {"pattern": "^small", "definition": limit})
@@ -136,7 +149,8 @@ def a_full_queue_of_the_other_broker_causes_no_loss_and_no_duplicate():
     here.status(FORWARDING, ready=True)
     for key, body in ("sport.chess", "1"), ("sport.golf", "2"), ("news", "3"):
         here.fill(key, [body], "amq.topic")
-        eq([channel.delivery().body.decode() for channel in subscribers], [body] * 2)
+        for _ in range(1 if key == "news" else COPIES):
+            eq([channel.delivery().body.decode() for channel in subscribers], [body] * 2)
     here.status(FORWARDING + ".out", forwarded=1, pending=2)
     until(lambda: here.api.get(f"/queues/{here.vhost}/{OUTBOX}").get("messages") == 2, "the outbox keeps them")
     late = [(m.routing_key, m.body) for m in there.take("small-full", 5)[3:]]
@@ -163,14 +177,14 @@ def a_full_queue_behind_an_alternate_that_only_the_other_broker_has_gets_its_mes
 
 
 @check
-def a_refusing_queue_that_is_deleted_causes_no_duplicate():
+def a_refusing_queue_that_is_deleted_ends_the_retries():
     here, there = sites()
     there.ch.bind(there.queue("leaves", x_max_length=0, x_overflow="reject-publish"), "amq.headers", league=1)
     subscriber = subscribe(there, "amq.headers", "")
     forward(here, there)
     here.status(FORWARDING, ready=True)
     here.fill("", ["once"], "amq.headers", headers={"league": 1})
-    eq(subscriber.delivery().body, b"once")
+    eq([m.body for m in subscriber.deliveries(COPIES)], [b"once"] * COPIES)
     there.ch.rpc("queue.delete", queue="leaves")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
     subscriber.quiet()
@@ -206,14 +220,53 @@ def a_full_queue_does_not_hide_the_failure_of_another():
     if not TOKKI:
         eq(other.call("ctl", "eval", CRASH_ON_MESSAGE % (there.vhost, "fails"), quiet=True), 0)
     here.fill("", ["kept"], "amq.fanout")
-    eq(subscriber.delivery().body, b"kept")
+    eq([m.body for m in subscriber.deliveries(COPIES)], [b"kept"] * COPIES)
     there.ch.rpc("queue.delete", queue="full")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
-    # A TokkiMQ does not show which queue has failed, so each one gets the message again.
-    eq([there.ch.count(queue) for queue in ("fails", "sound")], [2, 2] if TOKKI else [1, 1])
+    eq([there.ch.count(queue) for queue in ("fails", "sound")], [COPIES] * 2)
     subscriber.quiet()
     forward(here, there, "forwarding-end")
     until(lambda: there.consumers("sound") == 0 and "migration" not in str(there.names("queues")), "nothing is left")
+
+
+@check
+def only_a_queue_that_proves_to_have_a_nacked_message_is_spared():
+    if TOKKI:
+        skip("only RabbitMQ gives evidence")
+    here, there = sites()
+    there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), "amq.topic", "nacked.*")
+    there.ch.bind(there.queue("stalls"), "amq.topic", "nacked.small")
+    there.ch.bind(there.queue("large"), "amq.topic", "nacked.large")
+    there.ch.bind(there.queue("silent", x_queue_type="quorum"), "amq.topic", "nacked.small")
+    there.ch.bind(there.queue("confirms", x_queue_type="quorum"), "amq.topic", "#")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    eq(other.call("ctl", "eval", STALL_ON_MESSAGE % (there.vhost, "stalls"), quiet=True), 0)
+    for key in "before", "nacked.small", "nacked.large", "after":
+        here.fill(key, ["x" * 5000 if "large" in key else "x"], "amq.topic")
+    here.status(FORWARDING + ".out", forwarded=2, pending=2)
+    there.ch.rpc("queue.delete", queue="full")
+    here.status(FORWARDING + ".out", forwarded=4, pending=0)
+    eq([there.ch.count(queue) for queue in ("stalls", "large", "silent", "confirms")], [1, 2, 2, 4])
+
+
+@check
+def a_message_whose_exchange_the_other_broker_has_deleted_is_routed_here():
+    here, there = sites()
+    for site in here, there:
+        site.ch.bind(site.queue("work"), site.ch.exchange("news", "direct", durable=True), "copy")
+    there.ch.bind(there.ch.queue(exclusive=True), "news", "k")
+    cable = Cable(other.port)
+    there.uri = there.uri_at(cable.port)
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.status(FORWARDING + ".out", state="running")
+    cable.flows.clear()
+    here.fill("k", ["kept"], "news", headers={"CC": ["copy"]})
+    there.ch.rpc("exchange.delete", exchange="news")
+    cable.flows.set()
+    got = here.take("work", 1)[0]
+    eq((got.exchange, got.routing_key, got.props["headers"]), ("news", "k", {"CC": ["copy"]}))
 
 
 @check

@@ -8,7 +8,7 @@ import subprocess
 import threading
 from types import SimpleNamespace
 
-from harness import check, eq, main, until
+from harness import TOKKI, check, eq, main, until
 from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins
 
@@ -91,6 +91,9 @@ def a_live_system_is_described():
     eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
     eq(named(report, "clients", "refuses it"), ["work"])
     eq(named(report, "clients", "a subscriber leaves"), ["work"])
+    eq(named(report, "clients", "basic.get"), [])
+    eq(named(report, "clients", "declared later"), [])
+    eq(named(report, "clients", "the other TokkiMQ nacks"), [] if TOKKI else None)
     eq((move.new.names("queues"), old.ch.count("work")), ([], 10))
 
     old.api.put("/users/watcher", {"password": "p", "tags": "monitoring"})

@@ -7,6 +7,7 @@
 #include "links/run/bridge.h"
 #include "links/run/component.h"
 #include "links/run/topology.h"
+#include "links/run/topology_route.h"
 #include "links/run/witnesses.h"
 
 /* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
@@ -115,5 +116,9 @@ bool forwarding_is_common_queue(const struct forwarding *self, struct str name);
 void forwarding_mirror_changes(struct forwarding *self);
 /* Makes the bindings of the tap and of the outbox agree with a new snapshot. */
 void forwarding_reconcile(struct forwarding *self);
+/* Returns each queue that the message reaches in a snapshot of these ages, once. The caller frees the array. */
+struct topology_targets forwarding_find_queues(const struct forwarding *forwarding,
+                                               const struct message_draft *draft,
+                                               unsigned first_age, unsigned end_age);
 
 #endif

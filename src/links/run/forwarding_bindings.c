@@ -2,6 +2,11 @@
 /* The tap is bound like this broker's subscribers, and the outbox like those of the other broker. */
 #include "links/run/forwarding.h"
 
+#include "base/mem.h"
+#include "broker/session/deliver.h"
+
+#include <stdlib.h>
+
 static const struct vhost_view *view_of(const struct forwarding *self)
 {
     return catalog_view(self->bridge.plan.vhost);
@@ -259,4 +264,51 @@ void forwarding_reconcile(struct forwarding *self)
     binding_set_clear(&listed);
     binding_set_clear(&bound);
     binding_set_clear(&wanted);
+}
+
+/* ---- where the other broker routes a message ---- */
+
+static int compare_targets(const void *left, const void *right)
+{
+    const struct topology_target *a = left;
+    const struct topology_target *b = right;
+    int order = str_compare(a->name, b->name);
+
+    return order != 0 ? order : b->is_certain - a->is_certain;
+}
+
+struct topology_targets forwarding_find_queues(const struct forwarding *forwarding,
+                                               const struct message_draft *draft,
+                                               unsigned first_age, unsigned end_age)
+{
+    struct publication publication = {.exchange = draft->exchange,
+                                      .routing_key = draft->routing_key};
+    struct topology_question question = {.view = catalog_view(forwarding->bridge.plan.vhost),
+                                         .policies = &bridge_broker(&forwarding->bridge)->policies,
+                                         .exchange = draft->exchange};
+    struct topology_targets queues = {0};
+    struct refusal refusal;
+    uint32_t kept = 0;
+
+    if (content_props_parse(draft->properties, &publication.props) != 0)
+        return queues;
+    publication_read_address(&publication, true);
+    if (publication_input(&publication, &question.input, &refusal) != 0)
+        return queues;
+    for (unsigned age = first_age; age < end_age; age++) {
+        question.doubts_dead_ends = age == 0; /* Older snapshots may lack a new binding. */
+        topology_route(forwarding_snapshot(forwarding, age), &question, &queues);
+    }
+    mem_free((void *)(uintptr_t)question.input.more_keys);
+    if (queues.count > 0)
+        qsort(queues.all, queues.count, sizeof *queues.all, compare_targets);
+    for (uint32_t i = 0; i < queues.count; i++) {
+        struct topology_target queue = queues.all[i];
+        /* A retry by name has no CC, which this broker needs to route what the tap gets. */
+        queue.is_certain &= !publication.has_copies || !str_equals(queue.name, STR(FORWARDING_TAP));
+        if (kept == 0 || !str_equals(queues.all[kept - 1].name, queue.name))
+            queues.all[kept++] = queue;
+    }
+    queues.count = kept;
+    return queues;
 }

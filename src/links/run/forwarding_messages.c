@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+/* The other broker could not route this message of the tap. The value is its CC header, or void. */
+#define UNROUTED_HEADER "x-tokki-unrouted"
 #define DEATH_HEADERS                                                                              \
     "x-death x-first-death-queue x-first-death-reason x-first-death-exchange "                     \
     "x-last-death-queue x-last-death-reason x-last-death-exchange"
@@ -19,6 +21,9 @@ static const struct migration_changes reply_changes = {.unwanted_headers =
                                                            STR(DEATH_HEADERS " x-delivery-count")};
 static const struct migration_changes retry_changes = {
     .unwanted_headers = STR(RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " x-delivery-count")};
+static const struct migration_changes unrouted_changes = {
+    .unwanted_headers =
+        STR(RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " " UNROUTED_HEADER " x-delivery-count")};
 
 /* A queue that only this broker has. */
 struct subscriber {
@@ -31,6 +36,7 @@ struct inbound {
     struct bridge bridge;
     struct intake_router router;
     struct intake_router unlimited_router; /* It leaves out the subscribers that may refuse. */
+    struct intake_router whole_router;     /* It leaves out only the outbox. */
     struct subscriber *subscribers;        /* heap, sorted by incarnation */
     size_t subscriber_count;
     bool has_limited; /* One of them may refuse. */
@@ -111,14 +117,14 @@ static struct subscriber *find_subscriber(const struct inbound *self, const stru
                    sizeof *self->subscribers, compare_incarnations);
 }
 
-/* The other broker has served the common queues, and has applied any delay or deduplication. */
-static void route_to_subscribers(const struct intake_router *router,
-                                 const struct publication *publication, struct route_result *out)
+static void route_to_all(const struct intake_router *router, const struct publication *publication,
+                         struct route_result *out)
 {
-    const struct inbound *self = CONTAINER_OF(router, const struct inbound, router);
+    const struct inbound *self = CONTAINER_OF(router, const struct inbound, whole_router);
     const struct vhost_view *view =
         broker_route_view(bridge_broker(&self->bridge), self->bridge.plan.vhost);
     const struct exchange *exchange = view_find_exchange(view, publication->exchange);
+    const struct queue_record *outbox = view_find_queue(view, STR(OUTBOX_QUEUE));
     struct route_input input;
     struct refusal refusal;
     uint32_t kept = 0;
@@ -131,6 +137,20 @@ static void route_to_subscribers(const struct intake_router *router,
     route(view, exchange, &input, out);
     out->passes_memories = false;
     mem_free((void *)(uintptr_t)input.more_keys);
+    for (uint32_t i = 0; i < out->count; i++)
+        if (!outbox || out->queues[i].incarnation != outbox->ref.incarnation)
+            out->queues[kept++] = out->queues[i];
+    out->count = kept;
+}
+
+/* The other broker has served the common queues, and has applied any delay or deduplication. */
+static void route_to_subscribers(const struct intake_router *router,
+                                 const struct publication *publication, struct route_result *out)
+{
+    const struct inbound *self = CONTAINER_OF(router, const struct inbound, router);
+    uint32_t kept = 0;
+
+    route_to_all(&self->whole_router, publication, out);
     for (uint32_t i = 0; i < out->count; i++)
         if (find_subscriber(self, &out->queues[i]))
             out->queues[kept++] = out->queues[i];
@@ -219,18 +239,54 @@ static bool is_marker(const struct message_draft *message)
     return message->exchange.len == 0 && str_equals(message->routing_key, STR(FORWARDING_TAP));
 }
 
+static bool find_header(const struct message_draft *message, struct str name,
+                        struct table_value *out)
+{
+    struct content_props props;
+
+    return content_props_parse(message->properties, &props) == 0 &&
+           table_find(props.headers, name, out);
+}
+
+/* The properties are copied, because the message is rewritten once more. */
+static void forward_rewritten(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
+                              const struct migration_changes *changes)
+{
+    struct str properties = str_dup(rewrite_finish(&bridge->rewrite));
+
+    parcel->message.properties = properties;
+    (void)migrated_message_forward(bridge, parcel, tag, changes);
+    str_free(properties);
+}
+
+static void forward_unrouted(struct inbound *self, struct parcel parcel, uint64_t tag,
+                             const struct table_value *copies)
+{
+    if (!bridge_begin_rewrite(&self->bridge, &parcel, parcel.message.properties.len))
+        return;
+    if (copies->tag == 'A')
+        table_put(&self->bridge.rewrite.headers, STR("CC"), copies);
+    parcel.router = &self->whole_router;
+    forward_rewritten(&self->bridge, &parcel, tag, &unrouted_changes);
+}
+
 /* A queue that may refuse gets a message of its own, so that a retry repeats nothing in the others. */
 static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
     const struct forwarding *forwarding = need_forwarding(bridge);
     const struct migration_changes *changes = readdress(&parcel->message);
+    struct table_value copies;
     struct ring limited;
 
     if (!forwarding)
         return;
     if (is_marker(&parcel->message)) {
         mover_discard(&bridge->mover, tag);
+        return;
+    }
+    if (changes == &retry_changes && find_header(&parcel->message, STR(UNROUTED_HEADER), &copies)) {
+        forward_unrouted(self, *parcel, tag, &copies);
         return;
     }
     collect_subscribers(self, forwarding);
@@ -252,6 +308,7 @@ static void prepare_inbound(struct bridge *bridge)
     struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
 
     self->router.route = route_to_subscribers;
+    self->whole_router.route = route_to_all;
     self->unlimited_router.route = route_to_unlimited;
     consume(bridge, STR(FORWARDING_TAP));
 }
@@ -285,6 +342,25 @@ struct witnesses *forwarding_witnesses(const struct bridge_host *host, const str
     return bridge && bridge->plan.kind == &outbound_kind ? &retries_of(bridge)->witnesses : NULL;
 }
 
+/* Its exchange was deleted at the other broker, so the message comes back through the tap and is routed here. */
+static void return_unrouted(struct bridge *bridge, struct parcel parcel, uint64_t tag)
+{
+    struct writer *headers = &bridge->rewrite.headers;
+    struct table_value copies;
+
+    if (!find_header(&parcel.message, STR("CC"), &copies))
+        copies = (struct table_value){.tag = 'V'};
+    if (!bridge_begin_rewrite(bridge, &parcel, 0))
+        return;
+    rewrite_remove_headers(&bridge->rewrite, STR("CC BCC"));
+    table_put(headers, STR(UNROUTED_HEADER), &copies);
+    table_put_longstr(headers, STR(RETRY_EXCHANGE_HEADER), parcel.message.exchange);
+    table_put_longstr(headers, STR(RETRY_KEY_HEADER), parcel.message.routing_key);
+    parcel.message.exchange = STR("");
+    parcel.message.routing_key = STR(FORWARDING_TAP);
+    forward_rewritten(bridge, &parcel, tag, &usual_changes);
+}
+
 static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct forwarding *forwarding = need_forwarding(bridge);
@@ -295,15 +371,16 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
     if (message->exchange.len == 0) {
         message->routing_key = migrated_message_remote_address(message->routing_key);
     } else if (topology_find(&forwarding->remote.exchanges, message->exchange)) {
-        witnesses_note_message(&retries_of(bridge)->witnesses, bridge, tag);
+        if (!retries_note_message(retries_of(bridge), forwarding, message, tag))
+            return;
         forwarding_await_bindings(forwarding, bridge);
     } else {
-        log_warn(
-            "a forwarded message is dropped because its exchange was deleted on the other broker; "
-            "do not delete exchanges there during a migration",
-            "vhost='%.*s' exchange='%.*s'", STR_ARG(bridge->plan.vhost->name),
-            STR_ARG(message->exchange));
-        mover_discard(&bridge->mover, tag);
+        log_warn_rarely("a forwarded message reaches only this broker's queues because its "
+                        "exchange was deleted on the other one; "
+                        "do not delete exchanges there during a migration",
+                        "vhost='%.*s' exchange='%.*s'", STR_ARG(bridge->plan.vhost->name),
+                        STR_ARG(message->exchange));
+        return_unrouted(bridge, *parcel, tag);
         return;
     }
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);

@@ -3,23 +3,20 @@
  *
  * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The snapshots around the nack show the
  * first two causes, but these may hide the third. So each lasting queue gets the message again, unless there is
- * evidence that it has not failed. A duplicate does less harm than a loss. */
+ * evidence that it has stored the message. A duplicate does less harm than a loss. */
 #include "links/run/forwarding_retries.h"
 
 #include "base/mem.h"
 #include "broker/control/draft.h"
 #include "broker/session/deliver.h"
 #include "links/run/forwarding.h"
-#include "links/run/topology_route.h"
-
-#include <stdlib.h>
 
 #define POLL_MS 100U
 #define REST_MAX_MS 5000U
-/* If the next snapshot takes longer, a node of another TokkiMQ may have restarted unseen. */
-#define RESTART_MS 5000U
-/* A nack may overtake the writes of the other queues. They must keep running for this long after it. */
-#define WRITE_MS 3000U
+/* A replicated queue has this long after a nack to confirm a later message. */
+#define VOUCHER_MS 10000U
+/* From about 4 KiB on, not a classic queue writes the message, but a store that cannot be asked. */
+#define EMBEDDED_BYTES_MAX 4000U
 /* Of the snapshots that began before a nack, the last may have ended after it. */
 #define SNAPSHOTS_BEFORE 2U
 /* A busy RabbitMQ may list a queue for seconds while it deletes that queue. */
@@ -28,7 +25,7 @@
 struct retry_target {
     struct str queue;     /* heap */
     bool is_routed;       /* The message keeps its address, so all of its queues get it again. */
-    bool awaits_evidence; /* It needs no retry if its queue still runs at `due_ms`. */
+    bool awaits_evidence; /* It needs no retry if its queue proves to have the message. */
     bool is_done;
     uint32_t rest_ms;
     uint64_t due_ms;
@@ -70,51 +67,6 @@ static void free_message(struct nacked_message *message)
 
 /* ---- which queues may lack the message ---- */
 
-static int compare_targets(const void *left, const void *right)
-{
-    const struct topology_target *a = left;
-    const struct topology_target *b = right;
-    int order = str_compare(a->name, b->name);
-
-    return order != 0 ? order : b->is_certain - a->is_certain;
-}
-
-/* Returns each queue that the message reaches in one of the newest snapshots, once. */
-static struct topology_targets find_queues(const struct forwarding *forwarding,
-                                           const struct message_draft *draft, unsigned snapshots)
-{
-    struct publication publication = {.exchange = draft->exchange,
-                                      .routing_key = draft->routing_key};
-    struct topology_question question = {.view = catalog_view(forwarding->bridge.plan.vhost),
-                                         .policies = &bridge_broker(&forwarding->bridge)->policies,
-                                         .exchange = draft->exchange};
-    struct topology_targets queues = {0};
-    struct refusal refusal;
-    uint32_t kept = 0;
-
-    if (content_props_parse(draft->properties, &publication.props) != 0)
-        return queues;
-    publication_read_address(&publication, true);
-    if (publication_input(&publication, &question.input, &refusal) != 0)
-        return queues;
-    for (unsigned age = 0; age < snapshots; age++) {
-        question.doubts_dead_ends = age == 0; /* Older snapshots may lack a new binding. */
-        topology_route(forwarding_snapshot(forwarding, age), &question, &queues);
-    }
-    mem_free((void *)(uintptr_t)question.input.more_keys);
-    if (queues.count > 0)
-        qsort(queues.all, queues.count, sizeof *queues.all, compare_targets);
-    for (uint32_t i = 0; i < queues.count; i++) {
-        struct topology_target queue = queues.all[i];
-        /* A retry by name has no CC, which this broker needs to route what the tap gets. */
-        queue.is_certain &= !publication.has_copies || !str_equals(queue.name, STR(FORWARDING_TAP));
-        if (kept == 0 || !str_equals(queues.all[kept - 1].name, queue.name))
-            queues.all[kept++] = queue;
-    }
-    queues.count = kept;
-    return queues;
-}
-
 static bool may_have_refused(const struct forwarding *forwarding, struct str name)
 {
     for (unsigned age = 0; age < FORWARDING_SNAPSHOTS; age++) {
@@ -136,13 +88,13 @@ static bool explains_nack(const struct forwarding *forwarding,
     return false;
 }
 
-/* Only a classic queue of RabbitMQ nacks because it has failed. A TokkiMQ has more reasons for a nack. */
+/* Any queue of a TokkiMQ may have missed the message and still run, so there is no evidence for it. */
 static bool is_suspect(const struct forwarding *forwarding, const struct topology_object *queue,
                        bool has_doubt)
 {
     return may_have_refused(forwarding, queue->name) ||
-           (has_doubt && !queue->is_private &&
-            (queue->is_classic || forwarding->bridge.mover.source->is_tokkimq));
+           forwarding->bridge.mover.source->is_tokkimq ||
+           (has_doubt && !queue->is_private && queue->is_classic);
 }
 
 static void warn_of_duplicates(const struct forwarding *forwarding,
@@ -170,8 +122,7 @@ static void choose_targets(const struct forwarding *forwarding, struct nacked_me
                 warn_of_duplicates(forwarding, message);
         } else if (queue && queue->is_lasting) {
             target.awaits_evidence = true;
-            target.due_ms =
-                message->nacked_ms + (str_equals(queue->name, STR(FORWARDING_TAP)) ? 1 : WRITE_MS);
+            target.due_ms = message->nacked_ms + 1;
         } else {
             continue;
         }
@@ -186,44 +137,56 @@ static bool find_targets(const struct forwarding *forwarding, struct nacked_mess
     struct topology_targets queues;
     unsigned newer = 0;
     bool is_explained;
-    bool is_late;
 
     while (newer < FORWARDING_SNAPSHOTS &&
            forwarding_snapshot(forwarding, newer)->began_ms > message->nacked_ms)
         newer++;
     if (newer == 0)
         return false;
-    queues = find_queues(forwarding, &message->draft,
-                         MIN(newer + SNAPSHOTS_BEFORE, FORWARDING_SNAPSHOTS));
+    queues = forwarding_find_queues(forwarding, &message->draft, 0,
+                                    MIN(newer + SNAPSHOTS_BEFORE, FORWARDING_SNAPSHOTS));
     is_explained = explains_nack(forwarding, &queues);
-    is_late =
-        forwarding->bridge.mover.source->is_tokkimq &&
-        forwarding_snapshot(forwarding, newer - 1)->ended_ms > message->nacked_ms + RESTART_MS;
     if (is_explained || newer >= SNAPSHOTS_FOR_DOUBT)
-        choose_targets(forwarding, message, &queues, !is_explained || is_late);
+        choose_targets(forwarding, message, &queues, !is_explained);
     mem_free(queues.all);
     return message->targets != NULL;
 }
 
 /* ---- evidence ---- */
 
-/* A channel of RabbitMQ repeats a message until a quorum queue or a stream has it. So it is enough that the queue
- * runs, and that a marker shows the channel at work. */
+static enum testimony ask_markers(const struct retries *self, uint64_t tag)
+{
+    if (tag <= self->first_marked_tag)
+        return TESTIMONY_NONE;
+    return tag <= self->last_marked_tag ? TESTIMONY_UNBROKEN : TESTIMONY_PENDING;
+}
+
+static enum testimony ask_vouchers(const struct retries *self, const struct forwarding *forwarding,
+                                   const struct nacked_message *message, struct str queue)
+{
+    enum testimony testimony = vouchers_ask(&self->vouchers, queue, message->tag);
+    bool is_overdue = forwarding->remote.began_ms > message->nacked_ms + VOUCHER_MS;
+
+    return testimony == TESTIMONY_PENDING && is_overdue ? TESTIMONY_NONE : testimony;
+}
+
 static enum testimony find_evidence(struct retries *self, const struct forwarding *forwarding,
                                     const struct nacked_message *message,
                                     const struct retry_target *target)
 {
     const struct topology_object *queue = topology_find(&forwarding->remote.queues, target->queue);
 
-    if (self->marked_ms < target->due_ms || forwarding->remote.began_ms < target->due_ms)
-        return TESTIMONY_PENDING;
-    if (!queue || str_equals(target->queue, STR(FORWARDING_TAP)))
+    if (!queue)
         return TESTIMONY_UNBROKEN;
-    if (may_have_refused(forwarding, target->queue) || forwarding->bridge.mover.source->is_tokkimq)
+    if (may_have_refused(forwarding, target->queue))
         return TESTIMONY_NONE;
-    if (queue->is_classic)
-        return witnesses_ask(&self->witnesses, target->queue, message->tag, target->due_ms);
-    return TESTIMONY_UNBROKEN;
+    if (str_equals(target->queue, STR(FORWARDING_TAP)))
+        return ask_markers(self, message->tag);
+    if (!queue->is_classic)
+        return ask_vouchers(self, forwarding, message, target->queue);
+    if (queue->is_mirrored || draft_bytes(&message->draft) > EMBEDDED_BYTES_MAX)
+        return TESTIMONY_NONE;
+    return witnesses_ask(&self->witnesses, target->queue, message->tag, target->due_ms);
 }
 
 static void weigh_evidence(struct retries *self, struct forwarding *forwarding,
@@ -241,7 +204,7 @@ static void weigh_evidence(struct retries *self, struct forwarding *forwarding,
 
 static bool needs_marker(const struct retries *self, const struct retry_target *target)
 {
-    return target->awaits_evidence && self->marked_ms < target->due_ms &&
+    return target->awaits_evidence && str_equals(target->queue, STR(FORWARDING_TAP)) &&
            shard_of(self)->now_ms >= self->marker_sent_ms + POLL_MS;
 }
 
@@ -251,8 +214,28 @@ static void send_marker(struct retries *self)
     const struct parcel marker = forwarding_empty_message(STR(FORWARDING_TAP));
 
     self->awaits_marker = true;
+    self->marker_tag = self->last_tag;
     self->marker_sent_ms = shard_of(self)->now_ms;
     mover_forward(&self->bridge->mover, &marker, MOVER_NO_TAG);
+}
+
+bool retries_note_message(struct retries *self, const struct forwarding *forwarding,
+                          const struct message_draft *message, uint64_t tag)
+{
+    const struct mover *mover = &self->bridge->mover;
+
+    if (mover->destination->is_tokkimq)
+        return true;
+    if (self->first_marked_tag == UINT64_MAX && !self->awaits_marker && !self->in_flight)
+        send_marker(self);
+    if (!mover->has_destination)
+        return false;
+    self->last_tag = tag;
+    witnesses_note_message(&self->witnesses, self->bridge, tag);
+    vouchers_note_message(&self->vouchers, forwarding, mover, message, tag);
+    if (!timer_is_running(&self->timer))
+        run_in(self, POLL_MS);
+    return true;
 }
 
 /* ---- sending again ---- */
@@ -354,11 +337,10 @@ static void on_timer(struct timer *timer)
     struct retries *self = CONTAINER_OF(timer, struct retries, timer);
     struct forwarding *forwarding = forwarding_find(self->bridge->host, self->bridge->plan.vhost);
 
-    if (list_is_empty(&self->nacked) && list_is_empty(&self->owed))
-        return;
     run_in(self, POLL_MS);
     if (!forwarding)
         return;
+    vouchers_update(&self->vouchers, forwarding, &self->bridge->mover);
     if (!list_is_empty(&self->nacked)) {
         struct nacked_message *oldest = message_of(self->nacked.next);
         if (find_targets(forwarding, oldest)) {
@@ -413,11 +395,14 @@ void retries_take_answer(struct retries *self, const struct parcel *parcel, uint
                          bool is_confirmed)
 {
     if (tag != MOVER_NO_TAG) {
+        vouchers_note_nack(&self->vouchers, tag);
         add_message(self, &parcel->message, tag);
     } else if (self->awaits_marker) {
         self->awaits_marker = false;
-        if (is_confirmed)
-            self->marked_ms = self->marker_sent_ms;
+        if (is_confirmed) {
+            self->first_marked_tag = MIN(self->first_marked_tag, self->marker_tag);
+            self->last_marked_tag = self->marker_tag;
+        }
     } else {
         self->in_flight->is_done = is_confirmed;
         if (!is_confirmed)
@@ -429,7 +414,7 @@ void retries_take_answer(struct retries *self, const struct parcel *parcel, uint
 
 void retries_start(struct retries *self, struct bridge *bridge)
 {
-    *self = (struct retries){.bridge = bridge};
+    *self = (struct retries){.bridge = bridge, .first_marked_tag = UINT64_MAX};
     list_init(&self->nacked);
     list_init(&self->owed);
     timer_init(&self->timer, on_timer);
@@ -445,5 +430,6 @@ void retries_clear(struct retries *self)
     LIST_FOR_EACH_SAFE (link, &self->owed)
         free_message(message_of(link));
     self->in_flight = NULL;
+    vouchers_clear(&self->vouchers);
     witnesses_clear(&self->witnesses);
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 #define TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 
+#include "links/run/vouchers.h"
 #include "links/run/witnesses.h"
 
 /* A retry for the tap has the message's own address in these headers. */
@@ -18,14 +19,21 @@ struct retries {
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
     struct witnesses witnesses;
-    /* A marker is an empty message to the tap. Its confirm shows that the tap has all earlier messages. */
+    struct vouchers vouchers;
+    uint64_t last_tag; /* of the last delivery for an exchange */
+    /* A marker is an empty message to the tap. The tap has all messages between two confirmed markers. */
     bool awaits_marker;
     uint64_t marker_sent_ms;
-    uint64_t marked_ms; /* when the last confirmed marker was sent */
+    uint64_t marker_tag;       /* `last_tag` at that time */
+    uint64_t first_marked_tag; /* UINT64_MAX until a marker is confirmed */
+    uint64_t last_marked_tag;
 };
 
 /* Call this when the bridge has a new source. */
 void retries_start(struct retries *self, struct bridge *bridge);
+/* Call this before a delivery is published to an exchange. Returns false if the bridge has failed. */
+MUST_CHECK bool retries_note_message(struct retries *self, const struct forwarding *forwarding,
+                                     const struct message_draft *message, uint64_t tag);
 /* mover.take_answer */
 void retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
                          bool is_confirmed);

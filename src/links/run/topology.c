@@ -109,8 +109,8 @@ static struct topology_object read_queue(const json_t *row)
     return (struct topology_object){
         .is_private = json_is_true(json_object_get(row, "exclusive")),
         .is_lasting = !json_is_false(json_object_get(row, "durable")) &&
-                      !json_is_true(json_object_get(row, "exclusive")) &&
-                      !json_is_true(json_object_get(row, "auto_delete")),
+                      !json_is_true(json_object_get(row, "exclusive")),
+        .is_auto_delete = json_is_true(json_object_get(row, "auto_delete")),
         .is_classic = !str_has_word(STR("quorum stream"), text_in(row, "type")),
         .has_single_consumer = json_is_true(json_object_get(arguments, "x-single-active-consumer")),
         .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
@@ -164,12 +164,13 @@ static void apply_policy(struct topology_objects *queues, const json_t *policy)
         json_object_get(keys, "max-length") || json_object_get(keys, "max-length-bytes");
     bool rejects_overflow = rejects(text_in(keys, "overflow"));
     bool expires = json_object_get(keys, "expires") != NULL;
+    bool is_mirrored = json_object_get(keys, "ha-mode") != NULL;
     struct str source = text_in(policy, "pattern");
     struct pattern pattern;
     char error[128];
     bool matches_all;
 
-    if (!has_limit && !rejects_overflow && !expires)
+    if (!has_limit && !rejects_overflow && !expires && !is_mirrored)
         return;
     matches_all = pattern_init(&pattern, source, error, sizeof error) != 0 || source.len == 0;
     for (size_t i = 0; i < queues->count; i++) {
@@ -177,6 +178,7 @@ static void apply_policy(struct topology_objects *queues, const json_t *policy)
             queues->all[i].has_limit |= has_limit;
             queues->all[i].rejects_overflow |= rejects_overflow;
             queues->all[i].expires |= expires;
+            queues->all[i].is_mirrored |= is_mirrored;
         }
     }
     pattern_fini(&pattern);

@@ -33,13 +33,15 @@ struct topology_object {
     struct str name;
     bool is_private; /* an exclusive queue, or an internal exchange */
     /* The rest is about queues. */
-    bool is_lasting; /* It is durable, and does not end with its consumers. */
+    bool is_lasting; /* It is durable, and not exclusive. */
+    bool is_auto_delete;
     bool is_classic;
     bool has_single_consumer;
     bool is_down;
-    bool has_limit; /* These three also hold if a matching policy says so but is overridden. */
+    bool has_limit; /* These four also hold if a matching policy says so but is overridden. */
     bool rejects_overflow;
     bool expires;
+    bool is_mirrored;
 };
 
 static inline bool topology_queue_may_refuse(const struct topology_object *queue)

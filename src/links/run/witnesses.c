@@ -12,20 +12,29 @@
 
 #define POLL_MS 500U
 #define HOLD_MS 10000U
+/* RabbitMQ 3 and 4 write a message at most 200 ms after the queue has taken it. */
+#define WRITE_MS 1000U
 #define RETRY_MS 30000U
 /* A queue tries its other consumers first, and federation fetches nothing for a negative priority. */
 #define PRIORITY (-2000)
+#define PROBE_TAG MIGRATION_NAME ".probe"
 #define ARGUMENTS_BYTES 128U
+
+/* A count on the publishing channel shows that the messages have reached the queue's process, but it overtakes them
+ * there. A new consumer overtakes nothing. So one shows that the queue has taken the messages, and a later one that
+ * it has served its timer for writing. */
+enum witness_question { QUESTION_NONE, QUESTION_ARRIVED, QUESTION_TAKEN, QUESTION_WRITTEN };
 
 struct witness {
     struct str queue; /* heap */
     bool is_wanted;
     bool is_left_alone;
-    bool has_question;
+    enum witness_question question;
     uint64_t earliest_ms; /* for the next attempt to consume */
     uint64_t since_tag;   /* It was there before all later deliveries were published. */
     uint64_t asked_ms;
-    uint64_t alive_ms; /* The queue has answered a request of this time. */
+    uint64_t taken_ms;
+    uint64_t written_ms; /* The queue has written what was published before this time. */
     char consumer_tag[sizeof MIGRATION_NAME + 32]; /* empty if there is no consumer */
 };
 
@@ -66,7 +75,7 @@ static bool needs_witness(const struct forwarding *forwarding, struct str name)
     const struct topology_object *queue = topology_find(&forwarding->remote.queues, name);
 
     return queue->is_lasting && queue->is_classic && !queue->is_down &&
-           !queue->has_single_consumer &&
+           !queue->has_single_consumer && !queue->is_auto_delete && !queue->is_mirrored &&
            (!queue->expires || forwarding_is_common_queue(forwarding, name));
 }
 
@@ -238,20 +247,25 @@ static void on_placed(void *context, const struct end_reply *reply)
     run_in(self, 0);
 }
 
-static void place(struct witnesses *self, struct witness *witness)
+static void consume(struct end *end, struct str queue, struct str consumer_tag, end_replied *then)
 {
     uint8_t arguments[ARGUMENTS_BYTES];
     struct writer w = writer_of(arguments, sizeof arguments);
-    struct amqp_basic_consume request = {.queue = witness->queue};
+    struct amqp_basic_consume request = {.queue = queue, .consumer_tag = consumer_tag};
 
-    witness->since_tag = UINT64_MAX;
-    snprintf(witness->consumer_tag, sizeof witness->consumer_tag, MIGRATION_NAME ".witness.%llu",
-             (unsigned long long)++self->serial);
     table_put_i32(&w, STR("x-priority"), PRIORITY);
     table_put_bool(&w, STR("x-cancel-on-ha-failover"), true);
-    request.consumer_tag = str_from_c(witness->consumer_tag);
     request.arguments = writer_text(&w);
-    end_try(self->end, AMQP_BASIC_CONSUME, &request, on_placed);
+    end_try(end, AMQP_BASIC_CONSUME, &request, then);
+}
+
+static void place(struct witnesses *self, struct witness *witness)
+{
+    witness->since_tag = UINT64_MAX;
+    witness->question = QUESTION_NONE;
+    snprintf(witness->consumer_tag, sizeof witness->consumer_tag, MIGRATION_NAME ".witness.%llu",
+             (unsigned long long)++self->serial);
+    consume(self->end, witness->queue, str_from_c(witness->consumer_tag), on_placed);
 }
 
 static void on_removed(void *context, const struct end_reply *reply)
@@ -265,20 +279,64 @@ static void on_removed(void *context, const struct end_reply *reply)
 
 static void on_counted(void *context, const struct end_reply *reply)
 {
+    const struct bridge *bridge = context;
+    struct witnesses *self = forwarding_witnesses(bridge->host, bridge->plan.vhost);
+
+    (void)reply;
+    if (!self || !self->awaits_count)
+        return;
+    self->awaits_count = false;
+    self->all[self->current].question = QUESTION_TAKEN;
+    run_in(self, 0);
+}
+
+static void count_behind_messages(struct witnesses *self, struct witness *witness)
+{
+    witness->asked_ms = now_ms(self);
+    self->awaits_count = true;
+    end_count(self->bridge->mover.destination, witness->queue, on_counted);
+}
+
+/* If a restarted queue has answered the probe, the witness was cancelled before this reply. */
+static void on_probe_removed(void *context, const struct end_reply *reply)
+{
     struct witnesses *self = context;
     struct witness *witness = &self->all[self->current];
 
     (void)reply;
-    witness->alive_ms = witness->asked_ms;
-    witness->has_question = false;
+    if (witness->question == QUESTION_TAKEN) {
+        witness->taken_ms = now_ms(self);
+        witness->question = QUESTION_WRITTEN;
+    } else {
+        witness->written_ms = witness->asked_ms;
+        witness->question = QUESTION_NONE;
+    }
     run_in(self, 0);
+}
+
+static void on_probed(void *context, const struct end_reply *reply)
+{
+    struct witnesses *self = context;
+    const struct amqp_basic_cancel cancel = {.consumer_tag = STR(PROBE_TAG)};
+
+    if (reply->code == 0)
+        end_ask(self->end, AMQP_BASIC_CANCEL, &cancel, on_probe_removed);
+    else
+        close_channel(self);
+}
+
+static bool is_question_due(const struct witnesses *self, const struct witness *witness)
+{
+    if (witness->question == QUESTION_WRITTEN)
+        return now_ms(self) >= witness->taken_ms + WRITE_MS;
+    return witness->question != QUESTION_NONE;
 }
 
 /* A queue that is gone would close the channel, so only a snapshot after a cancellation may want it again. */
 static bool needs_request(const struct witnesses *self, const struct witness *witness)
 {
     if (witness->consumer_tag[0])
-        return witness->has_question || witness->is_left_alone;
+        return is_question_due(self, witness) || witness->is_left_alone;
     return witness->is_wanted && !witness->is_left_alone &&
            witness->earliest_ms <= self->snapshot_ms;
 }
@@ -287,15 +345,16 @@ static void send_request(struct witnesses *self, struct witness *witness)
 {
     const struct amqp_basic_cancel cancel = {.consumer_tag = str_from_c(witness->consumer_tag)};
 
-    witness->asked_ms = now_ms(self);
     if (!self->end)
         open_channel(self);
     else if (!witness->consumer_tag[0])
         place(self, witness);
     else if (witness->is_left_alone)
         end_ask(self->end, AMQP_BASIC_CANCEL, &cancel, on_removed);
+    else if (witness->question == QUESTION_ARRIVED)
+        count_behind_messages(self, witness);
     else
-        end_count(self->end, witness->queue, on_counted);
+        consume(self->end, witness->queue, STR(PROBE_TAG), on_probed);
 }
 
 /* Returns false if there is nothing to do. */
@@ -304,7 +363,7 @@ static bool work(struct witnesses *self)
     const struct forwarding *forwarding =
         forwarding_find(self->bridge->host, self->bridge->plan.vhost);
 
-    if (self->end && (!self->is_ready || self->end->is_asking))
+    if (self->awaits_count || (self->end && (!self->is_ready || self->end->is_asking)))
         return true;
     if (forwarding && forwarding->remote.began_ms != self->snapshot_ms)
         follow_snapshot(self, forwarding);
@@ -334,12 +393,10 @@ static void on_timer(struct timer *timer)
 
 /* ---- for the owner ---- */
 
-/* A TokkiMQ keeps its consumers through a failure, so they would prove nothing. */
 void witnesses_note_message(struct witnesses *self, struct bridge *bridge, uint64_t tag)
 {
     self->last_tag = tag;
-    if (self->bridge || bridge->mover.destination->is_tokkimq ||
-        bridge->mover.destination->is_local)
+    if (self->bridge || bridge->mover.destination->is_local)
         return;
     self->bridge = bridge;
     self->hold_ends_ms = now_ms(self) + HOLD_MS;
@@ -355,11 +412,12 @@ enum testimony witnesses_ask(struct witnesses *self, struct str queue, uint64_t 
 
     if (!witness || !witness->consumer_tag[0] || tag <= witness->since_tag)
         return TESTIMONY_NONE;
-    if (witness->alive_ms >= until_ms)
+    if (witness->written_ms >= until_ms)
         return TESTIMONY_UNBROKEN;
-    if (!witness->has_question)
+    if (witness->question == QUESTION_NONE) {
+        witness->question = QUESTION_ARRIVED;
         run_in(self, 0);
-    witness->has_question = true;
+    }
     return TESTIMONY_PENDING;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Witnesses tell whether a classic queue of RabbitMQ has run without a break since a message was sent to it. */
+/* Witnesses tell whether a classic queue of RabbitMQ has written a message whose confirm was replaced by a nack. */
 #ifndef TOKKI_LINKS_RUN_WITNESSES_H
 #define TOKKI_LINKS_RUN_WITNESSES_H
 
@@ -24,6 +24,7 @@ struct witnesses {
         hold_ends_ms; /* The first messages wait for their witnesses until then; 0: none waits. */
     bool is_prefetch_used;
     bool is_ready;
+    bool awaits_count; /* on the publishing channel */
     bool is_unsupported;
     char own_queue[64];
 };
@@ -32,8 +33,8 @@ enum testimony { TESTIMONY_PENDING, TESTIMONY_UNBROKEN, TESTIMONY_NONE };
 
 /* Call this before the delivery with this tag is published to an exchange. The first call starts the witnesses. */
 void witnesses_note_message(struct witnesses *self, struct bridge *bridge, uint64_t tag);
-/* Has the queue run from the publish of this delivery until `until_ms`, which has passed? While the result is
- * TESTIMONY_PENDING, ask again later. */
+/* Has the queue written this delivery, which was published before `until_ms`? While the result is TESTIMONY_PENDING,
+ * ask again later. */
 MUST_CHECK enum testimony witnesses_ask(struct witnesses *self, struct str queue, uint64_t tag,
                                         uint64_t until_ms);
 /* Returns true if the queue's count of consumers may include a witness. */

@@ -78,16 +78,44 @@ static bool is_forwarded(const json_t *binding, const json_t *exchange)
                         json_text(json_object_get(binding, "source")));
 }
 
+/* links/run/forwarding_retries.c decides which queues get a nacked message again. */
+static void announce_retries(struct move *move)
+{
+    if (side_is_tokkimq(move_remote_side(move))) {
+        report_note(&move->report, PART_CLIENTS, NULL,
+                    "If the other TokkiMQ nacks a forwarded message because a queue is full or has "
+                    "failed, all of its queues may get it twice. That includes subscribers, and "
+                    "queues that are declared later");
+        return;
+    }
+    report_note(&move->report, PART_CLIENTS, NULL,
+                "RabbitMQ nacks a forwarded message if a queue is full, fails or is being deleted. "
+                "Its other queues may then get it twice, including those that are declared later");
+    report_note(&move->report, PART_UNSEEN, NULL,
+                "With --follow, RabbitMQ's queue_index_embed_msgs_below must be at least its "
+                "default, 4096. Otherwise a crash of RabbitMQ may lose a forwarded message");
+}
+
 /* RabbitMQ denies global QoS by default from 4.3 on. */
 static bool is_unwatchable(struct move *move, const json_t *queue)
 {
     const char *version = json_string_in(move_remote_side(move)->overview, "rabbitmq_version");
 
-    return strverscmp(version, "4.3") >= 0 ||
-           json_is_true(object_argument(queue, "x-single-active-consumer"));
+    return object_says(queue, "type", "classic") &&
+           (strverscmp(version, "4.3") >= 0 || object_flag(queue, "auto_delete") ||
+            survey_queue_rule(queue, "ha-mode") ||
+            json_is_true(object_argument(queue, "x-single-active-consumer")));
 }
 
-/* Names the queues that get a witness (links/run/witnesses.h), and are likely to need it. */
+static const char *why_evidence_may_lack(const json_t *queue)
+{
+    if (!object_says(queue, "type", "classic"))
+        return "it is among the first or last messages that are forwarded to them";
+    return "it has over 4,000 bytes, if they are mirrored or auto-delete, if they have an "
+           "exclusive or single active consumer, or if RabbitMQ denies global_qos";
+}
+
+/* Names the queues that are likely to need evidence after a nack. */
 static void check_queues_beside_subscribers(struct move *move, const json_t *queues,
                                             const json_t *subscribed_exchanges)
 {
@@ -95,17 +123,16 @@ static void check_queues_beside_subscribers(struct move *move, const json_t *que
 
     FOR_EACH_OBJECT (binding, move->survey.bindings) {
         json_t *queue = objects_find(queues, binding, "destination");
-        if (!object_says(binding, "destination_type", "queue") || is_temporary(queue) ||
-            !object_says(queue, "type", "classic") || objects_find(seen, queue, "name") ||
+        if (!object_says(binding, "destination_type", "queue") || !object_flag(queue, "durable") ||
+            object_flag(queue, "exclusive") || objects_find(seen, queue, "name") ||
             !objects_find(subscribed_exchanges, binding, "source"))
             continue;
         objects_put(seen, queue);
         (is_unwatchable(move, queue) ? report_warn : report_note)(
             &move->report, PART_CLIENTS, queue,
-            "These queues may get a message twice when a subscriber leaves RabbitMQ, but "
-            "only if they have an exclusive or single active consumer, or if RabbitMQ "
-            "denies global_qos. In that case, move the subscribers %s the publishers",
-            move->options.is_export ? "after" : "before");
+            "These queues may get a message twice when a subscriber leaves RabbitMQ, if %s. To "
+            "avoid that, move the subscribers %s the publishers",
+            why_evidence_may_lack(queue), move->options.is_export ? "after" : "before");
     }
     json_decref(seen);
 }
@@ -146,8 +173,10 @@ static void check_subscribers(struct move *move, const json_t *queues)
                 "A client of RabbitMQ reaches a temporary queue of TokkiMQ by name only if that is "
                 "the reply_to of a request. Move other senders %s the owners of these queues",
                 move->options.is_export ? "after" : "before");
-    if (move->options.follows || move->options.is_dry_run)
+    if (move->options.follows || move->options.is_dry_run) {
+        announce_retries(move);
         check_queues_beside_subscribers(move, queues, subscribed);
+    }
     json_decref(subscribed);
     json_decref(exchanges);
     json_decref(bound);
@@ -220,6 +249,12 @@ void move_check_clients(struct move *move)
     report_note(&move->report, PART_UNSEEN, NULL,
                 "Clients that are not connected now, the configuration files, and whether the "
                 "nodes reach the URI's port, are not checked");
+    if (move->options.follows || move->options.is_dry_run)
+        report_note(
+            &move->report, PART_CLIENTS, NULL,
+            "With --follow, the move consumes from the old queues. They count its consumers, do "
+            "not expire, and refuse if-unused deletes and new exclusive consumers. Clients that "
+            "poll with basic.get find them empty, so move those first");
     FOR_EACH_OBJECT (connection, move->survey.connections)
         check_connection(move, connection);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
