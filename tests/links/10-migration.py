@@ -235,19 +235,35 @@ def only_a_queue_that_proves_to_have_a_nacked_message_is_spared():
         skip("only RabbitMQ gives evidence")
     here, there = sites()
     there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), "amq.topic", "nacked.*")
-    there.ch.bind(there.queue("stalls"), "amq.topic", "nacked.small")
     there.ch.bind(there.queue("large"), "amq.topic", "nacked.large")
     there.ch.bind(there.queue("silent", x_queue_type="quorum"), "amq.topic", "nacked.small")
     there.ch.bind(there.queue("confirms", x_queue_type="quorum"), "amq.topic", "#")
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    eq(other.call("ctl", "eval", STALL_ON_MESSAGE % (there.vhost, "stalls"), quiet=True), 0)
     for key in "before", "nacked.small", "nacked.large", "after":
         here.fill(key, ["x" * 5000 if "large" in key else "x"], "amq.topic")
     here.status(FORWARDING + ".out", forwarded=2, pending=2)
     there.ch.rpc("queue.delete", queue="full")
     here.status(FORWARDING + ".out", forwarded=4, pending=0)
-    eq([there.ch.count(queue) for queue in ("stalls", "large", "silent", "confirms")], [1, 2, 2, 4])
+    eq([there.ch.count(queue) for queue in ("large", "silent", "confirms")], [2, 2, 4])
+
+
+@check
+def a_full_queue_does_not_hide_the_stall_of_another():
+    if TOKKI:
+        skip("stalls a process of RabbitMQ")
+    here, there = sites()
+    there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), "amq.fanout")
+    there.ch.bind(there.queue("stalls"), "amq.fanout")
+    subscriber = subscribe(there, "amq.fanout", "")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    eq(other.call("ctl", "eval", STALL_ON_MESSAGE % (there.vhost, "stalls"), quiet=True), 0)
+    here.fill("", ["kept"], "amq.fanout")
+    eq(subscriber.delivery().body, b"kept")
+    there.ch.rpc("queue.delete", queue="full")
+    here.status(FORWARDING + ".out", forwarded=1, pending=0)
+    eq(there.ch.count("stalls"), 1)
 
 
 @check
