@@ -8,6 +8,7 @@ import re
 from amqp10_client import ENDS, MIXED, SETTLED, UNSETTLED, Receiver, Sender
 from amqp10_codec import Described, Fields, Symbol, Typed, message, symbol_array, symbols
 from endpoints import amqp10_session, filters
+from harness import until
 from observer import LIMITS, POLICIES, some
 from program import RESTART, BasePlayer, Known, Step
 from sections import plain, sections_of
@@ -144,7 +145,7 @@ class Player(BasePlayer):
     def __init__(self, side, name):
         super().__init__(side, name)
         self.channel, self.counted, self.kind = self.amqp(), [], "classic"
-        self.delivered, self.has_restarted = set(), False
+        self.delivered, self.has_restarted, self.may_own_queues = set(), False, False
         self.session, self.links, self.unsettled = None, {}, []
 
     def stable(self, name):
@@ -156,7 +157,9 @@ class Player(BasePlayer):
                 self.session.peer.send("close")
                 while not any(got.kind == "close" for got in self.session.peer.frames):
                     self.session.peer.frames += filter(None, [self.session.peer.read()])
-        self.session, self.links, self.unsettled = None, {}, []
+        if self.may_own_queues and self.side.name == "RabbitMQ":  # It deletes them after it has answered the close.
+            until(lambda: not any(rows[0]["exclusive"] for rows in self.list_queues().values()), "no exclusive queues")
+        self.session, self.links, self.unsettled, self.may_own_queues = None, {}, [], False
 
     def drop_clients(self):
         self.disconnect()
@@ -187,6 +190,7 @@ class Player(BasePlayer):
         own = link.attach.target if kind is Sender else link.attach.source
         if not own:
             link.wait("flow")  # This raises the error of the detach that follows.
+        self.may_own_queues |= bool(own.dynamic)
         own.address = own.address and self.stable(own.address)
         return {key: value for key, value in plain(link.attach).items() if key not in ("handle", "size", "channel")}
 
@@ -254,9 +258,21 @@ class Player(BasePlayer):
         if self.unsettled:
             self.session.settle(self.unsettled.pop(0), outcome, **fields)
 
+    def events_left_out(self, request):
+        """RabbitMQ 4.2 sends no events for the bindings of a deleted exchange. TokkiMQ must send them, as 3.13 does."""
+        if (self.side.name, *request) != ("RabbitMQ", "DELETE", "/exchanges/x"):
+            return []
+        names = {"source_name": "source", "routing_key": "routing_key", "destination_name": "destination"}
+        rows = [row for row in self.api.get(f"/bindings/{self.vhost}") if row["source"] == "x"]
+        return [("binding.deleted", {header: row[field] for header, field in names.items()}) for row in rows]
+
     @refusable
     def request(self, *request):
+        left_out = self.events_left_out(request)
         status, body = self.session.request(*request)
+        if left_out and status < 400:
+            self.side.events_of(self.vhost).extend(left_out)
         if isinstance(body, dict) and "leader" in body:
+            self.may_own_queues |= body["exclusive"]
             body |= {"leader": "a node", "replicas": len(body["replicas"])}
         return {"status": status, "body": body if status < 400 else None}
