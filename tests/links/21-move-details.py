@@ -308,10 +308,19 @@ def an_amqps_uri_reads_retained_messages_over_verified_tls():
 
 
 @check
+def the_retained_message_of_a_long_topic_is_copied():
+    move, topic = Move("import-from", ours, remote), "door/" + "long" * 1000
+    mqtt(move.old).publish(topic, "locked", retain=True)
+    said = move.run("--no-messages", "--retained", topics_file(topic))
+    assert "1 retained messages copied" in said and "no retained" not in said, said
+    mqtt(move.new).subscribe(topic).gets("locked")
+
+
+@check
 def a_bad_list_of_topics_stops_the_move_before_it_begins():
     move = Move("import-from", ours, remote)
     move.old.queue("q")
-    assert "line 2" in move.run("--retained", topics_file("good\n" + "long" * 64), code=65)
+    assert "line 2" in move.run("--retained", topics_file("good\n" + "long" * 16384), code=65)
     assert "no spaces" in move.run("--filter-by", "a, b", code=64)
     assert "cannot read" in move.run("--retained", ours.directory, code=65)
     eq(move.new.names("queues"), [])

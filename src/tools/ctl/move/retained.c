@@ -45,8 +45,12 @@ struct copy {
 
 static const char *fault_of_topic(const struct move *move, struct str topic)
 {
-    if (topic.len == 0 || topic.len > UINT8_MAX || !mqtt_is_text(topic))
-        return "is not a topic of at most 255 bytes";
+    struct mqtt_name key;
+
+    if (topic.len == 0 || topic.len > UINT16_MAX || !mqtt_is_text(topic))
+        return "is not a topic of at most 65535 bytes";
+    if (!mqtt_topic_to_key(topic, false, &key))
+        return "has a topic with too many levels";
     if (!mqtt_topic_is_valid(topic) && !side_is_tokkimq(&move->source))
         return "has a wildcard, by which RabbitMQ finds no retained messages";
     return NULL;
@@ -91,12 +95,13 @@ json_t *retained_read_topics(const struct move *move)
 static void send_packet(struct mqtt_client *client, enum mqtt_type type, unsigned flags,
                         struct str body)
 {
-    uint8_t bytes[MQTT_HEADER_MAX + REQUEST_MAX];
-    struct writer w = writer_of(bytes, sizeof bytes);
+    size_t size = MQTT_HEADER_MAX + body.len;
+    struct writer w = writer_of(mem_alloc(size), size);
 
     mqtt_write_header(&w, type, flags, body.len);
     writer_str(&w, body);
     wire_send(&client->wire, writer_text(&w));
+    mem_free(w.start);
 }
 
 /* The packet lasts until the next read. After an error it has no type. */
@@ -222,8 +227,8 @@ static struct mqtt_packet relay_packet(struct copy *copy)
 
 static void subscribe(struct copy *copy, struct str topic)
 {
-    uint8_t bytes[REQUEST_MAX];
-    struct writer w = writer_of(bytes, sizeof bytes);
+    size_t size = REQUEST_MAX + topic.len;
+    struct writer w = writer_of(mem_alloc(size), size);
     struct mqtt_packet answer;
 
     writer_u16(&w, PACKET_ID);
@@ -231,6 +236,7 @@ static void subscribe(struct copy *copy, struct str topic)
     mqtt_write_binary(&w, topic);
     writer_u8(&w, 1); /* QoS */
     send_packet(&copy->from, MQTT_SUBSCRIBE, SUBSCRIBE_FLAGS, writer_text(&w));
+    mem_free(w.start);
     do
         answer = relay_packet(copy);
     while (answer.type == MQTT_PUBLISH);
