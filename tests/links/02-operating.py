@@ -21,6 +21,7 @@ def status_restart_and_delete():
     here.shovel(**plain(here, reconnect_delay=0, internal=True, src_consumer_name="mover"))
     until(lambda: "\tmover\t" in ctl(ours, "list_consumers", "-p", here.vhost))
     assert f"s\t{here.vhost}\tdynamic\trunning\t" in ctl(ours, "shovel_status")
+    eq(json.loads(ctl(ours, "shovel_status", "--formatter", "json"))[0]["remaining_unacked"], "unlimited")
     path = f"/vhosts/{here.vhost}/connections"
     connection = until(lambda: [row for row in here.api.get(path) if row["protocol"] == "Direct 0-9-1"])[0]
     assert "none" in ctl(ours, "list_channels") and "in\t" in ctl(ours, "list_consumers", "-p", here.vhost)

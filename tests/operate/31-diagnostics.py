@@ -47,8 +47,9 @@ def what_the_comparison_with_rabbitmq_4_has_found():
         assert "v\tfirst\n" in broker.ctl("list_vhosts", "name", "description")
         for command in ("add_vhost", "update_vhost_metadata"):
             assert "classic, quorum or stream" in broker.ctl(command, "v", "--default-queue-type", "qourum", code=69)
-        flags = json.loads(broker.ctl("cluster_status", "--formatter", "json"))["feature_flags"]
-        assert "quorum_queue" in [flag["name"] for flag in flags]
+        status = json.loads(broker.ctl("cluster_status", "--formatter", "json"))
+        assert "quorum_queue" in [flag["name"] for flag in status["feature_flags"]]
+        assert status["cpu_cores"][status["running_nodes"][0]] > 0 and not status["cluster_tags"], status
         broker.ctl("enable_vhost_deletion_protection", "v")
         assert "protected from deletion" in broker.ctl("delete_vhost", "v", code=65)
         eq(broker.ctl("authenticate_user", "guest", "guest"), "Success\n")

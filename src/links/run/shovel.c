@@ -370,14 +370,21 @@ void shovel_delete_parameter(struct bridge *bridge)
         setting_change_start(bridge_broker(bridge), &change);
 }
 
+static void put_remaining(const struct shovel *self, struct writer *row, struct str name,
+                          uint64_t done)
+{
+    if (self->limit == UNLIMITED)
+        table_put_longstr(row, name, STR("unlimited"));
+    else
+        table_put_i64(row, name, (int64_t)(self->limit - MIN(done, self->limit)));
+}
+
 static void describe_running(const struct shovel *self, struct writer *row)
 {
     const struct mover *mover = &self->bridge.mover;
 
-    if (self->limit == UNLIMITED)
-        table_put_longstr(row, STR("remaining"), STR("unlimited"));
-    else
-        table_put_i64(row, STR("remaining"), (int64_t)(self->limit - mover->forwarded));
+    put_remaining(self, row, STR("remaining"), mover->forwarded);
+    put_remaining(self, row, STR("remaining_unacked"), mover->forwarded + mover_in_flight(mover));
     if (self->length >= 0)
         table_put_i64(row, STR("src_messages"), self->length);
 }

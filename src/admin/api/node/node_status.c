@@ -5,6 +5,7 @@
 #include "admin/views/advice.h"
 #include "admin/views/reasons.h"
 #include "base/descriptors.h"
+#include "base/machine.h"
 #include "base/mem.h"
 #include "base/open_files.h"
 #include "broker/limits/alarm.h"
@@ -164,6 +165,7 @@ static void get_node_status(struct request *request)
                   describe_descriptors(request->node), "totals", describe_totals(request->node)));
     json_object_set_new(status, "total_memory",
                         json_integer((json_int_t)limits->memory_total_bytes));
+    json_object_set_new(status, "cpu_cores", json_integer(machine_cores()));
     json_object_set_new(status, "peer_alarms", node_peer_alarm_rows(request));
     json_object_set_new(status, "partitions", node_partitions(request));
     json_object_set_new(status, "advice", describe_advice(request->node));

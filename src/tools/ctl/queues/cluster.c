@@ -192,6 +192,7 @@ static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
     json_t *maintenance = json_object();
     json_t *listeners = json_object();
     json_t *versions = json_object();
+    json_t *cores = json_object();
     const json_t *node;
     size_t i;
 
@@ -203,15 +204,17 @@ static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
             continue;
         json_object_set_new(maintenance, name, json_string(maintenance_of(node)));
         json_object_set(listeners, name, json_object_get(status, "listeners"));
+        json_object_set(cores, name, json_object_get(status, "cpu_cores"));
         json_object_set_new(versions, name,
                             json_pack("{s:s, s:s}", "rabbitmq_name", "RabbitMQ", "rabbitmq_version",
                                       json_string_in(status, "rabbitmq_version")));
     }
-    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "alarms", alarms_of(nodes),
-                     "cluster_name", cluster_name, "disk_nodes", names_of(nodes, "disc"),
-                     "ram_nodes", names_of(nodes, "ram"), "running_nodes", names_of(nodes, NULL),
-                     "maintenance_status", maintenance, "partitions", partitions_of(nodes),
-                     "listeners", listeners, "versions", versions);
+    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "alarms",
+                     alarms_of(nodes), "cluster_name", cluster_name, "disk_nodes",
+                     names_of(nodes, "disc"), "ram_nodes", names_of(nodes, "ram"), "running_nodes",
+                     names_of(nodes, NULL), "maintenance_status", maintenance, "partitions",
+                     partitions_of(nodes), "listeners", listeners, "versions", versions,
+                     "cpu_cores", cores);
 }
 
 /* ---- sections ---- */
@@ -356,7 +359,7 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     tags = json_incref(json_object_get(status, "cluster_tags"));
     nodes = gather_nodes(invocation, status);
     cluster = describe_cluster(nodes, name);
-    add_if_any(cluster, "cluster_tags", tags);
+    json_object_set_new(cluster, "cluster_tags", tags);
     add_if_any(cluster, "witness_nodes", names_of(nodes, "witness"));
     add_if_any(cluster, "online_etcd_voters", voters_of(nodes, "online"));
     add_if_any(cluster, "missing_etcd_voters", voters_of(nodes, "missing"));

@@ -66,7 +66,8 @@ static const struct command commands[] = {
          "name vhost type state node source_protocol=src_protocol source=src_uri "
          "source_queue=src_queue "
          "destination_protocol=dest_protocol destination=dest_uri destination_queue=dest_queue "
-         "forwarded last_changed=timestamp termination_reason=reason pending remaining",
+         "forwarded last_changed=timestamp termination_reason=reason pending remaining "
+         "remaining_unacked",
      .help = "list the shovels of all nodes, and why one does not run"},
     {.name = "restart_shovel",
      .usage = "[-p <vhost>] <name>",
