@@ -7,6 +7,7 @@
 #include "base/shortage.h"
 #include "base/thread.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
@@ -51,8 +52,9 @@ int accept_thread_start(int listener, const char *name, accept_thread_take *take
     int rc;
 
     *self = (struct accept_thread){.listener = listener, .take = take, .context = context};
-    rc = listen(listener, SOMAXCONN) == 0 ? thread_start(&self->thread, name, accept_all, self)
-                                          : -errno;
+    /* The kernel lowers the backlog to net.core.somaxconn, which may be above SOMAXCONN. */
+    rc = listen(listener, INT_MAX) == 0 ? thread_start(&self->thread, name, accept_all, self)
+                                        : -errno;
     if (rc != 0) {
         close(listener);
         mem_free(self);
