@@ -97,6 +97,7 @@ def with_a_size_hint_it_waits_until_it_is_forced():
 @check
 def mistakes_are_named():
     node = Node("x", starts=False)
+    os.environ.update(AWS_EC2_TAGS="", AWS_AUTOSCALING="")
     for backend, text in ("dns", "dns.hostname"), ("etcd", "endpoints"), ("aws", "AWS"), ("zookeeper", "must be"):
         node.configure(f"cluster_formation.peer_discovery_backend = {backend}")
         assert text in node.refused(), backend

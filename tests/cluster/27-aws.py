@@ -8,9 +8,11 @@ import os
 import re
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest.mock import patch
 from urllib.parse import parse_qsl
 
 from cluster import Node
+from configured import assert_refused
 from harness import check, eq, main
 
 SECRETS = {"OFROLE": "role/secret+", "OFCONF": "conf-secret", "OFFILE": "file-secret"}
@@ -99,6 +101,15 @@ def by_the_group_with_the_role_of_the_instance():
     eq(hosts_with("use_autoscaling_group = true"), ["localhost"])
     eq((asked["signer"], asked["token"]), (["OFROLE", "eu-north-1", "ec2"], "session"))
     eq(asked["filters"], {"tag:aws:autoscaling:groupName": "my group", "instance-state-name": "running"})
+
+
+@check
+def variables_override_the_configuration():
+    with patch.dict(os.environ, AWS_EC2_TAGS='{"app": "mq"}', AWS_AUTOSCALING="false", AWS_USE_PRIVATE_IP="true"):
+        eq(hosts_with("instance_tags.a = b", "use_autoscaling_group = true"), ["127.0.0.1", "127.0.0.2"])
+    eq(asked["filters"], {"tag:app": "mq", "instance-state-name": "running"})
+    with patch.dict(os.environ, AWS_EC2_TAGS="app=mq"):
+        assert_refused("$AWS_EC2_TAGS must be a JSON object", conf="cluster_formation.peer_discovery_backend = aws")
 
 
 @check

@@ -7,6 +7,8 @@
 #include "cluster/metadata/agreement_etcd.h"
 #include "core/table.h"
 
+#include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define FORMATION "cluster_formation."
@@ -172,7 +174,52 @@ static void take_aws(struct config_items *items, struct aws_settings *aws)
     take_proxy(items, "https", &aws->client);
 }
 
-static void take_backend(const struct config_items *items, struct discovery_settings *formation,
+static void take_flag_variable(const char *name, bool *flag)
+{
+    const char *text = getenv(name);
+
+    if (text && text[0] != '\0')
+        *flag = strcmp(text, "true") == 0;
+}
+
+/* Returns false unless `tags` is an object of texts. */
+static bool take_aws_tags(struct arena *arena, json_t *tags, struct aws_settings *aws)
+{
+    size_t bytes = (json_object_size(tags) + 1) * sizeof *aws->tag_names.all;
+    struct text_list names = {.all = arena_take(arena, bytes)};
+    struct text_list values = {.all = arena_take(arena, bytes)};
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(tags, name, value)
+    {
+        if (!json_is_string(value))
+            return false;
+        names.all[names.count++] = arena_copy(arena, str_from_c(name)).data;
+        values.all[values.count++] = arena_copy(arena, str_from_c(json_string_value(value))).data;
+    }
+    aws->tag_names = names;
+    aws->tag_values = values;
+    return json_is_object(tags);
+}
+
+/* As in RabbitMQ, these variables override the configuration. */
+static void take_aws_variables(struct arena *arena, struct aws_settings *aws, struct lines *errors)
+{
+    const char *text = getenv("AWS_EC2_TAGS");
+    json_t *tags;
+
+    take_flag_variable("AWS_AUTOSCALING", &aws->uses_group);
+    take_flag_variable("AWS_USE_PRIVATE_IP", &aws->uses_private_ip);
+    if (!text || text[0] == '\0')
+        return;
+    tags = json_loads(text, 0, NULL);
+    if (!take_aws_tags(arena, tags, aws))
+        lines_add(errors, "$AWS_EC2_TAGS must be a JSON object whose values are strings");
+    json_decref(tags);
+}
+
+static void take_backend(struct config_items *items, struct discovery_settings *formation,
                          struct lines *errors)
 {
     const char *name = text_or(items, FORMATION "peer_discovery_backend", "classic_config");
@@ -187,6 +234,8 @@ static void take_backend(const struct config_items *items, struct discovery_sett
         lines_add(errors, "peer discovery by DNS needs " FORMATION "dns.hostname");
     if (backend == &discovery_etcd && formation->etcd.client.endpoint_count == 0)
         lines_add(errors, "peer discovery by etcd needs " FORMATION "etcd.endpoints.1");
+    if (backend == &discovery_aws)
+        take_aws_variables(&items->arena, &formation->aws, errors);
     if (backend == &discovery_aws && !formation->aws.uses_group &&
         formation->aws.tag_names.count == 0)
         lines_add(errors, "peer discovery on AWS needs " FORMATION
