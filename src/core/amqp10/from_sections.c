@@ -9,6 +9,7 @@
 #include "core/amqp10/data_sections.h"
 #include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
+#include "core/amqp10/reply_to.h"
 #include "core/mqtt_names.h"
 
 #include <inttypes.h>
@@ -198,6 +199,16 @@ static unsigned set_reply_to(struct conversion *c, const struct amqp10_value *ad
         return CONTENT_HAS_REPLY_TO;
     }
     return set_text(&c->props.reply_to, address, CONTENT_HAS_REPLY_TO);
+}
+
+struct str amqp10_original_reply_to(struct str origin)
+{
+    struct amqp10_sections sections;
+    struct amqp10_value address;
+
+    amqp10_sections_parse_head(origin_read(origin).before_body, &sections);
+    address = amqp10_property(&sections, AMQP10_REPLY_TO);
+    return amqp10_text(&address);
 }
 
 /* Whatever a consumer could read as a user-id must become one, so that it is checked. */

@@ -3,10 +3,13 @@
 #include "proto/mqtt/codec/mapping.h"
 
 #include "base/bug.h"
+#include "base/mem.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "core/amqp10/convert.h"
+#include "core/amqp10/reply_to.h"
 #include "core/table.h"
+#include "proto/mqtt/codec/long_topic.h"
 
 #include <stdio.h>
 
@@ -84,7 +87,7 @@ static bool is_repeated(const struct writer *headers, struct str name)
 static bool map_property(const struct mqtt_property *property, struct writer *headers,
                          struct content_props *out)
 {
-    struct mqtt_name key;
+    struct str key;
 
     switch (property->id) {
     case MQTT_CONTENT_TYPE:
@@ -97,9 +100,9 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
         map_correlation(property->bytes, headers, out);
         return true;
     case MQTT_RESPONSE_TOPIC:
-        if (property->bytes.len > UINT8_MAX || !mqtt_topic_to_key(property->bytes, false, &key))
-            return false;
-        table_put_longstr(headers, HEADER_REPLY_TOPIC, mqtt_name_str(&key));
+        key = mqtt_new_key(property->bytes, false);
+        table_put_longstr(headers, HEADER_REPLY_TOPIC, key);
+        str_free(key);
         return mqtt_key_keeps_topic(property->bytes);
     case MQTT_USER_PROPERTY:
         if (property->name.len > UINT8_MAX || is_reserved(property->name) ||
@@ -277,24 +280,37 @@ static struct str key_of_address(struct str address, const char *exchange, struc
     return w.failed ? STR("") : key;
 }
 
+static void write_response_key(struct str key, struct writer *w)
+{
+    struct str topic = mqtt_new_topic(key, false);
+
+    if (topic.len <= UINT16_MAX && mqtt_topic_is_valid(topic))
+        mqtt_property_put_bytes(w, MQTT_RESPONSE_TOPIC, topic);
+    str_free(topic);
+}
+
 static void write_response_topic(const struct content_props *props, const char *exchange,
                                  struct writer *w)
 {
-    char bytes[UINT8_MAX];
-    struct mqtt_name topic;
+    struct str address = props->reply_to;
     struct str key;
 
-    if (!table_find_longstr(props->headers, HEADER_REPLY_TOPIC, &key))
-        key = key_of_address(props->reply_to, exchange, writer_of(bytes, sizeof bytes));
-    if (key.len > 0 && key.len <= UINT8_MAX && mqtt_key_to_topic(key, false, &topic) &&
-        mqtt_topic_is_valid(mqtt_name_str(&topic)))
-        mqtt_property_put_bytes(w, MQTT_RESPONSE_TOPIC, mqtt_name_str(&topic));
+    if (address.len == 0 && props->origin.len > UINT8_MAX)
+        address = amqp10_original_reply_to(props->origin);
+    if (table_find_longstr(props->headers, HEADER_REPLY_TOPIC, &key)) {
+        write_response_key(key, w);
+    } else if (address.len > 0) {
+        void *room = mem_alloc(address.len);
+
+        write_response_key(key_of_address(address, exchange, writer_of(room, address.len)), w);
+        mem_free(room);
+    }
 }
 
 /* A float without a name grows most: from 6 bytes to 5 and its text. */
 size_t mqtt_map_from_amqp_room(const struct content_props *props)
 {
-    return FIXED_ROOM + 6 * props->headers.len + props->hidden.len;
+    return FIXED_ROOM + 6 * props->headers.len + props->hidden.len + props->origin.len;
 }
 
 void mqtt_map_from_amqp(const struct content_props *props, const char *exchange, struct writer *w)

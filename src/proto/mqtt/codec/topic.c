@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "proto/mqtt/codec/long_topic.h"
 #include "proto/mqtt/codec/wire.h"
 
 #include <ctype.h>
@@ -84,7 +85,7 @@ static inline void write_key(struct writer *w, struct str topic, bool sparkplug)
     }
 }
 
-static COLD struct str new_key(struct str topic, bool sparkplug)
+struct str mqtt_new_key(struct str topic, bool sparkplug)
 {
     size_t room = topic.len + strlen("___");
     struct writer w = writer_of(mem_alloc(room), room);
@@ -93,9 +94,24 @@ static COLD struct str new_key(struct str topic, bool sparkplug)
     return writer_text(&w);
 }
 
+struct str mqtt_new_topic(struct str key, bool sparkplug)
+{
+    char *plain = mem_alloc(key.len + 1);
+    struct writer w;
+
+    for (size_t i = 0; i < key.len; i++)
+        plain[i] = key.data[i] == '.' ? '/' : key.data[i];
+    if (!sparkplug)
+        return str_of(plain, key.len);
+    w = writer_of(mem_alloc(key.len + 1), key.len);
+    copy_sparkplug(&w, str_of(plain, key.len), STR("___"), STR("."));
+    mem_free(plain);
+    return writer_text(&w);
+}
+
 static COLD bool shorten_topic(struct str topic, bool sparkplug, struct mqtt_name *out)
 {
-    struct str whole = new_key(topic, sparkplug);
+    struct str whole = mqtt_new_key(topic, sparkplug);
     bool is_usable = !long_key_has_too_many_words(whole);
 
     out->len = (uint8_t)long_key_shorten(whole, out->text).len;
@@ -116,7 +132,7 @@ bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out)
 struct str mqtt_long_key(struct str topic, struct str key)
 {
     for (unsigned sparkplug = 0; mqtt_key_is_shortened(key) && sparkplug < 2; sparkplug++) {
-        struct str whole = new_key(topic, sparkplug == 1);
+        struct str whole = mqtt_new_key(topic, sparkplug == 1);
 
         if (long_key_has_short_form(whole, key))
             return whole;
