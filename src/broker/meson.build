@@ -161,6 +161,7 @@ sources += files(
   'session/places.c',
   'session/publication.c',
   'session/publication_send.c',
+  'session/whole_key.c',
   'session/publish.c',
   'session/publish_part.c',
   'session/published.c',

@@ -144,6 +144,61 @@ def a_long_topic_of_mqtt_arrives_whole():
 
 
 @check
+def long_keys_reach_a_device():
+    key = f"{'k' * 600}.{unique()}"
+    mqtt, new, stomp = Mqtt(key.replace(".", "/")), Amqp10(key), Stomp("k" * 600 + ".*")
+    s = new.out.session
+    for start in "/topic/", "/exchange/amq.topic/":
+        stomp.client.publish(start + key, b"x", persistent="true")
+    for address, properties, size in (
+        (f"/exchanges/amq.topic/%6B{key[1:]}", {}, 1),
+        (f"/topic/{key}", {}, 150_000),
+        (None, {"to": f"/exchanges/amq.topic/{key}"}, 400_000),
+        ("/exchange/amq.topic", {"subject": key}, 1),
+    ):
+        s.sender(address).put(message(bytes(size), header={"durable": True}, properties=properties))
+    eq(mqtt.run("sub", "-c", "-i", mqtt.key, "-C", "6", "-F", "%t").decode().split(), [mqtt.key] * 6)
+    for size in 1, 1, 1, 150_000, 400_000, 1:
+        got = new.into.get()
+        eq((got.annotations["x-routing-key"], len(got.data)), (key, size))
+        eq(stomp.receive()["destination"], f"/topic/{key}")
+
+
+@check
+def limits_and_permissions_of_long_keys():
+    if not TOKKI:
+        return
+    server.ctl("add_user", "own", "own")
+    server.ctl("set_permissions", "own", ".*", ".*", ".*")
+    server.ctl("set_topic_permissions", "own", "amq.topic", "own$", "own$")
+    root = "/topic/" + "p" * 300
+    client, s = server.client(login="own", passcode="own"), session_at(server.broker, "own", "own")
+    client.subscribe(f"{root}.own").publish(f"{root}.own", b"1")
+    s.sender(f"{root}.own").put(message(b"2"))
+    eq([client.message().body for _ in range(2)], [b"1", b"2"])
+    client.send("SEND", destination=f"{root}.other")
+    client.error("access_refused")
+    for destination in root + "." * 256, "/queue/" + "q" * 256:
+        (client := server.client()).send("SEND", destination=destination)
+        client.error("Invalid destination")
+    for subject in "s" * 65536, "." * 256:
+        sender = session_at(server.broker).sender("/exchange/amq.topic")
+        assert "at most 65535" in str(sender.outcome(message(b"x", properties={"subject": subject})))
+
+
+@check
+def long_response_topics():
+    old, new, mqtt, level = Amqp091(key := unique()), Amqp10(key), Mqtt(key), "r" * 9000
+    address = f"/exchanges/amq.topic/{level}.a"
+    mqtt.publish("?", f"response-topic {level}/a")
+    eq(as_text(old.receive(), ["x-reply-to-topic"]), {"x-reply-to-topic": f"{level}.a"})
+    eq(new.into.get().properties.reply_to, address)
+    new.out.put(message(b"?", header={"durable": True}, properties={"reply_to": address}))
+    old.ch.publish("amq.topic", key, b"?", {"delivery_mode": 2, "headers": {"x-reply-to-topic": f"{level}.a"}})
+    eq(mqtt.run("sub", "-c", "-i", key, "-C", "3", "-F", "%R").decode().split(), [f"{level}/a"] * 3)
+
+
+@check
 def user_properties_of_mqtt():
     old, mqtt = Amqp091(key := unique()), Mqtt(key)
     mqtt.publish("a", "user-property n 1", "user-property n 2")

@@ -2,26 +2,29 @@
 /* Parsing addresses. Only version 2 is percent-encoded; version 1 knows just %2F. */
 #include "proto/amqp10/address.h"
 
+#include "base/mem.h"
 #include "base/percent.h"
 #include "base/text.h"
+#include "core/long_key.h"
 
 static bool has_slash(struct str text)
 {
     return text.len > 0 && memchr(text.data, '/', text.len);
 }
 
-bool amqp10_address_decode_name(struct str text, char buffer[UINT8_MAX], struct str *out)
+static bool decode_v2(struct str text, struct writer w, struct str *out)
 {
-    struct writer w = writer_of(buffer, UINT8_MAX);
-
     *out = percent_decode(&w, text);
     return !w.failed && !has_slash(text) && str_is_utf8(*out);
 }
 
-static bool decode_v1(struct str text, char buffer[UINT8_MAX], struct str *out)
+bool amqp10_address_decode_name(struct str text, char buffer[UINT8_MAX], struct str *out)
 {
-    struct writer w = writer_of(buffer, UINT8_MAX);
+    return decode_v2(text, writer_of(buffer, UINT8_MAX), out);
+}
 
+static bool decode_v1(struct str text, struct writer w, struct str *out)
+{
     while (text.len > 0) {
         writer_str(&w, text_cut(&text, '%'));
         if (text.data[-1] == '%')
@@ -31,11 +34,49 @@ static bool decode_v1(struct str text, char buffer[UINT8_MAX], struct str *out)
     return !w.failed && str_is_utf8(*out);
 }
 
+static bool decode(const struct amqp10_address *address, struct str text, struct writer w,
+                   struct str *out)
+{
+    return address->is_v1 ? decode_v1(text, w, out) : decode_v2(text, w, out);
+}
+
+struct str amqp10_address_long_key(const struct amqp10_address *address, struct str text)
+{
+    size_t len = address->long_key_bytes;
+    struct str key;
+    void *room;
+
+    if (len == 0)
+        return str_of(NULL, 0);
+    room = mem_alloc(len);
+    if (decode(address, str_of(text.data + text.len - len, len), writer_of(room, len), &key))
+        return str_of(room, key.len);
+    mem_free(room);
+    return str_of(NULL, 0);
+}
+
+static bool parse_key(struct str text, struct amqp10_address *out)
+{
+    struct str whole;
+
+    if (decode(out, text, writer_of(out->names[1], UINT8_MAX), &out->key))
+        return true;
+    if (out->exchange.len == 0) /* The key is the name of a queue. */
+        return false;
+    out->long_key_bytes = text.len;
+    whole = amqp10_address_long_key(out, text);
+    if (!whole.data)
+        return false;
+    out->key = long_key_shorten(whole, out->names[1]);
+    str_free(whole);
+    return true;
+}
+
 static bool parse_v1(struct str text, struct amqp10_address *out)
 {
     out->is_v1 = true;
     if (text_skip(&text, STR("/exchange/"))) {
-        if (!decode_v1(text_cut(&text, '/'), out->names[0], &out->exchange))
+        if (!decode_v1(text_cut(&text, '/'), writer_of(out->names[0], UINT8_MAX), &out->exchange))
             return false;
         out->has_subject = text.len == 0;
     } else if (text_skip(&text, STR("/topic/"))) {
@@ -52,7 +93,7 @@ static bool parse_v1(struct str text, struct amqp10_address *out)
         if (text.len == 0 || text.data[0] == '/')
             return false;
     }
-    return decode_v1(text, out->names[1], &out->key);
+    return parse_key(text, out);
 }
 
 bool amqp10_address_parse(struct str text, struct amqp10_address *out)
@@ -66,5 +107,5 @@ bool amqp10_address_parse(struct str text, struct amqp10_address *out)
         return parse_v1(text, out);
     return amqp10_address_decode_name(text_cut(&text, '/'), out->names[0], &out->exchange) &&
            out->exchange.len > 0 && !str_equals(out->exchange, STR("amq.default")) &&
-           amqp10_address_decode_name(text, out->names[1], &out->key);
+           parse_key(text, out);
 }

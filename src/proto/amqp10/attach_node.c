@@ -9,6 +9,7 @@
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/session/deliver.h"
+#include "broker/session/whole_key.h"
 #include "core/table.h"
 #include "proto/amqp10/management.h"
 
@@ -72,6 +73,7 @@ static enum handled declare_own(struct amqp10_link *link)
                         .source = link->address.exchange,
                         .routing_key = link->address.key,
                         .destination = progress_queue_name(progress, STR("amq.gen-"))};
+    struct str long_key;
 
     if (progress->stage < STAGE_DECLARED)
         return declare(link, (struct queue_declare){.name = bind.destination,
@@ -83,7 +85,11 @@ static enum handled declare_own(struct amqp10_link *link)
     if (link->address.is_queue || progress->stage >= STAGE_BOUND)
         return DONE;
     bind.operation = progress_operation(progress, STAGE_BOUND);
+    long_key = amqp10_address_long_key(&link->address, link->address_text);
+    bind.arguments = whole_key_table(long_key);
     bind_start(link->session->core.broker, &bind);
+    str_free(bind.arguments);
+    str_free(long_key);
     return AGAIN;
 }
 
@@ -105,6 +111,7 @@ static int check_target(const struct amqp10_link *link, struct refusal *refusal)
     const struct exchange *exchange = view_find_exchange(view_of(link), address->exchange);
     struct requester by = session_requester(core);
     int rc = check_write_permission(link, refusal);
+    struct str long_key;
 
     if (rc != 0)
         return rc;
@@ -117,9 +124,13 @@ static int check_target(const struct amqp10_link *link, struct refusal *refusal)
     if (address->is_queue && !view_find_queue(view_of(link), address->key) &&
         !str_starts_with(address->key, STR(REPLY_TO_PREFIX)))
         return refuse_no_queue(refusal, address->key, core->vhost);
-    return address->has_subject
-               ? 0
-               : check_topic(by, core->vhost, PERMISSION_WRITE, exchange, address->key, refusal);
+    if (address->has_subject)
+        return 0;
+    long_key = amqp10_address_long_key(address, link->address_text);
+    rc = check_topic(by, core->vhost, PERMISSION_WRITE, exchange,
+                     long_key.data ? long_key : address->key, refusal);
+    str_free(long_key);
+    return rc;
 }
 
 /* ---- sources ---- */
@@ -248,6 +259,15 @@ static enum handled prepare_management(struct amqp10_link *link)
 
 /* ---- which ---- */
 
+static bool is_long_key_allowed(struct amqp10_link *link, struct str text)
+{
+    struct str key = amqp10_address_long_key(&link->address, text);
+    int rc = whole_key_check(link->session->core.broker, key, &progress_of(link)->refusal);
+
+    str_free(key);
+    return rc == 0;
+}
+
 static bool read_address(struct amqp10_link *link, struct str text, bool is_dynamic)
 {
     struct amqp10_address *address = &link->address;
@@ -271,6 +291,8 @@ static bool read_address(struct amqp10_link *link, struct str text, bool is_dyna
                STR_ARG(text));
         return false;
     }
+    if (address->long_key_bytes > 0 && !is_long_key_allowed(link, text))
+        return false;
     if (!is_dynamic)
         link->address_text = str_dup(text);
     return true;

@@ -4,7 +4,9 @@
 
 #include "base/err.h"
 #include "broker/session/deliver.h"
+#include "broker/session/whole_key.h"
 #include "core/amqp10/convert.h"
+#include "core/long_key.h"
 #include "proto/amqp10/management.h"
 
 /* Unfinished messages of a connection may take twice max_message_size, and this. */
@@ -102,17 +104,20 @@ void incoming_watch_target(struct amqp10_link *link)
 
 /* ---- publishing ---- */
 
-/* `to` is room for the address of a relayed message. */
+/* `to` is room for the address of a relayed message, or for the short form of a subject. `long_key` is set only
+ * if there is one, and the caller frees it. */
 static int find_names(const struct amqp10_link *link, const struct amqp10_sections *sections,
-                      struct amqp10_address *to, struct amqp10_incoming *out,
+                      struct amqp10_address *to, struct amqp10_incoming *out, struct str *long_key,
                       struct refusal *refusal)
 {
     const struct amqp10_address *address = link->node == NODE_RELAY ? to : &link->address;
+    struct str text = link->address_text;
     struct amqp10_value field;
 
     if (link->node == NODE_RELAY) {
         field = amqp10_property(sections, AMQP10_TO);
-        if (!amqp10_address_parse(amqp10_text(&field), to) || to->is_v1)
+        text = amqp10_text(&field);
+        if (!amqp10_address_parse(text, to) || to->is_v1)
             return refuse(
                 refusal, REFUSAL_PRECONDITION_FAILED,
                 "on a link without an address 'to' must begin with /exchanges/ or /queues/");
@@ -122,9 +127,29 @@ static int find_names(const struct amqp10_link *link, const struct amqp10_sectio
         field = amqp10_property(sections, AMQP10_SUBJECT);
         out->routing_key = amqp10_text(&field);
     }
+    if (UNLIKELY(address->long_key_bytes > 0)) {
+        *long_key = amqp10_address_long_key(address, text);
+    } else if (UNLIKELY(out->routing_key.len > UINT8_MAX) && out->exchange.len > 0) {
+        *long_key = str_dup(out->routing_key);
+        out->routing_key = long_key_shorten(out->routing_key, to->names[1]);
+    }
     return out->routing_key.len > UINT8_MAX ? refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                                                     "the subject is too long for a routing key")
+                                                     "the subject is too long for a queue name")
                                             : 0;
+}
+
+/* Frees `key`, and also `message` if the key is refused. */
+static COLD int add_long_key(struct broker_shard *here, struct str key, struct message *message,
+                             struct refusal *refusal)
+{
+    int rc = whole_key_check(here, key, refusal);
+
+    if (rc == 0)
+        whole_key_attach(here, key, message);
+    else
+        message_unref(here->shard, &here->queues.descriptors, message);
+    str_free(key);
+    return rc;
 }
 
 /* Returns what client_publish does. */
@@ -135,17 +160,23 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
     struct amqp10_incoming names;
     struct message message;
     struct amqp10_address to;
+    struct str long_key = {0};
 
-    if (find_names(link, sections, &to, &names, refusal) != 0)
+    if (find_names(link, sections, &to, &names, &long_key, refusal) != 0)
         return ERR_REFUSED;
-    names.block = block;
+    names.block = long_key.data ? NULL : block;
     names.has_v1_reply_to = link->converts_like_plugin;
     names.packs_sections = link->converts_like_plugin && link->conn->settings->packs_sections;
     names.joins_data = !link->converts_like_plugin;
     if (amqp10_message_new(core->broker->shard, &core->broker->queues.descriptors, sections, &names,
-                           &message) != 0)
+                           &message) != 0) {
+        str_free(long_key);
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
                       "the properties and annotations are too large");
+    }
+    if (UNLIKELY(long_key.data != NULL) &&
+        add_long_key(core->broker, long_key, &message, refusal) != 0)
+        return ERR_REFUSED;
     core->is_confirming = !link->in.is_settled;
     return client_publish(&link->conn->client, core, &message, refusal);
 }

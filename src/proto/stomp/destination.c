@@ -4,7 +4,7 @@
 
 #include "base/bug.h"
 #include "base/text.h"
-#include "proto/stomp/codec.h"
+#include "core/long_key.h"
 
 #include <openssl/evp.h>
 
@@ -20,9 +20,9 @@ static const struct {
     {STR("/temp-queue"), STOMP_TO_TEMP_QUEUE, "temp_queue"},
 };
 
-static bool decode_name(struct str text, uint8_t buffer[STOMP_NAME_MAX], struct str *out)
+static bool decode_name(struct str text, uint8_t *buffer, size_t room, struct str *out)
 {
-    struct writer w = writer_of(buffer, STOMP_NAME_MAX);
+    struct writer w = writer_of(buffer, room);
 
     while (text.len > 0 && text.data[0] != '/') {
         bool is_slash = str_starts_with(text, STR("%2F"));
@@ -34,18 +34,29 @@ static bool decode_name(struct str text, uint8_t buffer[STOMP_NAME_MAX], struct 
     return text.len == 0 && !w.failed && str_is_utf8(*out);
 }
 
+static bool decode_key(struct str text, struct stomp_destination *out)
+{
+    if (!decode_name(text, out->decoded_key, sizeof out->decoded_key, &out->key))
+        return false;
+    if (LIKELY(out->key.len <= STOMP_NAME_MAX))
+        return true;
+    out->long_key = out->key;
+    out->key = long_key_shorten(out->long_key, (char *)out->decoded[0]);
+    return out->exchange.len > 0; /* Otherwise it is the name of a queue. */
+}
+
 static bool parse_path(struct str path, struct stomp_destination *out)
 {
     if (out->kind != STOMP_TO_EXCHANGE)
-        return path.len > 0 && decode_name(path, out->decoded[0], &out->key);
-    return decode_name(text_cut(&path, '/'), out->decoded[1], &out->exchange) &&
-           out->exchange.len > 0 && decode_name(path, out->decoded[0], &out->key);
+        return path.len > 0 && decode_key(path, out);
+    return decode_name(text_cut(&path, '/'), out->decoded[1], STOMP_NAME_MAX, &out->exchange) &&
+           out->exchange.len > 0 && decode_key(path, out);
 }
 
 bool stomp_destination_parse(struct str text, struct str topic_exchange,
                              struct stomp_destination *out)
 {
-    out->exchange = STR("");
+    out->exchange = out->long_key = STR("");
     out->kind = STOMP_TO_QUEUE;
     out->type = NULL;
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {

@@ -5,6 +5,7 @@
 
 #include "base/cursor.h"
 #include "broker/state/names.h"
+#include "proto/stomp/codec.h"
 
 /* Of the names of AMQP: exchanges, queues, routing keys, consumer tags, short properties. */
 #define STOMP_NAME_MAX 255U
@@ -25,9 +26,11 @@ struct stomp_destination {
     enum stomp_destination_kind kind;
     struct str exchange; /* "" for queues */
     struct str key;      /* for queues: the name */
+    struct str long_key; /* empty unless `key` is its short form (core/long_key.h) */
     const char *type;    /* these two for error texts; NULL: there is no such type */
     struct str path;
     uint8_t decoded[2][STOMP_NAME_MAX];
+    uint8_t decoded_key[STOMP_HEAD_MAX];
 };
 
 /* False: it is malformed, and only `type` and `path` are filled. */

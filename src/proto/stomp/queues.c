@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/session/whole_key.h"
 #include "proto/stomp/mapping.h"
 
 enum stomp_result stomp_read_destination(struct stomp_conn *conn, const struct stomp_frame *frame,
@@ -12,7 +13,11 @@ enum stomp_result stomp_read_destination(struct stomp_conn *conn, const struct s
 {
     struct str text = stomp_header(frame, STR("destination"));
     bool is_valid = stomp_destination_parse(text, str_from_c(conn->settings->topic_exchange), out);
+    struct refusal refusal;
 
+    if (is_valid && out->long_key.len > 0 &&
+        whole_key_check(conn->client.broker, out->long_key, &refusal) != 0)
+        return stomp_reject(conn, "Invalid destination", "%s\n", refusal.text);
     if (is_valid && out->kind != STOMP_TO_TEMP_QUEUE)
         return FRAME_DONE;
     if (is_valid)
@@ -178,7 +183,9 @@ enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stom
     if (conn->progress.stage < STAGE_DECLARED)
         return declare_for_subscription(conn, frame, destination);
     request.operation = stomp_operation(conn, STAGE_BOUND);
+    request.arguments = whole_key_table(destination->long_key);
     bind_start(conn->client.broker, &request);
+    str_free(request.arguments);
     return FRAME_AGAIN;
 }
 

@@ -3,6 +3,7 @@
 #include "proto/stomp/conn.h"
 
 #include "base/err.h"
+#include "broker/session/whole_key.h"
 #include "core/image.h"
 #include "proto/stomp/mapping.h"
 
@@ -32,6 +33,8 @@ static enum stomp_result make_message(struct stomp_conn *conn, const struct stom
     BUG_ON(w.failed, "the properties of %u headers have no room", frame->header_count);
     draft.properties = str_of(properties, writer_len(&w));
     *out = image_new(broker->shard, &broker->queues.descriptors, &draft);
+    if (UNLIKELY(destination->long_key.len > 0))
+        whole_key_attach(broker, destination->long_key, out);
     return FRAME_DONE;
 }
 

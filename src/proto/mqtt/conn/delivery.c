@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/state/drops.h"
+#include "proto/mqtt/codec/long_topic.h"
 #include "proto/mqtt/conn/conn.h"
 
 /* Enough for the properties of most messages, which then need no allocation. */
@@ -166,7 +167,8 @@ static void put_properties(const struct mqtt_conn *conn, const struct mqtt_deliv
     uint64_t now_ms = conn->client.broker->shard->now_ms;
     uint64_t expires_ms = delivery->message->expires_ms;
 
-    if ((delivery->props.flags & ~CONTENT_HAS_DELIVERY_MODE) || delivery->props.hidden.len > 0)
+    if ((delivery->props.flags & ~CONTENT_HAS_DELIVERY_MODE) ||
+        content_has_private_parts(&delivery->props))
         mqtt_map_from_amqp(&delivery->props, conn->shard->settings->exchange, w);
     if ((delivery->props.flags & CONTENT_HAS_EXPIRATION) && expires_ms != 0)
         mqtt_property_put_number(w, MQTT_MESSAGE_EXPIRY,
@@ -215,10 +217,8 @@ static bool write_with_properties(struct mqtt_conn *conn, const struct mqtt_deli
     return is_sent;
 }
 
-HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delivery)
+static inline bool write_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
 {
-    if (!delivery->is_wanted)
-        return false;
     if (UNLIKELY(delivery->publish.message.topic.len == 0) &&
         message_routing_key(delivery->message).len > 0) {
         drops_note(conn->client.broker->node, DROP_MQTT_INVALID_TOPIC, conn->channel.vhost->name,
@@ -228,4 +228,27 @@ HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delive
     if (conn->version == MQTT_5)
         return write_with_properties(conn, delivery);
     return write_packet(conn, &delivery->publish, delivery->message);
+}
+
+/* A long key from another protocol comes without a topic, and the delivery has no room for one. */
+static COLD bool write_with_whole_topic(struct mqtt_conn *conn,
+                                        const struct mqtt_delivery *delivery)
+{
+    struct str topic = mqtt_new_topic(whole_key(delivery), conn->shard->settings->sparkplug);
+    struct mqtt_delivery whole = *delivery;
+    bool is_sent;
+
+    whole.publish.message.topic = topic.len <= UINT16_MAX && mqtt_is_text(topic) ? topic : STR("");
+    is_sent = write_delivery(conn, &whole);
+    str_free(topic);
+    return is_sent;
+}
+
+HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delivery)
+{
+    if (!delivery->is_wanted)
+        return false;
+    if (UNLIKELY(delivery->props.hidden.len > UINT8_MAX) && delivery->marks.topic.len == 0)
+        return write_with_whole_topic(conn, delivery);
+    return write_delivery(conn, delivery);
 }
