@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Routing and binding keys above 255 bytes, which only MQTT can express. */
+/* Routing and binding keys above 255 bytes, which AMQP 0-9-1 cannot express. */
 #ifndef TOKKI_CORE_LONG_KEY_H
 #define TOKKI_CORE_LONG_KEY_H
 
