@@ -78,4 +78,32 @@ def each_party_is_killed_at_a_random_request():
             assert streams.read(new, "log", "first", count) == streams.read(old, "log", "first", count)
 
 
+@check
+def a_forced_promotion_takes_the_place_when_the_store_returns():
+    place = store.place()
+    with Site() as old, Standby(place, place=place, keep=1) as new, Standby(place, "t") as late:
+        old.declare("q")
+        moment = time.time()
+        back_up(old, place)
+        for standby in new, late:
+            standby.await_newer(moment)
+        with store.proxy.faulty(lambda _: s3.error(403, "AccessDenied")):
+            for standby in new, late:
+                standby.ctl("promote", "--force")
+            new.kill()
+        followed = set(store.objects(place, "part-"))
+        old.publish("q", b"missed")
+        back_up(old, place)
+        missed = set(store.objects(place, "part-")) - followed
+        new.start()
+        new.await_log("now taken from the old site")
+        for other in old, late:
+            assert new.name in other.ctl("backup", place, code=69)
+        for _ in range(2):
+            back_up(new, place)
+        kept = set(store.objects(place, "part-"))
+        assert missed < kept and len(kept) == 2, kept
+        eq((counts(place), new.schedule()["error"]), ({"q": 0}, ""))
+
+
 main()

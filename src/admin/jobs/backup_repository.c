@@ -6,6 +6,7 @@
 #include "backup/owner.h"
 #include "backup/repository/ownership.h"
 #include "backup/repository/prune.h"
+#include "backup/standby/standby.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -77,8 +78,10 @@ int backup_into_repository(struct node *node, struct backup_order *order,
     if (rc == 0)
         rc = find_owner(node, order, &claim.owner, failure);
     if (rc == 0)
+        rc = standby_complete_promotion(order->data_dir, &claim, failure);
+    if (rc == 0)
         rc = claim_begin_backup(&claim, failure);
-    order->number = claim.index.number;
+    order->number = rc == 0 ? claim.index.number : 0;
     if (rc == 0)
         rc = write_parts(context, order, parts, failure);
     if (rc == 0)

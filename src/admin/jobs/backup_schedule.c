@@ -8,6 +8,7 @@
 #include "backup/owner.h"
 #include "backup/repository/ownership.h"
 #include "backup/repository/status.h"
+#include "backup/standby/standby.h"
 #include "base/chore.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -28,6 +29,7 @@ struct backup_schedule {
     const struct program_access *program;
     struct backups *backups;
     struct node *node;
+    const char *data_dir;
     struct chore chore;
     _Atomic bool must_stop;
 
@@ -74,9 +76,14 @@ static void read_index(struct backup_schedule *schedule)
     struct repository repository = {.place = settings->place,
                                     .settings = settings,
                                     .patience = patience_unless(&schedule->must_stop)};
+    struct claim claim = {.repository = &repository,
+                          .owner = owner_find(schedule->node),
+                          .node_name = schedule->program->node_name.data};
     struct backup_index index = {0};
     int rc = repository_open(&repository, &schedule->of_index);
 
+    if (rc == 0)
+        rc = standby_complete_promotion(schedule->data_dir, &claim, &schedule->of_index);
     if (rc == 0)
         rc = index_read(&repository, &index, &schedule->of_index);
     if (rc == 0 && ownership_check(&index, owner_find(schedule->node), settings->place,
@@ -84,6 +91,7 @@ static void read_index(struct backup_schedule *schedule)
         schedule->facts.is_refused = true;
     else if (rc == 0 || rc == -ENOENT)
         note_index(schedule, &index);
+    index_fini(&claim.index);
     index_fini(&index);
     repository_close(&repository);
     schedule->facts.error =
@@ -168,7 +176,8 @@ static void free_schedule(struct backup_schedule *schedule)
 }
 
 struct backup_schedule *backup_schedule_start(const struct program_access *program,
-                                              struct backups *backups, struct node *node)
+                                              struct backups *backups, struct node *node,
+                                              const char *data_dir)
 {
     struct backup_facts facts = backup_status_get(program->backup_status);
     struct backup_schedule *schedule;
@@ -189,6 +198,7 @@ struct backup_schedule *backup_schedule_start(const struct program_access *progr
         .program = program,
         .backups = backups,
         .node = node,
+        .data_dir = data_dir,
         .kept = json_array(),
         .facts = facts,
         .chore = {.name = "backup-schedule", .run = tick, .context = schedule}};

@@ -10,7 +10,8 @@ struct backup_schedule;
 
 /* Returns NULL if this node has no schedule. All arguments are borrowed. */
 struct backup_schedule *backup_schedule_start(const struct program_access *program,
-                                              struct backups *backups, struct node *node);
+                                              struct backups *backups, struct node *node,
+                                              const char *data_dir);
 /* A backup that runs goes on. NULL is fine. */
 void backup_schedule_stop(struct backup_schedule *schedule);
 

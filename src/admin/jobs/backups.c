@@ -91,7 +91,8 @@ void backups_open(struct backups *backups, struct node *node)
 {
     pthread_mutex_lock(&backups->mutex);
     backups->is_closed = false;
-    backups->schedule = backup_schedule_start(backups->program, backups, node);
+    backups->schedule =
+        backup_schedule_start(backups->program, backups, node, backups->data_dir.data);
     pthread_mutex_unlock(&backups->mutex);
 }
 

@@ -27,10 +27,10 @@ void index_add(struct backup_index *index, const struct kept_backup *backup)
     json_incref(backup->parts);
 }
 
-void index_drop_oldest(struct backup_index *index)
+void index_drop(struct backup_index *index, size_t at)
 {
-    json_decref(index->kept[0].parts);
-    memmove(index->kept, index->kept + 1, --index->count * sizeof *index->kept);
+    json_decref(index->kept[at].parts);
+    memmove(index->kept + at, index->kept + at + 1, (--index->count - at) * sizeof *index->kept);
 }
 
 void index_fini(struct backup_index *index)
@@ -60,6 +60,9 @@ struct str index_format(const struct backup_index *index)
                               json_pack("{s:I, s:I, s:I, s:O}", "number", (json_int_t)kept->number,
                                         "time_ms", (json_int_t)kept->time_ms, "bytes",
                                         (json_int_t)kept->bytes, "parts", kept->parts));
+        if (kept->spared_until_ms != 0)
+            json_object_set_new(json_array_get(backups, i), "spared_until_ms",
+                                json_integer((json_int_t)kept->spared_until_ms));
     }
     text = json_dumps(all, JSON_COMPACT);
     BUG_ON(!text, "an index that is no JSON");
@@ -85,6 +88,8 @@ static bool read_backup(const json_t *json, struct backup_index *out)
         !read_number(json, "bytes", &backup.bytes) || json_object_size(backup.parts) == 0 ||
         backup.number <= (previous ? previous->number : 0) || backup.number > out->number)
         return false;
+    if (!read_number(json, "spared_until_ms", &backup.spared_until_ms))
+        backup.spared_until_ms = 0;
     index_add(out, &backup);
     return true;
 }

@@ -11,6 +11,8 @@ struct kept_backup {
     uint64_t time_ms; /* The backup holds what was confirmed before this time. */
     uint64_t bytes;   /* before compression, and with what it shares */
     json_t *parts;    /* the tags of its manifests, by the names of their nodes */
+                      /* Until then it is kept beside those that the settings keep; or 0. */
+    uint64_t spared_until_ms;
 };
 
 /* Freed by: index_fini, also after an error. */
@@ -39,7 +41,7 @@ static inline struct object_id kept_manifest(const struct kept_backup *kept, con
 const struct kept_backup *index_find(const struct backup_index *index, uint64_t number);
 /* It takes a reference of its own to the parts. */
 void index_add(struct backup_index *index, const struct kept_backup *backup);
-void index_drop_oldest(struct backup_index *index);
+void index_drop(struct backup_index *index, size_t at);
 void index_fini(struct backup_index *index);
 
 /* The result is the caller's (str_free). */

@@ -4,16 +4,21 @@
 
 #include "backup/directory.h"
 #include "backup/owner.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 
 #include <errno.h>
 #include <stdio.h>
 
+#define SPARED_MS (7ULL * 24 * 3600 * 1000)
+
 struct change {
     const struct claim *claim;
     const struct kept_backup *backup;
     bool is_forced;
+    uint64_t followed_id;
+    uint64_t followed_number;
 };
 
 /* A place without a backup has nothing to protect. */
@@ -115,11 +120,21 @@ int claim_begin_backup(struct claim *claim, struct backup_failure *failure)
 /* ---- a backup is committed ---- */
 
 /* The newest backup is never too old, since ages count from it. */
-static bool keeps_oldest(const struct backup_index *index, const struct backup_settings *settings)
+static void drop_old_backups(struct backup_index *index, const struct backup_settings *settings)
 {
-    return index->count <= settings->keep &&
-           (settings->max_age_s == 0 ||
-            index->kept[0].time_ms + settings->max_age_s * 1000ULL >= index_newest(index)->time_ms);
+    uint64_t now_ms = index_newest(index)->time_ms;
+    size_t count = 1;
+
+    for (size_t i = index->count - 1; i-- > 0;) {
+        const struct kept_backup *kept = &index->kept[i];
+
+        if (kept->spared_until_ms > now_ms)
+            continue;
+        count++;
+        if (count > settings->keep ||
+            (settings->max_age_s != 0 && kept->time_ms + settings->max_age_s * 1000ULL < now_ms))
+            index_drop(index, i);
+    }
 }
 
 static int commit(void *context, struct backup_index *index, struct backup_failure *failure)
@@ -136,8 +151,7 @@ static int commit(void *context, struct backup_index *index, struct backup_failu
                            repository->place);
     if (!index_find(index, change->backup->number))
         index_add(index, change->backup);
-    while (index->count > 1 && !keeps_oldest(index, repository->settings))
-        index_drop_oldest(index);
+    drop_old_backups(index, repository->settings);
     return 0;
 }
 
@@ -166,13 +180,40 @@ static int take_over(void *context, struct backup_index *index, struct backup_fa
         return backup_fail(failure, ERR_IN_USE,
                            "another standby, %s, has been promoted since the last backup",
                            index->owner_node);
+    for (size_t i = 0; i < index->count && change->is_forced; i++)
+        if (index->kept[i].number > change->followed_number)
+            index->kept[i].spared_until_ms = clock_wall_ms() + SPARED_MS;
     index->promoted_number = index->number;
     sign(index, change->claim);
     return check_conditional_writes(repository, failure);
 }
 
-int claim_take_over(struct claim *claim, bool is_forced, struct backup_failure *failure)
+int claim_take_over(struct claim *claim, uint64_t number, bool is_forced,
+                    struct backup_failure *failure)
 {
-    return apply(claim, take_over, (struct change){.claim = claim, .is_forced = is_forced},
-                 failure);
+    const struct change change = {
+        .claim = claim, .is_forced = is_forced, .followed_number = number};
+
+    return apply(claim, take_over, change, failure);
+}
+
+/* Only a promotion changes the owner of a place with backups, and it leaves its number in the index. */
+static int take_over_late(void *context, struct backup_index *index, struct backup_failure *failure)
+{
+    const struct change *change = context;
+
+    if (index->id != change->followed_id || index->number < change->followed_number ||
+        index->promoted_number >= change->followed_number)
+        return backup_fail(failure, ERR_REFUSED, "'%s' does not belong to the old site",
+                           change->claim->repository->place);
+    return take_over(context, index, failure);
+}
+
+int claim_take_over_late(struct claim *claim, uint64_t id, uint64_t number,
+                         struct backup_failure *failure)
+{
+    const struct change change = {
+        .claim = claim, .is_forced = true, .followed_id = id, .followed_number = number};
+
+    return apply(claim, take_over_late, change, failure);
 }

@@ -24,7 +24,13 @@ MUST_CHECK int claim_begin_backup(struct claim *claim, struct backup_failure *fa
 MUST_CHECK int claim_commit_backup(struct claim *claim, const struct kept_backup *backup,
                                    struct backup_failure *failure);
 
-/* Makes claim->owner the owner. Unless `is_forced`, that is refused while another promoted standby has made no backup yet. */
-MUST_CHECK int claim_take_over(struct claim *claim, bool is_forced, struct backup_failure *failure);
+/* Makes claim->owner the owner. Unless `is_forced`, that is refused while another promoted standby has made no backup yet.
+ * The standby has backup `number`. With force it may never get the later ones, so they are spared for a week. */
+MUST_CHECK int claim_take_over(struct claim *claim, uint64_t number, bool is_forced,
+                               struct backup_failure *failure);
+/* The same for a standby that was promoted without the store. ERR_REFUSED: the index does not have this `id`, or no
+ * longer belongs to the site that made backup `number`. */
+MUST_CHECK int claim_take_over_late(struct claim *claim, uint64_t id, uint64_t number,
+                                    struct backup_failure *failure);
 
 #endif

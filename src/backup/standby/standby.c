@@ -2,6 +2,7 @@
 /* Either the standby's thread or a promotion works on the data directory, never both. */
 #include "backup/standby/standby.h"
 
+#include "backup/directory.h"
 #include "backup/repository/ownership.h"
 #include "backup/standby/merge.h"
 #include "base/chore.h"
@@ -154,7 +155,7 @@ static int take_over(struct standby *standby, bool is_forced, struct backup_fail
     int rc = read_index(standby, &claim.index, failure);
 
     if (rc == 0)
-        rc = claim_take_over(&claim, is_forced, failure);
+        rc = claim_take_over(&claim, standby->marker.number, is_forced, failure);
     if (rc != 0)
         (void)backup_fail_within(
             failure, rc, "the place was not taken over, so the old site may still write to it");
@@ -213,6 +214,25 @@ int standby_promote(struct standby *standby, enum promotion kind, struct patienc
              kind == PROMOTION_DRILL, (unsigned long long)marker.number,
              (unsigned long long)backup_age_s(&standby->facts));
     return 0;
+}
+
+int standby_complete_promotion(const char *data_dir, struct claim *claim,
+                               struct backup_failure *failure)
+{
+    struct standby_marker marker = {0};
+    int rc;
+
+    if (!directory_has(data_dir, STANDBY_FILE))
+        return 0;
+    rc = standby_marker_read(data_dir, &marker, failure);
+    if (rc != 0 || marker.stage != STANDBY_IS_PROMOTED || marker.owner != claim->owner)
+        return rc;
+    rc = claim_take_over_late(claim, marker.repository, marker.number, failure);
+    if (rc == 0)
+        log_warn("the place of the backups is now taken from the old site; any backups that this "
+                 "site never had are kept for a week",
+                 "path='%s'", claim->repository->place);
+    return rc == ERR_REFUSED ? 0 : rc;
 }
 
 /* ---- life ---- */

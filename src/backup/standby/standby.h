@@ -41,4 +41,11 @@ MUST_CHECK int standby_promote(struct standby *standby, enum promotion kind,
                                struct patience patience, struct lines *warnings,
                                struct backup_failure *failure);
 
+struct claim;
+
+/* Takes the place over if the broker on `data_dir` was promoted without it, and the old site still owns it. Otherwise
+ * it does nothing, which is no error. Thread: any. */
+MUST_CHECK int standby_complete_promotion(const char *data_dir, struct claim *claim,
+                                          struct backup_failure *failure);
+
 #endif
