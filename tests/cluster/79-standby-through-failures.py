@@ -2,6 +2,7 @@
 # Backups and their standby lose nothing through an upgrade, changes of leaders, and the loss of a node.
 # timeout: 300
 import os
+import signal
 import time
 
 import s3
@@ -112,6 +113,23 @@ def backups_to_s3_begin_when_the_last_node_is_upgraded():
     old.start()
     until(lambda: backs_up(new, place), "a backup to S3", 60)
     eq(counts(place), {old.name: 1, new.name: 1})
+
+
+@check
+def a_backup_does_not_wait_for_a_frozen_node():
+    with Site("d") as first, Site("e") as second, Site("f") as frozen:
+        for node in second, frozen:
+            node.join(first)
+        first.declare("q", QUORUM)
+        until(lambda: in_sync(first, "q") == "def", "the replicas", 60)
+        until(lambda: backs_up(first, store.place()), "a backup", 60)
+        frozen.process.send_signal(signal.SIGSTOP)
+        try:
+            first.api.send("POST", "/backup", {"path": store.place()})
+            backup = until(lambda: (last := first.api.get("/backup"))["state"] == "done" and last, "the backup", 60)
+            assert backup["ended_at"] - backup["started_at"] < 30, "a request has run into its timeout"
+        finally:
+            frozen.process.send_signal(signal.SIGCONT)
 
 
 main()

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/state/peers.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -80,10 +81,40 @@ json_t *backup_cluster_id(const struct node *node)
     return json_sprintf("%016llx", (unsigned long long)atomic_load(&node->peers.history));
 }
 
+static void pause_briefly(void)
+{
+    (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+}
+
+/* Returns an array of answers, which the caller owns. A silent node is awaited only while its link is up. */
+static json_t *ask_who_runs(const struct program_access *program, const struct node *node)
+{
+    uint64_t until_ms = clock_mono_ms() + LAST_PATIENCE_MS;
+
+    for (;;) {
+        json_t *by_name = program->read_from(program->program, NULL, BACKUP_PART_PATH);
+        json_t *answers = json_array();
+        uint32_t running = 1;
+        const char *name;
+        json_t *answer;
+
+        json_object_foreach(by_name, name, answer)
+        {
+            json_array_append(answers, answer);
+            running += peer_named_is_heard(node, str_from_c(name));
+        }
+        json_decref(by_name);
+        if (running >= peers_count_running(node) || clock_mono_ms() >= until_ms)
+            return answers;
+        json_decref(answers);
+        pause_briefly();
+    }
+}
+
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
                              bool is_for_repository, struct backup_failure *failure)
 {
-    json_t *answers = program->send_on(program->program, NULL, "GET", BACKUP_PART_PATH, NULL);
+    json_t *answers = ask_who_runs(program, node);
     json_t *nodes = json_pack("[o]", json_of_text(program->node_name));
     json_t *id = backup_cluster_id(node);
 
@@ -189,11 +220,6 @@ static int look_at(struct coordinator *self, const char *node, bool is_before_pi
         json_array_append(self->claims, part);
     json_decref(part);
     return rc;
-}
-
-static void pause_briefly(void)
-{
-    (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
 }
 
 static int await_part(struct coordinator *self, const char *node, bool is_before_pin)
