@@ -7,6 +7,9 @@
 #include "backup/copy.h"
 #include "backup/damage.h"
 
+/* The tool asks again while a node refuses a backup with this reason. */
+#define BACKUP_BEHIND_SCHEDULED "A scheduled backup is still running"
+
 struct backup_part {
     const struct backup_directory *directory;
     const struct manifest *manifest;

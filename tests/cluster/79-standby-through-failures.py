@@ -7,7 +7,7 @@ import time
 
 import s3
 import streams
-from backups import backs_up, counts
+from backups import backs_up, begin, counts, finish
 from cluster import Node
 from harness import check, eq, main, skip, until
 from replicated import QUORUM, bodies, empty, fill, in_sync, numbers, send, shows, tool
@@ -130,6 +130,24 @@ def a_backup_does_not_wait_for_a_frozen_node():
             assert backup["ended_at"] - backup["started_at"] < 30, "a request has run into its timeout"
         finally:
             frozen.process.send_signal(signal.SIGCONT)
+
+
+@check
+def a_backup_waits_for_a_scheduled_one_on_any_node():
+    place = store.place()
+    with Site("g", place=place, interval=1) as first:
+        first.await_backup()
+        with Site("h", place=place, interval=1) as second:
+            second.join(first)
+            first.declare("q")
+            for count, node in enumerate((first, second), 1):
+                with store.proxy.holding("PUT", "part-") as is_held:
+                    until(is_held, "a scheduled backup", 60)
+                    node.publish("q", b"late")
+                    waiting = begin(node.data, "backup", place)
+                    assert any("Waiting for a scheduled" in line for line in waiting.stdout)
+                finish(waiting)
+                eq(counts(place), {"q": count})
 
 
 main()

@@ -146,6 +146,22 @@ json_t *backup_cluster_nodes(const struct program_access *program, const struct 
     return nodes;
 }
 
+bool backup_cluster_has_flag(const struct program_access *program, const char *path,
+                             const char *flag)
+{
+    json_t *answers = program->read_from(program->program, NULL, path);
+    bool has_flag = false;
+    const char *name;
+    json_t *answer;
+
+    json_object_foreach(answers, name, answer)
+    {
+        has_flag |= json_is_true(json_object_get(json_object_get(answer, "body"), flag));
+    }
+    json_decref(answers);
+    return has_flag;
+}
+
 static bool is_of(const json_t *part, const json_t *whole)
 {
     return part && json_equal(json_object_get(part, "id"), json_object_get(whole, "id"));

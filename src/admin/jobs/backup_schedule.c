@@ -22,8 +22,6 @@
 #define TICK_PAUSE_MS 200U
 /* With a longer interval, the index is still read and a failed backup repeated so often. */
 #define PERIOD_MAX_MS 60000U
-/* The tool that has started a backup needs a moment to read its result. */
-#define RESULT_KEPT_S 2U
 
 struct backup_schedule {
     const struct program_access *program;
@@ -109,7 +107,7 @@ static bool follow_last_backup(struct backup_schedule *schedule)
     json_t *id = json_object_get(last, "id");
     bool has_ended = strcmp(json_string_in(last, "state"), "running") != 0;
     bool is_awaited = !json_object_get(last, "scheduled") &&
-                      clock_wall_s() - json_count(last, "ended_at") < RESULT_KEPT_S;
+                      clock_wall_s() - json_count(last, "ended_at") < BACKUP_RESULT_KEPT_S;
 
     if (has_ended && !json_equal(id, schedule->last_id) &&
         strcmp(json_string_in(last, "path"), schedule->program->backup->place) == 0) {
@@ -139,16 +137,26 @@ static bool is_due(const struct backup_schedule *schedule)
                schedule->program->backup->interval_s * 1000ULL;
 }
 
+/* A backup that began now would keep the operator's from being committed. */
+static bool must_give_way(const struct backup_schedule *schedule)
+{
+    return schedule->node->agreed &&
+           backup_cluster_has_flag(schedule->program, BACKUP_PART_PATH, "serves_operator");
+}
+
 static void start_backup(struct backup_schedule *schedule)
 {
     json_t *order = json_pack("{s:o, s:i, s:b, s:b}", "path",
                               json_of_text(str_from_c(schedule->program->backup->place)), "rate", 0,
                               "verify", false, "scheduled", true);
+    json_t *started =
+        backups_start(schedule->backups, schedule->node,
+                      schedule->node->agreed ? BACKUP_OF_CLUSTER : BACKUP_OF_NODE, order);
 
-    json_decref(backups_start(schedule->backups, schedule->node,
-                              schedule->node->agreed ? BACKUP_OF_CLUSTER : BACKUP_OF_NODE, order));
+    if (started)
+        schedule->next_try_ms = clock_mono_ms() + period_ms(schedule);
+    json_decref(started);
     json_decref(order);
-    schedule->next_try_ms = clock_mono_ms() + period_ms(schedule);
 }
 
 static uint32_t tick(void *context)
@@ -160,7 +168,7 @@ static uint32_t tick(void *context)
         read_index(schedule);
     /* Reading may have taken long. If a backup has ended meanwhile, the index is read again first. */
     if (is_due(schedule) && follow_last_backup(schedule) && schedule->next_look_ms != 0 &&
-        coordinates(schedule->node) && !schedule->must_stop)
+        coordinates(schedule->node) && !must_give_way(schedule) && !schedule->must_stop)
         start_backup(schedule);
     return TICK_PAUSE_MS;
 }

@@ -18,6 +18,8 @@
 
 /* A part waits so long for the checkpoints of the other nodes, which give up sooner. */
 #define READY_NS 90000000000ULL
+/* A tool that waits for a scheduled backup asks again sooner. */
+#define SCHEDULE_HELD_MS 5000U
 
 /* Of a part whose order says that it waits. */
 enum part_step { PART_PREPARES, PART_IS_READY, PART_MAY_PIN, PART_HAS_PINNED, PART_HAS_RESUMED };
@@ -32,6 +34,7 @@ struct backups {
     /* Under the mutex. */
     enum part_step step;
     struct backup_schedule *schedule; /* or NULL */
+    uint64_t schedule_held_until_ms;
 
     /* Under the mutex. While a backup runs, only its thread changes them. */
     bool is_closed;
@@ -393,7 +396,9 @@ json_t *backups_start(struct backups *backups, struct node *node, enum backup_sc
     json_t *description = NULL;
 
     pthread_mutex_lock(&backups->mutex);
-    if (!backups->is_closed && !backups->is_running) {
+    if (!backups->is_closed && !backups->is_running &&
+        (!json_object_get(order, "scheduled") ||
+         clock_mono_ms() >= backups->schedule_held_until_ms)) {
         begin(backups, node, scope, order);
         description = describe(backups);
     }
@@ -426,10 +431,22 @@ json_t *backups_describe_part(struct backups *backups, bool with_claims)
     description = describe(backups);
     if (backups->is_running && backups->step == PART_IS_READY)
         json_object_set_new(description, "is_ready", json_true());
+    if (json_object_get(backups->order, "scheduled"))
+        json_object_set_new(description, "runs_scheduled", json_boolean(backups->is_running));
+    else if (backups->scope != BACKUP_OF_PART &&
+             (backups->is_running || clock_wall_s() - backups->ended_s < BACKUP_RESULT_KEPT_S))
+        json_object_set_new(description, "serves_operator", json_true());
     if (with_claims && backups->claims)
         json_object_update_new(description, json_deep_copy(backups->claims));
     pthread_mutex_unlock(&backups->mutex);
     return description;
+}
+
+void backups_hold_schedule(struct backups *backups)
+{
+    pthread_mutex_lock(&backups->mutex);
+    backups->schedule_held_until_ms = clock_mono_ms() + SCHEDULE_HELD_MS;
+    pthread_mutex_unlock(&backups->mutex);
 }
 
 void backups_stop(struct backups *backups, const char *id)

@@ -8,6 +8,8 @@
 
 /* So long may confirms wait for the pins of the other nodes. */
 #define BACKUP_PAUSE_MS 2000U
+/* The tool that has started a backup needs a moment to read its result. */
+#define BACKUP_RESULT_KEPT_S 2U
 #define BACKUP_PART_PATH "/api/backup/part"
 
 /* Owner: the server. Thread: any. Freed by: backups_free. */
@@ -28,18 +30,22 @@ enum backup_scope {
 
 /* `order` is an object with `path` and `rate`, and for a part with the `id` and the `nodes` of the whole, and `waits`
  * if it pins only at backups_pin. Its values were checked.
- * Returns what backups_describe would, the caller's; NULL: one runs already, or the node stops. */
+ * Returns what backups_describe would, the caller's; NULL: one runs already, the schedule is held, or the node stops. */
 json_t *backups_start(struct backups *backups, struct node *node, enum backup_scope scope,
                       const json_t *order);
 /* The running or last backup, with the figures of all nodes that it has asked, and the `schedule`; the caller's. */
 json_t *backups_describe(struct backups *backups);
 /* The same for another node: with only this node's figures, and with `is_ready` while a part waits for backups_pin.
+ * It has `runs_scheduled` while this node leads a scheduled backup, and `serves_operator` while it leads another
+ * one, or keeps its result for the tool.
  * `with_claims`: and with the members of leaders_claims, if it is a finished part. */
 json_t *backups_describe_part(struct backups *backups, bool with_claims);
 /* The part `id` pins its state, and the log pauses. False: it was not ready, or has failed. */
 MUST_CHECK bool backups_pin(struct backups *backups, const char *id);
 /* Ends that pause. False: it had run out before. */
 MUST_CHECK bool backups_resume(struct backups *backups, struct node *node, const char *id);
+/* An operator wants a backup, so no scheduled one begins here in the next seconds. */
+void backups_hold_schedule(struct backups *backups);
 /* It ends soon. `id` NULL: whichever runs. */
 void backups_stop(struct backups *backups, const char *id);
 
@@ -63,6 +69,9 @@ MUST_CHECK int backup_cluster_take(const struct program_access *program, struct 
                                    const struct backup_order *order,
                                    struct backup_progress *progress, json_t *older, json_t *claims,
                                    struct backup_failure *failure);
+/* Returns whether another node answers a GET of `path` with this flag set. */
+bool backup_cluster_has_flag(const struct program_access *program, const char *path,
+                             const char *flag);
 /* Whether the part `id` belongs to any try of the backup that its coordinator describes. */
 bool backup_cluster_is_try_of(const char *id, const json_t *description);
 /* Adds the figures of the other `nodes` to a description. */

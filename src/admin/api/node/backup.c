@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/jobs/backups.h"
 #include "admin/request/message_json.h"
+#include "backup/backup.h"
 #include "backup/objects/object_store.h"
 #include "backup/reading.h"
 #include "backup/repository/status.h"
@@ -59,6 +60,23 @@ static void start(struct request *request, enum backup_scope scope, json_t *orde
     json_decref(order);
 }
 
+/* Each node holds its schedule before it answers, so no scheduled backup begins between this check and the start. */
+static bool is_behind_scheduled(const struct request *request)
+{
+    json_t *own;
+    bool runs_here;
+
+    if (!request->program->backup->place)
+        return false;
+    backups_hold_schedule(request->backups);
+    own = backups_describe_part(request->backups, false);
+    runs_here = json_is_true(json_object_get(own, "runs_scheduled"));
+    json_decref(own);
+    return runs_here || (request->node->agreed &&
+                         backup_cluster_has_flag(request->program, BACKUP_PART_PATH "?hold=true",
+                                                 "runs_scheduled"));
+}
+
 static void start_backup(struct request *request)
 {
     const json_t *local = json_object_get(request->body, "local");
@@ -73,6 +91,11 @@ static void start_backup(struct request *request)
         return;
     }
     order = read_order(request);
+    if (order && is_behind_scheduled(request)) {
+        request_refuse(request, REQUEST_UNAVAILABLE, BACKUP_BEHIND_SCHEDULED);
+        json_decref(order);
+        return;
+    }
     if (order)
         start(request,
               request->node->agreed && !json_is_true(local) ? BACKUP_OF_CLUSTER : BACKUP_OF_NODE,
@@ -124,9 +147,11 @@ static void start_part(struct request *request)
 
 static void get_part(struct request *request)
 {
-    json_t *description =
-        backups_describe_part(request->backups, request_has_flag(request, "left-out"));
+    json_t *description;
 
+    if (request_has_flag(request, "hold"))
+        backups_hold_schedule(request->backups);
+    description = backups_describe_part(request->backups, request_has_flag(request, "left-out"));
     json_object_set_new(description, "cluster", backup_cluster_id(request->node));
     json_object_set_new(description, "has_repositories", json_true());
     request_answer(request, description);

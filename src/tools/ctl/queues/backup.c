@@ -28,6 +28,7 @@
 #include <unistd.h>
 
 #define LOOK_NS 100000000
+#define ASK_AGAIN_NS 900000000
 #define PROGRESS_MS 2000U
 #define MB 1e6
 #define DEFINITIONS_BYTES_MAX (1U << 30)
@@ -191,6 +192,30 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
     return EXIT_DATA;
 }
 
+/* Starts the backup as soon as no scheduled one runs. One of `signals` ends the wait. Returns the exit code. */
+static int start_in_turn(const struct invocation *invocation, const struct command *command,
+                         const json_t *order, const sigset_t *signals, json_t **backup)
+{
+    struct answer answer = {0};
+    int code = EXIT_SUCCESS;
+
+    for (bool is_first = true;; is_first = false) {
+        client_request(invocation, command->method, command->path, order, false, &answer);
+        if (strcmp(json_string_in(answer.body, "reason"), BACKUP_BEHIND_SCHEDULED) != 0)
+            break;
+        if (is_first)
+            print_remark(invocation, "Waiting for a scheduled backup to end ...");
+        (void)fflush(stdout);
+        if (sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = ASK_AGAIN_NS}) > 0)
+            break;
+        json_decref(answer.body);
+    }
+    if (answer.status != 200 || answer.error[0])
+        code = refuse_answer(invocation, command, &answer);
+    *backup = answer.body;
+    return code;
+}
+
 int run_backup(struct invocation *invocation, const struct command *command)
 {
     char address[FAR_ADDRESS_MAX];
@@ -207,7 +232,7 @@ int run_backup(struct invocation *invocation, const struct command *command)
     if (code == EXIT_SUCCESS && is_here && !place_is_s3(json_string_in(order, "path")))
         make_directory_for_broker(invocation, json_string_in(order, "path"));
     if (code == EXIT_SUCCESS)
-        code = ask_path(invocation, command, command->method, command->path, order, &backup);
+        code = start_in_turn(invocation, command, order, &signals, &backup);
     if (code == EXIT_SUCCESS) {
         backup = follow(invocation, backup, &signals);
         code = tell_end(invocation, backup);
