@@ -107,6 +107,18 @@ def damage_is_named_and_skipped_only_on_order():
 
 
 @check
+def a_lost_file_casts_no_doubt_on_users():
+    with Node(OPTIONS) as node:
+        stored(node)
+        node.halt()
+        files(node.broker)[1].unlink()
+        node.broker.options = [*OPTIONS, "--recover"]
+        node.up()
+        report = Path(node.broker.data, "recover-report.txt").read_text()
+        assert "5 messages are lost" in report and "deleted users" not in report, report
+
+
+@check
 def damage_in_the_log_needs_recover():
     with Node(OPTIONS) as node:
         ch = node.channel()

@@ -452,6 +452,7 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
 {
     struct recover recover = {.node = node, .error = error, .check = check};
     uint64_t began = clock_mono_ms();
+    bool lacks_records;
     int rc;
 
     recovery_init(&recover.recovery);
@@ -459,6 +460,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
     recover.recovery.adopts = !node->agreed; /* else the cluster knows the queue */
     recovery_salvage_from(&recover.recovery, node->log);
     rc = replay(&recover);
+    /* What is dropped later, such as a file of a stream, holds no definitions. */
+    lacks_records = log_has_dropped(node->log);
     if (rc == 0 && has_gone_back(check, &recover.recovery.applied)) {
         catalog_emit(recover.recovery.catalog, check_kept, &recover);
         rc = recover.rc;
@@ -473,7 +476,7 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
             rc = undo_restore(node, &recover.recovery, error);
         memories_restore(node, &recover.recovery);
     }
-    if (rc == 0 && log_has_dropped(node->log) && !node->agreed)
+    if (rc == 0 && lacks_records && !node->agreed)
         report_definitions(node);
     if (rc == 0 && log_report_name(node->log))
         report_queues(node);
