@@ -49,6 +49,7 @@ export class PolicyEditor extends Component {
     this.values = this.start;
     this.type = (values) => {
       this.values = values;
+      this.turn = null; // The answer for older values would cancel the preview of these.
       clearTimeout(this.timer);
       this.timer = setTimeout(() => this.preview(), TYPING_MS);
     };
