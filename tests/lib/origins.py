@@ -306,6 +306,7 @@ def federation(cell, exchange, messages):
 
     bind_topics(cell, "federated", exchange)
     until(is_bound, "the binding upstream")
+    cell.exchange("barrier", "direct")  # This is answered when all nodes have it, and so the binding too.
     return confirmed(cell, "federated", messages, vhost="upstream")
 
 

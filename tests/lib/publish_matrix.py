@@ -13,6 +13,7 @@ import traceback
 from harness import eq, until
 from management import Api
 from origins import Message, Refused, refusal
+from three_nodes import move_interval
 from wire import connect
 
 TARGETS = []
@@ -39,7 +40,7 @@ class Cell:
         self.site, self.traits = site, origin.traits
         self.title, self.name = f"{origin.name} to {target.__name__}", f"c{next(_numbers)}"
         self.key, self.origin, self.steps = f"{self.name}.main", origin, target(self)
-        self.exits = contextlib.ExitStack()
+        self.exits, self.in_order = contextlib.ExitStack(), list
 
     def closing(self, thing, close):
         self.exits.callback(close, thing)
@@ -85,6 +86,9 @@ class Cell:
         count = count if "ordered" in self.traits else 1
         headers = {name.replace("_", "-"): value for name, value in headers.items()}
         self.bodies = [str(i) for i in range(count)]
+        # A replica gets the time that is left, so a new leader may swap messages that are due within moments.
+        if "x-delay" in headers and move_interval():
+            self.in_order = sorted
         return [Message(key or self.key, body, headers, expiration) for body in self.bodies]
 
     def gets(self, name="main", bodies=None, **arguments):
@@ -95,7 +99,7 @@ class Cell:
         got = self.ch.deliveries(len(bodies))
         self.ch.quiet(queue)
         self.ch.rpc("basic.cancel", consumer_tag=tag)
-        eq([one.body.decode() for one in got], bodies, queue)
+        eq(self.in_order(one.body.decode() for one in got), self.in_order(bodies), queue)
         assert not any("BCC" in one.props.get("headers", {}) for one in got), got
         return got
 
