@@ -26,6 +26,7 @@ server_sources += files(
   'config/complaints.c',
   'config/config_files.c',
   'config/configuration.c',
+  'config/discovery_variables.c',
   'config/encrypted_values.c',
   'config/environment.c',
   'config/erlang_arguments.c',

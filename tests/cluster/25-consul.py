@@ -5,9 +5,11 @@ import atexit
 import http.client
 import http.server
 import json
+import os
 import shutil
 import subprocess
 import threading
+from unittest.mock import patch
 
 from broker import answers, free_port
 from cluster import Node, form
@@ -115,6 +117,20 @@ def a_proxy_and_the_address_of_an_interface():
     form([node])
     eq([service["Address"] for service in Proxy.services.values()], ["127.0.0.1"])
     assert "http://127.0.0.1:1/v1/agent/service/register" in Proxy.paths, Proxy.paths
+    eq(node.halt(), [])
+
+
+@check
+def variables_override_the_configuration():
+    lines = "peer_discovery_backend = consul", "consul.host = 127.0.0.1", f"consul.port = {port}", "consul.svc_tags.9 = old"
+    variables = {"CONSUL_PORT": f"tcp://127.0.0.1:{port}", "CONSUL_ACL_TOKEN": TOKEN, "CONSUL_SVC": "mq"}
+    with patch.dict(os.environ, variables, CLUSTER_NAME="farm", CONSUL_SVC_TAGS="red, green", CONSUL_SVC_ID="d"):
+        node = Node("d", starts=False)
+        node.configure("".join(f"cluster_formation.{line}\n" for line in [*lines, "consul.svc_id = old"]))
+        form([node])
+    services = [each["Service"] for each in json.load(ask("GET", "health/service/mq"))]
+    eq([service["Tags"] for service in services if service["ID"] == "d"], [["farm", "red", "green"]])
+    assert TOKEN not in node.ctl("environment") + node.log().decode()
     eq(node.halt(), [])
 
 

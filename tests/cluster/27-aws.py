@@ -113,6 +113,13 @@ def variables_override_the_configuration():
 
 
 @check
+def a_variable_replaces_the_states():
+    with patch.dict(os.environ, AWS_EC2_INSTANCE_STATES="stopped, pending", CONSUL_PORT="of another backend"):
+        hosts_with("instance_tags.a = b", "ec2_instance_states.first = running")
+    eq(asked["filters"]["instance-state-name"], "stopped")
+
+
+@check
 def by_tags_with_a_configured_key():
     account = "region = us-east-2", "access_key_id = OFCONF", "secret_key = conf-secret"
     eq(hosts_with(*account, "instance_tags.app = a&b", "use_private_ip = true"), ["127.0.0.1", "127.0.0.2"])

@@ -82,11 +82,12 @@ def pods_that_are_named_by_address_are_the_endpoints_of_a_service():
     path = "/api/v1/namespaces/shop/endpoints/mq"
     server = serve({path: json.dumps({"subsets": [{"notReadyAddresses": [{"ip": "127.0.0.1"}]}]})})
     with Configured(options=["--node-name", "pod@127.0.0.1"], starts=False) as broker:
-        keys = {"address_type": "ip", "host": "127.0.0.1", "port": server.server_port, "service_name": "mq",
+        keys = {"address_type": "ip", "host": "127.0.0.1", "port": server.server_port, "service_name": "old",
                 "cert_path": authority.file, "token_path": broker.write("token", "first\n"),
                 "namespace_path": broker.write("namespace", "shop")}
         broker.write("rabbitmq.conf", "cluster_formation.peer_discovery_backend = k8s\n" +
                      "".join(f"cluster_formation.k8s.{key} = {value}\n" for key, value in keys.items()))
+        broker.environment["K8S_SERVICE_NAME"] = "mq"
         broker.start()
         eq(server.asked[0], (path, "Bearer first"))
         broker.write("token", "second")

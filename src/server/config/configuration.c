@@ -8,6 +8,7 @@
 #include "base/machine.h"
 #include "broker/limits/alarm.h"
 #include "server/config/config_files.h"
+#include "server/config/discovery_variables.h"
 #include "server/config/encrypted_values.h"
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
@@ -33,6 +34,7 @@ static void read_all(struct configuration *configuration, struct config_items *i
     config_files_read(items, configuration->options->config_file, errors);
     erlang_arguments_read(items, errors);
     environment_settings(items);
+    discovery_variables_read(items);
     encrypted_values_decrypt(items, 0, &configuration->typed_passphrase, errors);
     decrypted = items->count;
     environment_follow_image(items, errors);
