@@ -93,6 +93,8 @@ def limits_and_log_level():
     ctl("set_vm_memory_high_watermark", "absolute", "1GB")
     eq(json.loads(ctl("status", "--formatter", "json"))["vm_memory_high_watermark_limit"], 10**9)
     ctl("set_vm_memory_high_watermark", "0.4")
+    status = json.loads(ctl("status", "--formatter", "json"))
+    eq(status["vm_memory_high_watermark_setting"], {"relative": 0.4, "absolute": status["vm_memory_high_watermark_limit"]})
     assert "between 0.0 and 1.0" in ctl("set_vm_memory_high_watermark", "2", code=65)
     ctl("set_vm_memory_high_watermark", "absolute", "x", code=65)
     ctl("set_disk_free_limit", "x", code=65)

@@ -61,6 +61,17 @@ static json_t *describe_memory(struct node *node)
                      "allocated", (json_int_t)total);
 }
 
+/* RabbitMQ shows only the form that was set. Scripts for earlier releases read "absolute" in either case. */
+static json_t *describe_watermark(const struct limits *limits)
+{
+    char part[32];
+
+    (void)snprintf(part, sizeof part, "%.4g",
+                   (double)limits->memory_bytes / (double)MAX(limits->memory_total_bytes, 1U));
+    return json_pack("{s:I, s:f}", "absolute", (json_int_t)limits->memory_bytes, "relative",
+                     strtod(part, NULL));
+}
+
 static json_t *describe_descriptors(const struct node *node)
 {
     struct rlimit limit = {0};
@@ -151,7 +162,7 @@ static void get_node_status(struct request *request)
                         json_string(compatibility_of(limits->level)->name));
     json_object_update_new(
         status,
-        json_pack("{s:o, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:s, s:I, s:{s:I}, s:I, s:I, s:o, s:o}",
+        json_pack("{s:o, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:s, s:I, s:o, s:I, s:I, s:o, s:o}",
                   "node", json_of_text(program->node_name), "enabled_plugin_file",
                   json_of_text(program->plugins_file), "active_plugins", node_plugin_names(request),
                   "cluster_name", describe_cluster_name(request->node), "is_under_maintenance",
@@ -159,7 +170,7 @@ static void get_node_status(struct request *request)
                   "listeners", node_listener_rows(request), "memory",
                   describe_memory(request->node), "vm_memory_calculation_strategy", "rss",
                   "vm_memory_high_watermark_limit", memory_limit,
-                  "vm_memory_high_watermark_setting", "absolute", memory_limit, "disk_free",
+                  "vm_memory_high_watermark_setting", describe_watermark(limits), "disk_free",
                   (json_int_t)free_bytes_of(directory ? directory : "."), "disk_free_limit",
                   (json_int_t)limits->disk_free_bytes, "file_descriptors",
                   describe_descriptors(request->node), "totals", describe_totals(request->node)));
