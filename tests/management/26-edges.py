@@ -80,6 +80,13 @@ def topic_permissions_exist_while_the_user_has_any():
     api.delete(f"/vhosts/{vhost}")
 
 
+@only("tokkimq")
+def a_queue_has_the_members_of_rabbitmq_4():
+    api.put(f"/queues/{(vhost := new_vhost())}/q", {"durable": True})
+    eq(column(f"/queues/{vhost}", "internal", "internal_owner", "storage_version"), [(False, False, 2)])
+    api.delete(f"/vhosts/{vhost}")
+
+
 @check
 def what_is_absent():
     for path in "/connections/absent", "/channels/absent", "/auth/attempts/absent", "/connections/absent/sessions":

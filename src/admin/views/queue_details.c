@@ -7,6 +7,9 @@
 
 #include <stdlib.h>
 
+/* Tools look for classic queues of version 1, which need a conversion in RabbitMQ. */
+#define STORAGE_VERSION 2
+
 /* ---- owners ---- */
 
 struct owner_row {
@@ -80,9 +83,9 @@ static json_t *describe_backing(const struct queue_pace *pace)
     const struct statistics *statistics = pace->statistics;
     counter_set unacked = BIT(DELIVER) | BIT(GET);
 
-    return json_pack("{s:s, s:i, s:I, s:f, s:f, s:f, s:f}", "mode", "default", "version", 2, "len",
-                     (json_int_t)pace->ready, "avg_ingress_rate", rate_of(statistics, BIT(PUBLISH)),
-                     "avg_egress_rate",
+    return json_pack("{s:s, s:i, s:I, s:f, s:f, s:f, s:f}", "mode", "default", "version",
+                     STORAGE_VERSION, "len", (json_int_t)pace->ready, "avg_ingress_rate",
+                     rate_of(statistics, BIT(PUBLISH)), "avg_egress_rate",
                      rate_of(statistics, unacked | BIT(DELIVER_NO_ACK) | BIT(GET_NO_ACK)),
                      "avg_ack_ingress_rate", rate_of(statistics, unacked), "avg_ack_egress_rate",
                      rate_of(statistics, BIT(ACK)));
@@ -123,6 +126,8 @@ void row_add_queue_pace(const struct request *request, json_t *row, const struct
                        bytes - MIN(bytes, measure->bytes_in_memory));
     }
     add_discards(request, row, pace->statistics);
+    if (pace->type == QUEUE_CLASSIC)
+        row_add_number(request, row, "storage_version", STORAGE_VERSION);
     if (pace->type == QUEUE_CLASSIC && request_wants(request, "backing_queue_status"))
         json_object_set_new_nocheck(row, "backing_queue_status", describe_backing(pace));
 }

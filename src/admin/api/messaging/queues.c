@@ -364,6 +364,9 @@ static void describe_details(const struct request *request, json_t *json,
                                     .statistics = &all->statistics};
 
     row_add_queue_pace(request, json, &pace);
+    /* RabbitMQ marks queues that a plugin protects from deletion. No listed queue is such a one. */
+    row_add_flag(request, json, "internal", false);
+    row_add_flag(request, json, "internal_owner", false);
     if (row->owner && all->owners && request_wants(request, "owner_pid_details"))
         json_object_set_new(json, "owner_pid_details", queue_owner(all->owners, row->owner));
 }
