@@ -158,4 +158,15 @@ def a_consumer_shows_the_timeout_that_holds_for_it():
     api.delete(f"/vhosts/{vhost}")
 
 
+@only("tokkimq")
+def the_export_of_a_vhost_describes_it():
+    api.put(f"/vhosts/{(vhost := unique('v'))}", {"description": "a shop", "tags": "blue"})
+    api.put(f"/vhost-limits/{vhost}/max-queues", {"value": 7})
+    export = api.get(f"/definitions/{vhost}")
+    eq((export["description"], export["metadata"]["tags"], export["limits"]), ("a shop", ["blue"], {"max-queues": 7}))
+    eq(export["explanation"], f"Definitions of virtual host '{vhost}'")
+    api.post(f"/definitions/{vhost}", export)
+    api.delete(f"/vhosts/{vhost}")
+
+
 main()

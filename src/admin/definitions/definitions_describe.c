@@ -390,6 +390,26 @@ static json_t *new_document(const struct node *node, const char *const *keys, si
     return document;
 }
 
+static void add_explanation(json_t *document, const char *kind, const char *name_member)
+{
+    json_object_set_new(document, "explanation",
+                        json_sprintf("Definitions of %s '%.*s'", kind,
+                                     STR_ARG(json_text(json_object_get(document, name_member)))));
+}
+
+/* These members are for readers. An import takes the limits from the parameters. */
+static void add_vhost_summary(json_t *document, struct str name, const struct setting_set *settings)
+{
+    const struct setting *limits = settings_find(settings, SETTING_VHOST_LIMITS, STR(""), STR(""));
+    json_t *row = describe_vhost(name, settings);
+    json_t *metadata = json_object_get(row, "metadata");
+
+    json_object_set(document, "metadata", metadata);
+    json_object_set(document, "description", json_object_get(metadata, "description"));
+    json_object_set_new(document, "limits", limits ? json_of_table(limits->value) : json_array());
+    json_decref(row);
+}
+
 static json_t *describe_one(const struct node *node, const struct vhost *vhost)
 {
     static const char *const keys[] = {"parameters", "policies", "queues", "exchanges", "bindings"};
@@ -398,6 +418,8 @@ static json_t *describe_one(const struct node *node, const struct vhost *vhost)
     json_object_set_new(rows.document, "rabbitmq_definition_format",
                         json_string("single_virtual_host"));
     json_object_set_new(rows.document, "original_vhost_name", json_of_text(vhost->name));
+    add_explanation(rows.document, "virtual host", "original_vhost_name");
+    add_vhost_summary(rows.document, vhost->name, catalog_view(vhost)->settings);
     add_vhost(&rows, catalog_view(vhost));
     return rows.document;
 }
@@ -413,6 +435,7 @@ json_t *definitions_describe_catalog(const struct node *node, const struct catal
 
     json_object_set_new(document, "rabbitmq_definition_format", json_string("cluster"));
     json_object_set_new(document, "original_cluster_name", json_of_text(node_cluster_name(node)));
+    add_explanation(document, "cluster", "original_cluster_name");
     add_settings(json_object_get(document, "users"), settings, SETTING_USER, NULL, describe_user);
     add_more_of_users(settings, json_object_get(document, "users"));
     add_settings(json_object_get(document, "global_parameters"), settings, SETTING_GLOBAL_PARAMETER,

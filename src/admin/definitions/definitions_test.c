@@ -204,13 +204,16 @@ static void one_vhost_moves(void **state)
     import(node, estate, NULL, 0,
            "queue 'amq.gen-x' in vhost 'shop': it is skipped, because its name is reserved for the "
            "broker");
-    import(node, "{'vhosts': [{'name': 'copy'}]}", NULL, 0, "");
+    import(node,
+           "{'vhosts': [{'name': 'copy', 'metadata': {'description': 'The copy', 'tags': 'a,b'}}]}",
+           NULL, 0, "");
     text = export(node, &from);
     read(text, &to, &definitions);
     assert_int_equal(definitions_import(&definitions, node, NULL), 0);
     definitions_fini(&definitions);
     again = export(node, &to);
-    memcpy(strstr(text, "shop"), "copy", 4); /* original_vhost_name */
+    for (char *name = strstr(text, "shop"); name; name = strstr(name, "shop"))
+        memcpy(name, to.data, to.len);
     assert_string_equal(text, again);
     free(text);
     free(again);
