@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # Federated exchanges and queues, with the other broker as the upstream and as the downstream.
+from urllib.parse import quote
+
 from harness import *
 from links import *
 
@@ -94,6 +96,10 @@ def what_changed_during_a_cut_is_caught_up():
     up.await_bindings("x", ["kept", "new"])
     counts = {"publish": 1, "confirm": 1, "return_unroutable": 0}
     until(lambda: down.links(1)[0]["local_channel"]["message_stats"] == counts, "the counts that collectors read")
+    (running,) = down.links(1)
+    channel = down.api.get(f"/channels/{quote(running['local_channel']['name'])}")
+    eq(channel["connection_details"]["name"], running["local_connection"])
+    assert running["local_connection"] in ctl(ours, "federation_status", "--formatter", "json")
     down.api.delete(f"/federation-links/vhost/{down.vhost}/{link['id']}/{link['node']}/restart")
 
 

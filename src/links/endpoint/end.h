@@ -139,6 +139,10 @@ MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str v
                                      struct str url, struct str definition,
                                      char why[END_ERROR_MAX]);
 
+/* Tells how listings name the connection of an end of end_open_local. Returns the number of its channel. */
+struct connection_names;
+uint16_t end_local_names(const struct end *end, struct connection_names *out);
+
 /* Returns the threads for HTTP requests, or NULL if none can start. */
 struct workers *end_site_http_workers(struct end_site *site);
 

@@ -9,6 +9,7 @@
 #include "broker/exchange/intake.h"
 #include "broker/limits/entry.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/state/connection_name.h"
 #include "broker/state/description.h"
 #include "core/image.h"
 #include "core/message_copy.h"
@@ -365,6 +366,15 @@ static void describe_session(const struct session *session, struct session_descr
     const struct local_end *self = CONTAINER_OF(session, const struct local_end, session);
 
     *out = (struct session_description){.number = self->channel_number};
+}
+
+uint16_t end_local_names(const struct end *end, struct connection_names *out)
+{
+    const struct local_end *self = CONTAINER_OF(end, const struct local_end, end);
+    const struct connection_ends ends = {.direct_id = self->connection->id};
+
+    connection_names_fill(&ends, out);
+    return self->channel_number;
 }
 
 static struct str properties_new(struct str title)

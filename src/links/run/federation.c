@@ -2,6 +2,8 @@
 /* Settings, the header x-received-from and the status of a federation link. */
 #include "links/run/federation.h"
 
+#include "broker/state/connection_name.h"
+
 #include <stdio.h>
 
 void federation_prepare(struct federation_link *link, const char *type)
@@ -34,15 +36,27 @@ static struct str status_of(const struct bridge *bridge)
     return bridge->error[0] ? STR("error") : STR("starting");
 }
 
-/* RabbitMQ shows the channel on which the link publishes, and collectors read its counts. A link has no such channel here, so
- * these are the link's own. It neither consumes on this side, nor has transactions, nor asks for returns. */
+static void put_local_names(const struct end *end, struct writer *row, struct writer *channel)
+{
+    struct connection_names connection;
+    uint16_t number = end_local_names(end, &connection);
+    char name[sizeof connection.name + sizeof " (65535)"];
+
+    (void)snprintf(name, sizeof name, "%s (%u)", connection.name, number);
+    table_put_longstr(row, STR("local_connection"), str_from_c(connection.name));
+    table_put_longstr(channel, STR("name"), str_from_c(name));
+    table_put_i64(channel, STR("number"), number);
+}
+
+/* RabbitMQ shows the channel on which the link publishes, and collectors read its counts. These are the link's
+ * own. It neither consumes on this side, nor has transactions, nor asks for returns. */
 static void describe_local_channel(const struct mover *mover, struct writer *row)
 {
     static const char *const unused[] = {"consumer_count", "messages_unacknowledged",
                                          "messages_uncommitted", "acks_uncommitted"};
     bool confirms = mover->mode == ACK_ON_CONFIRM;
     uint8_t stats_room[128];
-    uint8_t channel_room[384];
+    uint8_t channel_room[512];
     struct writer stats = writer_of(stats_room, sizeof stats_room);
     struct writer channel = writer_of(channel_room, sizeof channel_room);
 
@@ -55,6 +69,8 @@ static void describe_local_channel(const struct mover *mover, struct writer *row
     table_put_i64(&channel, STR("messages_unconfirmed"), (int64_t)mover_in_flight(mover));
     for (size_t i = 0; i < ARRAY_LEN(unused); i++)
         table_put_i64(&channel, str_from_c(unused[i]), 0);
+    if (mover->has_destination && mover->destination->is_local)
+        put_local_names(mover->destination, row, &channel);
     table_put_table(row, STR("local_channel"), writer_text(&channel));
 }
 

@@ -156,7 +156,7 @@ static void print_federation_link(const json_t *link, FILE *to)
     (void)fputc('[', to);
     print_pairs(link,
                 STR("exchange upstream_exchange queue upstream_queue type vhost upstream id status "
-                    "error uri"),
+                    "local_connection error uri"),
                 to);
     (void)fputs(",\n  {timestamp,", to);
     print_timestamp(link, to);

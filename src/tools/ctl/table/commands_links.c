@@ -97,7 +97,7 @@ static const struct command commands[] = {
      .run = print_status,
      .columns =
          "id vhost type exchange upstream_exchange queue upstream_queue upstream status node uri "
-         "forwarded last_changed=timestamp error",
+         "forwarded last_changed=timestamp error local_connection",
      .help = "list the federation links of all nodes, and why one does not run"},
     {.name = "restart_federation_link",
      .usage = "<link id>",
