@@ -36,6 +36,9 @@ def a_queue_from_before_the_cluster_gets_members():
     tool(b, "queues", "check_if_new_quorum_queue_replicas_have_finished_initial_sync")
     status = queues(c, "quorum_status", "old")
     eq([(row["Node Name"][0], row["Raft State"], row["Membership"]) for row in status], [("a", "leader", "voter"), ("b", "follower", "voter")])
+    assert "Last Written" not in status[0], status
+    leader = Api(c.http_port()).get("/queues/quorum/%2F/old/status")[0]
+    eq([type(leader[f"Last {name}"]) for name in ("Log Index", "Written", "Applied")], [int] * 3)
     eq(queues(c, "peek", "old", "120")["message"]["payload (max 64 bytes)"], "119")
     tool(c, "queues", "reclaim_quorum_memory", "old")
 

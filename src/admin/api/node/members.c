@@ -104,6 +104,21 @@ static json_t *describe_as_raft(const struct status *status, uint32_t i, struct 
     return row;
 }
 
+/* The tool's table keeps its columns, which scripts count. */
+static json_t *describe_for_api(const struct status *status, uint32_t i, struct str name)
+{
+    const struct member_progress *progress = &status->progress[i];
+    bool is_known = status->has_progress && status->copies.is_online[i];
+    json_t *row = describe_as_raft(status, i, name);
+
+    if (!json_object_get(row, "Membership"))
+        json_object_set_new(row, "Membership", json_string("voter"));
+    json_object_set_new(row, "Last Log Index", position(is_known, progress->sent));
+    json_object_set_new(row, "Last Written", position(is_known, progress->synced));
+    json_object_set_new(row, "Last Applied", position(is_known, progress->committed));
+    return row;
+}
+
 /* Under a pin. `out` stays as it is if the queue is gone. */
 static void read_zones(const struct request *request, struct zones *out)
 {
@@ -146,7 +161,8 @@ static void get_queue_members(struct request *request)
 
 static void get_quorum_status(struct request *request)
 {
-    answer_status(request, "Cannot get quorum status of a classic queue", describe_as_raft);
+    answer_status(request, "Cannot get quorum status of a classic queue",
+                  request->caller.is_local ? describe_as_raft : describe_for_api);
 }
 
 /* ---- one queue ---- */
