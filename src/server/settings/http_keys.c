@@ -16,7 +16,8 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 /* clang-format off */
 /* The options of RabbitMQ's HTTP server and of its sockets that have no counterpart here. */
 #define HTTP_TUNING(begin) \
-    TUNING(begin ".shutdown_timeout"), WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows"), \
+    TUNING(begin ".shutdown_timeout"), \
+    WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows, which drops the fewest clients"), \
     TUNING(begin ".num_*", .members = ACCEPTORS), \
     TUNING(begin ".sendfile"), TUNING(begin ".cowboy_opts*"), TUNING(begin ".max_empty_lines"), \
     TUNING(begin ".nodelay"), TUNING(begin ".keepalive"), TUNING(begin ".linger*", .members = ".on .timeout _timeout"), \
