@@ -72,14 +72,12 @@ KNOWN = [
     r"^GET /queues\S* \[\]\.(exclusive|arguments): other value \| in \[.*\bTRACE\b",
     r"^GET /(top|process)/\S+ status (200|401) against 404\b",
     # RabbitMQ 4 has added these members.
-    r"/queues\S* \S*\.(internal|internal_owner|storage_version): missing",
     rf"{LISTS_OF_QUEUES} \S*\.arguments: other value \|.* x-queue-leader-locator: 'balanced' against None$",
     r"/feature-flags \[\]\.callbacks: missing",
-    rf"{EXPORT} (\.explanation|\.vhosts\[\]\.(description|tags|metadata\.default_queue_type)): missing",
-    r"^GET /definitions/:vhost \.(description|limits|metadata): missing",
+    rf"{EXPORT} \.vhosts\[\]\.(description|tags|metadata\.default_queue_type): missing",
+    r"^GET /definitions/:vhost \.metadata\.default_queue_type: missing",
     r"/queues\S* \S*\.(open_files|publishers): missing",
     # There is no Raft log.
-    r"/queues/quorum/\S+/status \[\]\.(Last \w+( Index)?|Membership): missing",
     r"/queues/quorum/\S+/status \[\]\.[\w ]+: number against text \|.* against 'undefined'$",
     # RabbitMQ has a link to each of its tools while that runs.
     r"/nodes\S* \S*\.cluster_links: other rows.*\| .*only RabbitMQ",

@@ -58,9 +58,9 @@ KNOWN = [
     r"^(status|cluster_status): lacks \w+ \S*\.(erlang_version|net_ticktime|processes|raft_data_directory|run_queue)$",
     r"^quorum_status: lacks \w+ \[\]\.(Last .*|\w+ Index|Term|Machine Version|Membership)$",
     r"^(metadata_store_status: lacks dict \[\]|coordinator_status: lacks list )$",
-    r"^(federation_status|resolver_info): lacks str \S*\.(local_connection|dnssec_ok)$",
+    r"^resolver_info: lacks str \S*\.dnssec_ok$",
     # Other members and forms of JSON.
-    r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags|relative)$",
+    r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags)$",
     r"^cluster_status: lacks \w+ \.feature_flags\[\]\.callbacks$",
     r"^list_network_interfaces: lacks str \S*\.(addr|hwaddr|netmask|message)$",
     r"^(resolver_info: lacks str \.resolver\.lookup|rebalance: lacks dict )$",
