@@ -167,7 +167,7 @@ def long_keys_reach_a_device():
 @check
 def limits_and_permissions_of_long_keys():
     if not TOKKI:
-        return
+        skip("these limits are TokkiMQ's")
     server.ctl("add_user", "own", "own")
     server.ctl("set_permissions", "own", ".*", ".*", ".*")
     server.ctl("set_topic_permissions", "own", "amq.topic", "own$", "own$")

@@ -11,7 +11,8 @@ struct kept_backup {
     uint64_t time_ms; /* The backup holds what was confirmed before this time. */
     uint64_t bytes;   /* before compression, and with what it shares */
     json_t *parts;    /* the tags of its manifests, by the names of their nodes */
-                      /* Until then it is kept beside those that the settings keep; or 0. */
+
+    /* Until then it is kept beside those that the settings keep; or 0. */
     uint64_t spared_until_ms;
 };
 
