@@ -31,7 +31,7 @@ struct downloads {
     uint32_t timeout_ms;
 };
 
-/* OpenSSL hands out the slot for it once a process. */
+/* An SSL_CTX keeps its struct downloads under this ex_data index, which is allocated once for the process. */
 static pthread_once_t slot_once = PTHREAD_ONCE_INIT;
 static int slot;
 

@@ -324,7 +324,8 @@ static uint32_t consumers_without_witness(const struct queue_move *self, const s
                                     witnesses_watch(witnesses, self->queue));
 }
 
-/* An application that is between the brokers may want to consume exclusively at the new one. */
+/* During an export, a queue without consumers on either broker gets no idle consumer of ours (witnesses.h). Its
+ * application may be reconnecting, and ours would make an exclusive basic.consume fail. */
 static void on_destination_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);

@@ -232,7 +232,8 @@ static void open_channel(struct witnesses *self)
 
 /* ---- requests ---- */
 
-/* A refusal closes the channel. A queue that has had an exclusive consumer must stay free for it. */
+/* RabbitMQ has answered our basic.consume, and closes the channel if it refuses. After ACCESS_REFUSED we never try
+ * again, because our consumer would lock out the queue's exclusive consumer when that reconnects. */
 static void on_placed(void *context, const struct end_reply *reply)
 {
     struct witnesses *self = context;

@@ -11,10 +11,11 @@
 /* Consumers may hold any number of messages with one key. A publish looks for requeued messages behind at most so many. */
 #define HELD_BY_CONSUMERS_MAX 256U
 
-/* The clock of an earlier leader may have ended a delay so much sooner. */
+/* Replicas differ a little in due times, so an earlier leader may have delivered a message that is due this soon. */
 #define DELAY_TOLERANCE_MS 10000U
 
-/* A new message that is not committed yet, or a removal that waits for the claims of consumers. */
+/* A replacement is the pending removal of a key's old value. It waits until the new message is committed, or until
+ * consumers have told a new leader which messages they hold. */
 struct replacement {
     uint64_t word[2];
     int64_t rank;
