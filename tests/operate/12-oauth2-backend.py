@@ -145,6 +145,18 @@ def a_new_token_prolongs_it():
     c.closes(530, "NOT_ALLOWED - New secret was refused by one of the backends", "connection.update-secret")
 
 
+@check
+def a_new_token_decides_the_next_publish():
+    ch = enter(filed.token()).channel()
+    queue = ch.queue()
+    for count in 1, 2, 3:
+        ch.publish("", queue)
+        eq(ch.count(queue), count)
+    ch.c.rpc("connection.update-secret", new_secret=filed.token("rabbitmq.read:*/*"), reason="")
+    ch.publish("", queue)
+    ch.closed(403, re.compile("write access to exchange 'amq.default'"), "basic.publish")
+
+
 def api(path, authorization):
     request = urllib.request.Request(f"http://127.0.0.1:{broker.http_port()}/api/{path}", headers={"Authorization": authorization})
     try:

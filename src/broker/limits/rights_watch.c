@@ -27,6 +27,15 @@ static void start_timer(struct rights_watch *watch)
     timer_start(&shard->timers, &watch->timer, shard->now_ms + wait_ms);
 }
 
+static void forget_routes(struct connection *connection)
+{
+    LIST_FOR_EACH (link, &connection->sessions) {
+        struct route_cache *route = CONTAINER_OF(link, struct session, link)->route;
+        if (route)
+            route->is_valid = route->is_permitted = false;
+    }
+}
+
 static void on_timer(struct timer *timer)
 {
     struct rights_watch *watch = CONTAINER_OF(timer, struct rights_watch, timer);
@@ -37,11 +46,7 @@ static void on_timer(struct timer *timer)
         (void)connection->events->close(connection, "credential expired");
         return;
     }
-    LIST_FOR_EACH (link, &connection->sessions) {
-        struct route_cache *route = CONTAINER_OF(link, struct session, link)->route;
-        if (route)
-            route->is_valid = route->is_permitted = false;
-    }
+    forget_routes(connection);
     start_timer(watch);
 }
 
@@ -75,5 +80,6 @@ void rights_watch_renew(struct broker_shard *broker, struct connection *connecti
     connection->identity.rights = renewed->rights;
     renewed->rights = NULL;
     connection->identity.tags = renewed->tags;
+    forget_routes(connection);
     rights_watch_start(broker, connection);
 }
