@@ -68,6 +68,7 @@ sources += files(
   'limits/share.c',
   'limits/share_buffers.c',
   'limits/share_growth.c',
+  'limits/share_overhead.c',
   'limits/throttle.c',
   'metadata/agreed.c',
   'metadata/agreed_answers.c',

@@ -2,9 +2,11 @@
 /* A queue counts in its own memory, and reports to the share once a turn. */
 #include "broker/limits/meter.h"
 
+#include "base/log.h"
 #include "base/mem.h"
-#include "broker/limits/share.h"
+#include "broker/limits/share_overhead.h"
 #include "broker/state/service.h"
+#include "core/queue/classic/annotations.h"
 #include "core/queue/lane/keys.h"
 #include "core/queue/lane/retired.h"
 #include "core/queue/model/extension.h"
@@ -22,6 +24,7 @@ struct meter {
     struct list changed; /* on meters.changed */
     uint64_t added_bytes;
     struct share_bytes reported;
+    uint64_t annotation_bytes; /* as reported */
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -60,6 +63,13 @@ static void measure_lane(const struct lane *lane, struct share_bytes *out)
     out->of[kind_of(lane->queue)] += bytes - past_bytes + (lane->keys ? lane->keys->bytes : 0);
 }
 
+static void report_annotations(struct meter *meter, uint64_t bytes)
+{
+    if (bytes != meter->annotation_bytes)
+        meter->share->overhead_bytes[OVERHEAD_ANNOTATIONS] += bytes - meter->annotation_bytes;
+    meter->annotation_bytes = bytes;
+}
+
 static void report(struct meter *meter)
 {
     const struct stream_queue *stream = stream_of(meter->queue);
@@ -72,6 +82,7 @@ static void report(struct meter *meter)
         measure_lane(lane, &now);
     share_recount(meter->share, &meter->reported, &now);
     meter->reported = now;
+    report_annotations(meter, queue_annotation_bytes(meter->queue));
     meter->added_bytes = 0;
 }
 
@@ -109,6 +120,17 @@ uint64_t meter_bytes(const struct queue *queue)
     return reported->of[SHARE_QUEUES] + reported->of[SHARE_DELAYED];
 }
 
+bool meter_admits_annotations(const struct queue *queue, uint64_t bytes)
+{
+    if (!queue->gauge || share_overhead_fits(CONTAINER_OF(queue->gauge, struct meter, gauge)->share,
+                                             OVERHEAD_ANNOTATIONS, bytes))
+        return true;
+    log_warn_rarely("the headers that consumers have attached take their vhost's share of memory, "
+                    "so a message keeps its old ones; consume or purge such messages",
+                    "queue='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
+    return false;
+}
+
 bool meters_are_due(const struct broker_shard *here)
 {
     return !list_is_empty(&meters_of(here)->changed);
@@ -141,6 +163,7 @@ static void meter_free(struct queue *queue)
 
     set_gauge(queue, NULL);
     share_recount(meter->share, &meter->reported, &(struct share_bytes){0});
+    report_annotations(meter, 0);
     list_remove(&meter->changed);
     queue_remove_extension(queue, &meter->extension);
     mem_free(meter);

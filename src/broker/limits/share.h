@@ -35,6 +35,13 @@ enum share_kind {
     SHARE_KINDS,
 };
 
+/* This memory has bounds of its own, and does not count for the limit (share_overhead.h). */
+enum share_overhead {
+    OVERHEAD_ANNOTATIONS,    /* what consumers have attached to messages */
+    OVERHEAD_DELETED_QUEUES, /* their declarations and bindings, which are kept for undo */
+    OVERHEAD_KINDS,
+};
+
 struct share_bytes {
     uint64_t of[SHARE_KINDS];
 };
@@ -55,6 +62,9 @@ struct share {
     _Atomic bool forbids_undo;
     _Atomic bool is_full; /* even without SHARE_INCOMING; the other nodes are told of this */
     _Atomic bool is_turn_taken[2]; /* share_buffers.h */
+
+    _Atomic uint64_t overhead_bytes[OVERHEAD_KINDS];
+    _Atomic uint32_t kept_queues; /* deleted queues that can be brought back */
 
     /* The link shard's. */
     uint32_t full_peers; /* other nodes on which the vhost is at its limit */

@@ -2,6 +2,7 @@
 /* Probing a consumer, and annotating a delivery, on the shard or node of the queue. */
 #include "broker/ops/operation_delivery.h"
 
+#include "broker/limits/meter.h"
 #include "broker/remote/holdings.h"
 #include "broker/session/far.h"
 #include "broker/state/peers.h"
@@ -80,7 +81,8 @@ static void annotate_in_queue(struct operation *operation, struct broker_shard *
         far_ask(operation, here, &question, annotated_far);
         return;
     }
-    if (queue && (annotate->is_for_any_queue || tells_returns(queue)))
+    if (queue && (annotate->is_for_any_queue || tells_returns(queue)) &&
+        meter_admits_annotations(queue, annotate->annotations.len))
         queue_annotate(queue, delivery->position, annotate->annotations,
                        peer_has_disk_alarm(here->node, here->node->home));
     operation_return(operation, here);

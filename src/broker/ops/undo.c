@@ -3,6 +3,7 @@
 #include "broker/ops/undo.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/limits/share_overhead.h"
 #include "broker/policy/arguments.h"
 #include "broker/session/far.h"
 #include "broker/metadata/slots.h"
@@ -24,6 +25,8 @@
  * kept: else clients that declare and delete queues all the time would push the messages of all others to the disk. */
 #define SHORT_QUEUES_MAX 2000U
 #define LONG_QUEUE_MESSAGES 1000U
+/* Each vhost may keep so many queues, however many the others have deleted. */
+#define QUEUES_OF_EACH_VHOST 100U
 /* Of a queue or a binding in a description, without its arguments. */
 #define ITEM_BYTES_MAX 600U
 
@@ -183,13 +186,62 @@ static void on_look(struct timer *timer)
 
 /* ---- keeping ---- */
 
-static bool has_room_for(const struct queue *queue)
+/* What a kept queue has added to the share of its vhost. Owner: the queue. Freed by: queue_free. */
+struct charge {
+    struct queue_extension extension;
+    struct share *share;
+    uint64_t bytes;
+};
+
+/* Returns NULL if the vhost is gone. */
+static struct share *find_share(const struct queue *queue)
 {
+    const struct vhost *vhost = catalog_find_vhost(node_of(queue)->catalog, queue->vhost);
+
+    return vhost ? share_of(node_of(queue), vhost) : NULL;
+}
+
+static void charge_free(struct queue *queue)
+{
+    struct charge *charge =
+        CONTAINER_OF(queue_find_extension(queue, charge_free), struct charge, extension);
+
+    charge->share->kept_queues--;
+    charge->share->overhead_bytes[OVERHEAD_DELETED_QUEUES] -= charge->bytes;
+    queue_remove_extension(queue, &charge->extension);
+    mem_free(charge);
+}
+
+static void charge_vhost(struct queue *queue)
+{
+    struct share *share = find_share(queue);
+    struct charge *charge;
+
+    if (!share)
+        return;
+    charge = mem_alloc(sizeof *charge);
+    *charge = (struct charge){.share = share, .bytes = remains_of(queue)->description.len};
+    share->kept_queues++;
+    share->overhead_bytes[OVERHEAD_DELETED_QUEUES] += charge->bytes;
+    queue_add_extension(queue, &charge->extension, charge_free);
+}
+
+static bool has_room_for(const struct queue *queue, struct str description)
+{
+    const struct share *share = find_share(queue);
     uint32_t kept = atomic_load(&undo_of(node_of(queue))->kept_queues);
     struct queue_counts counts = queue_count(queue);
     uint64_t messages = counts.ready + counts.unacked + counts.delayed + counts.dead +
                         queue_past_totals(queue, PAST_PURGED).count;
 
+    if (!share_overhead_fits(share, OVERHEAD_DELETED_QUEUES, description.len)) {
+        log_warn_rarely("the deleted queues of a vhost take its share of memory, so this deletion "
+                        "cannot be undone; forget_deleted_queue makes room",
+                        "queue='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
+        return false;
+    }
+    if (share && share->kept_queues < QUEUES_OF_EACH_VHOST)
+        return true;
     if (messages == 0)
         return kept < EMPTY_QUEUES_MAX;
     if (kept < SHORT_QUEUES_MAX || messages >= LONG_QUEUE_MESSAGES)
@@ -201,7 +253,7 @@ static bool has_room_for(const struct queue *queue)
     return false;
 }
 
-static bool is_worth_keeping(const struct queue *queue)
+static bool is_worth_keeping(const struct queue *queue, struct str description)
 {
     const struct replica *replica = replica_of(queue);
 
@@ -209,12 +261,13 @@ static bool is_worth_keeping(const struct queue *queue)
         return false; /* this copy is not in sync */
     if (atomic_load(&node_of(queue)->slots[queue->ref.shard].used) > slot_limit(node_of(queue)) / 2)
         return false; /* its slot may be needed for a new queue */
-    return has_room_for(queue);
+    return has_room_for(queue, description);
 }
 
 void undo_prepare(struct queue *queue, struct str description, struct deletion_role role)
 {
-    bool keeps = description.len > 0 && queue_undo_window_ms(queue) > 0 && is_worth_keeping(queue);
+    bool keeps = description.len > 0 && queue_undo_window_ms(queue) > 0 &&
+                 is_worth_keeping(queue, description);
 
     if (deleted_letters_begin(queue, keeps ? description : STR(""), role))
         return;
@@ -236,6 +289,7 @@ void undo_keep(struct queue *queue)
         replica_free(replica_of(queue));
     queue->ops = queue->type_ops;
     remains_keep(queue);
+    charge_vhost(queue);
     atomic_fetch_add(&undo_of(node_of(queue))->kept_queues, 1);
     timer_init(&remains_of(queue)->timer, on_look);
     timer_start(&shard->timers, &remains_of(queue)->timer,

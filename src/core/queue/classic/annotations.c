@@ -16,6 +16,7 @@ void lane_keep_annotations(struct lane *lane, uint64_t position, struct str anno
     store->returns_bytes -= return_counts_bytes(entries->returns);
     entries->returns = return_counts_annotate(entries->returns, position, annotations);
     store->returns_bytes += return_counts_bytes(entries->returns);
+    gauge_note(lane->queue->gauge, annotations.len);
 }
 
 void lane_set_annotations(struct lane *lane, uint64_t position, struct str annotations,
@@ -29,7 +30,7 @@ void lane_set_annotations(struct lane *lane, uint64_t position, struct str annot
     lane_tell_edit(lane, LANE_ANNOTATED, position, 1, 0);
 }
 
-static size_t annotation_bytes(const struct queue *queue)
+size_t queue_annotation_bytes(const struct queue *queue)
 {
     const struct lane *lane;
     size_t bytes = 0;
@@ -53,7 +54,7 @@ void queue_annotate(struct queue *queue, uint64_t position, struct str annotatio
     old = return_counts_annotations(lane->entries.returns, position & LANE_REST);
     amqp10_merge_annotations(&w, annotations, old);
     if (w.failed ||
-        annotation_bytes(queue) - old.len + writer_len(&w) > QUEUE_ANNOTATIONS_MAX_BYTES)
+        queue_annotation_bytes(queue) - old.len + writer_len(&w) > QUEUE_ANNOTATIONS_MAX_BYTES)
         log_warn_rarely(
             "headers or annotations of a consumer exceed a limit; the message keeps its "
             "old ones; have the client send smaller ones",

@@ -13,6 +13,8 @@
  * what each checkpoint writes, and what a leader sends at once to a member that comes back. */
 #define QUEUE_ANNOTATIONS_MAX_BYTES (32U * 1024U * 1024U)
 
+size_t queue_annotation_bytes(const struct queue *queue);
+
 /* Nothing stops consumers during a disk alarm, and they could fill the disk with annotations. So with
  * `has_disk_alarm` the functions below write nothing to the log, and only the next checkpoint has the change. */
 

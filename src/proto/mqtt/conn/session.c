@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/session.h"
 
 #include "base/mem.h"
+#include "broker/limits/share_overhead.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/store/quota.h"
@@ -262,10 +263,12 @@ bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes)
     const struct mqtt_session *session = find(conn->shard, vhost, conn->session_key);
     uint64_t before = session ? session->counted_bytes : 0;
     uint64_t more = MAX(cost_of(extra_bytes), before) - before;
+    uint64_t own_bytes = mqtt_usage_of(service, vhost)->session_bytes + more;
 
-    return more == 0 ||
-           mqtt_quota_allows(service->node, mqtt_usage_of(service, vhost)->session_bytes + more,
-                             service->session_bytes + more,
+    if (more == 0)
+        return true;
+    return own_bytes <= share_overhead_max(vhost->share) &&
+           mqtt_quota_allows(service->node, own_bytes, service->session_bytes + more,
                              conn->shard->settings->sessions_max_bytes);
 }
 

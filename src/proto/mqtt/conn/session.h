@@ -44,7 +44,8 @@ struct mqtt_session {
 
 /* May the connection's session last, with a will and shared subscriptions of so many bytes? */
 bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes);
-#define MQTT_SESSIONS_FULL "lasting sessions have reached mqtt.max_sessions_bytes"
+#define MQTT_SESSIONS_FULL                                                                         \
+    "lasting sessions have reached mqtt.max_sessions_bytes, or their vhost's share of memory"
 /* Take the session over, as conn->request says. The connection waits until it has the session or is closed. */
 void mqtt_session_claim(struct mqtt_conn *conn);
 /* The connection has no consumer and no exclusive queue any more. */
