@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What a vhost with max-bytes keeps in memory without publishing may take a sixteenth of the watermark for each kind.
 import atexit
+import re
 
 import mqtt_wire
 from broker import free_port
@@ -18,6 +19,20 @@ A_TENTH = {"note": "x" * 100_000}  # Ten of these fit into a MiB.
 
 def set_bound(size):
     broker.ctl("set_vm_memory_high_watermark", "absolute", str(16 * size))
+
+
+@check
+def consumers():
+    set_bound(MIB)
+    tenant = Tenant(broker, 0)
+    queue, channel, other = tenant.queue(), tenant.channel(None), tenant.channel(None)
+    for number in range(10):
+        channel.consume(queue, str(number), arguments=A_TENTH)
+    other.refused(406, re.compile("share of memory"), "basic.consume", queue=queue, arguments=A_TENTH)
+    channel.rpc("basic.cancel", consumer_tag="0")
+    other.consume(queue, arguments=A_TENTH)
+    set_bound(0)
+    other.consume(queue, arguments=A_TENTH)
 
 
 @check

@@ -157,6 +157,19 @@ def a_new_token_decides_the_next_publish():
     ch.closed(403, re.compile("write access to exchange 'amq.default'"), "basic.publish")
 
 
+@check
+def a_new_token_ends_the_consumers_that_it_forbids():
+    c = enter(filed.token())
+    lost, kept = c.channel(1), c.channel(2)
+    lost.consume(lost.queue("lost"))
+    kept.consume(kept.queue("kept"))
+    kept.consume("amq.rabbitmq.reply-to", no_ack=True)
+    c.rpc("connection.update-secret", new_secret=filed.token("rabbitmq.read:*/kept rabbitmq.write:*/*"), reason="")
+    lost.closed(403, re.compile("read access to queue 'lost'"), None)
+    kept.publish("", "kept", b"still")
+    eq(kept.delivery().body, b"still")
+
+
 def api(path, authorization):
     request = urllib.request.Request(f"http://127.0.0.1:{broker.http_port()}/api/{path}", headers={"Authorization": authorization})
     try:

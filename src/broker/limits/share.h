@@ -39,6 +39,7 @@ enum share_kind {
 enum share_overhead {
     OVERHEAD_ANNOTATIONS,    /* what consumers have attached to messages */
     OVERHEAD_DELETED_QUEUES, /* their declarations and bindings, which are kept for undo */
+    OVERHEAD_CONSUMERS,
     OVERHEAD_KINDS,
 };
 

@@ -4,6 +4,7 @@
 
 #include "broker/events/event.h"
 #include "broker/limits/ack_timeout.h"
+#include "broker/limits/share_overhead.h"
 #include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
@@ -19,6 +20,9 @@
 #include "core/queue/replica/copy.h"
 #include "core/stream/reader.h"
 #include "core/table.h"
+
+/* What a consumer takes in its session and its queue, without names and arguments. */
+#define CONSUMER_BYTES 1024U
 
 /* ---- consume ---- */
 
@@ -221,6 +225,29 @@ static void go_to_queue(struct operation *operation, struct broker_shard *here)
                        consume_add);
 }
 
+/* Only the client's node counts a consumer, so a queue's next leader never refuses one. Returns false if it is refused. */
+static bool add_subscription(struct consume *consume, struct str arguments)
+{
+    struct session *session = consume->session;
+    struct share *share = session->connection ? share_if_limited(consume->vhost) : NULL;
+    uint64_t bytes = CONSUMER_BYTES + consume->tag.len + consume->queue_name.len + arguments.len;
+
+    if (!share_overhead_fits(share, OVERHEAD_CONSUMERS, bytes)) {
+        refuse(&consume->operation.refusal, REFUSAL_PRECONDITION_FAILED,
+               "the consumers of vhost '%.*s' take its share of memory; cancel some first",
+               STR_ARG(consume->vhost->name));
+        return false;
+    }
+    consume->subscription =
+        session_add_subscription(session, consume->tag, consume->queue_name, consume->no_ack);
+    if (share) {
+        consume->subscription->overhead = &share->overhead_bytes[OVERHEAD_CONSUMERS];
+        consume->subscription->overhead_bytes = bytes;
+        *consume->subscription->overhead += bytes;
+    }
+    return true;
+}
+
 void consume_start(struct broker_shard *here, const struct consume *request)
 {
     struct consume *consume =
@@ -245,8 +272,10 @@ void consume_start(struct broker_shard *here, const struct consume *request)
         operation_return(operation, here);
         return;
     }
-    consume->subscription =
-        session_add_subscription(session, consume->tag, consume->queue_name, consume->no_ack);
+    if (!add_subscription(consume, request->arguments)) {
+        operation_return(operation, here);
+        return;
+    }
     consume->subscription->prefetch = consume->prefetch;
     consume->subscription->priority = consume->priority;
     consume->subscription->is_exclusive = consume->exclusive;

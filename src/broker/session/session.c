@@ -132,6 +132,8 @@ void session_free_subscription(struct subscription *subscription)
         subscription->session->broker->observer->consumer_ending(subscription);
     places_leave(subscription);
     subscriptions_remove(subscription);
+    if (subscription->overhead)
+        *subscription->overhead -= subscription->overhead_bytes;
     mem_free((void *)(uintptr_t)subscription->arguments.data);
     mem_free(subscription->context);
     mem_free(subscription);

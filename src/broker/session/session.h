@@ -130,6 +130,8 @@ struct subscription {
     uint64_t reply_token;              /* with is_reply: the secret in its address */
     struct holding *holding;           /* remote/holdings.h; NULL: it has none */
     struct offset_tracker *tracker;    /* ops/offset_tracking.h; or NULL */
+    _Atomic uint64_t *overhead;        /* its vhost's sum (limits/share_overhead.h), or NULL */
+    uint64_t overhead_bytes;           /* what it has added to that sum */
     void *context;                     /* the protocol's */
     char names[];
 };

@@ -11,6 +11,7 @@
 #include "broker/state/port.h"
 #include "broker/state/product.h"
 #include "core/table.h"
+#include "proto/amqp091/channel.h"
 #include "proto/amqp091/conn_internal.h"
 #include "proto/amqp091/conn_log.h"
 
@@ -340,6 +341,26 @@ void conn_drop_secret(struct amqp_conn *conn)
     conn->next_secret = str_of(NULL, 0);
 }
 
+/* A token answers at once, so no refusal here is REFUSAL_LATER. */
+static void close_if_forbidden_to_consume(struct amqp_channel *channel)
+{
+    struct session *session = &channel->session;
+    struct refusal refusal;
+
+    if (channel->state != CHANNEL_OPEN)
+        return;
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct subscription *consumer = CONTAINER_OF(link, struct subscription, link);
+
+        if (!consumer->is_reply && !consumer->is_cancelling &&
+            check_permission(session_requester(session), session->vhost, PERMISSION_READ, "queue",
+                             consumer->queue_name, &refusal) != 0) {
+            channel_refuse(channel, &refusal, 0);
+            return;
+        }
+    }
+}
+
 /* A token for the same user, which expires later. */
 static void on_renewed(void *context, struct str name, const struct identity *identity,
                        const char *reason)
@@ -352,6 +373,8 @@ static void on_renewed(void *context, struct str name, const struct identity *id
         rights_watch_renew(conn->broker, &conn->base, &renewed);
         identity_fini(&renewed);
         conn_send(conn, 0, AMQP_CONNECTION_UPDATE_SECRET_OK, NULL);
+        LIST_FOR_EACH_SAFE (link, &conn->channels)
+            close_if_forbidden_to_consume(CONTAINER_OF(link, struct amqp_channel, link));
         if (conn->next_secret.data)
             renew(conn, conn->next_secret);
         conn_drop_secret(conn);
