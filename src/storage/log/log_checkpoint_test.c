@@ -161,6 +161,40 @@ static void test_a_checkpoint_that_found_no_room_is_tried_again(void **state)
     fixture_free(&f);
 }
 
+/* The replay skips the megabytes before the checkpoint, and frees those before its last batch. */
+static void test_records_can_be_read_that_the_replay_has_not_kept(void **state)
+{
+    const uint32_t batches = 3 * 1024 * 1024 / FORMAT_BLOCK;
+    struct log_fixture f = {.disk = disk_memory_new()};
+    struct log_settings settings = fixture_settings(&f);
+    (void)state;
+
+    settings.segment_bytes = 6ULL * 1024 * 1024;
+    fixture_open(&f, &settings);
+    while (f.written < batches) {
+        write_batch(&f, 1);
+        if (f.written == batches / 2)
+            take_checkpoint(&f, 0, f.ids, f.written, false);
+    }
+    /* The second start sees the last batch as the first one has written it again. */
+    for (int start = 0; start < 2; start++) {
+        fixture_end(&f);
+        assert_int_equal(fixture_try(&f, &settings), 0);
+        assert_int_equal(f.found.count, batches / 2);
+        f.found.count = 0;
+        for (uint32_t i = batches; i-- > 0;) {
+            struct record_header header;
+            const uint8_t *payload;
+
+            assert_int_equal(log_read(f.log, f.ids[i], &header, &payload, &f.error), 0);
+            fixture_take(&f.found, f.ids[i], &header, payload);
+        }
+        assert_found(&f, batches);
+        assert_int_equal(log_start(f.log, &f.error), 0);
+    }
+    fixture_free(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +205,7 @@ int main(void)
         cmocka_unit_test(test_the_newest_checkpoint_counts_and_others_go),
         cmocka_unit_test(test_a_checkpoint_that_cannot_be_written_leaves_the_one_before),
         cmocka_unit_test(test_a_checkpoint_that_found_no_room_is_tried_again),
+        cmocka_unit_test(test_records_can_be_read_that_the_replay_has_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

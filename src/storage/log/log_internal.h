@@ -80,12 +80,13 @@ struct log_checkpoint {
     bool is_clean;
 };
 
-/* Reading one segment from its beginning, as far as needed. */
+/* Reads one segment as far as needed. `data` has the bytes [first, loaded), each at its offset in the file. */
 struct segment_reader {
     struct log *log;
     struct disk_file *file;
     uint64_t number; /* 0: none is open */
     uint64_t size;
+    uint64_t first;
     uint64_t loaded;
     uint64_t checked; /* part whose checksum was looked at last */
     bool is_checked_damaged;
@@ -404,6 +405,10 @@ MUST_CHECK int log_read_around(const struct log *log, struct disk_file *file, ui
 MUST_CHECK int segment_reader_open(struct segment_reader *reader, struct log *log, uint64_t number);
 /* At least the bytes up to `end`, when the file has them. */
 MUST_CHECK int segment_reader_load(struct segment_reader *reader, uint64_t end);
+/* Reads the bytes from `offset` on again, if segment_reader_keep_only has left them out. */
+MUST_CHECK int segment_reader_load_from(struct segment_reader *reader, uint64_t offset);
+/* Frees the memory of the bytes outside [from, end). Those before `from` are skipped if they were not read yet. */
+void segment_reader_keep_only(struct segment_reader *reader, uint64_t from, uint64_t end);
 /* The byte at `offset` was corrected in `data`: correct it in the file, too. */
 MUST_CHECK int segment_reader_write_back(struct segment_reader *reader, uint64_t offset);
 void segment_reader_close(struct segment_reader *reader);

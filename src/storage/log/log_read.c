@@ -45,6 +45,8 @@ static int load_part(struct log *log, const struct part_place *place, const char
     int rc = segment_reader_open(reader, log, log->slots[place->segment]->header.number);
 
     if (rc == 0)
+        rc = segment_reader_load_from(reader, place->offset);
+    if (rc == 0)
         rc = segment_reader_load(reader, end);
     if (rc != 0)
         return log_error_set(error, rc, name, place->offset, "cannot be read: %s", err_text(rc));

@@ -457,8 +457,11 @@ static int replay_segments(struct replay *replay)
 {
     struct log *log = replay->log;
     bool done = false;
-    int rc = 0;
+    int rc = segment_reader_open(&log->reader, log, replay->segment->header.number);
 
+    if (rc != 0)
+        return segment_error(replay, rc, 0, "opened");
+    segment_reader_keep_only(&log->reader, replay->at.offset, UINT64_MAX);
     while (!done && rc == 0) {
         struct batch_header batch;
         rc = segment_reader_open(&log->reader, log, replay->segment->header.number);
@@ -584,5 +587,9 @@ int log_replay(struct log *log, log_replay_fn fn, void *context, struct log_erro
     rc = replay_segments(&replay);
     log->position = replay.at;
     log->is_sealed = false;
+    /* The queues are built next, and need the memory. The start still writes the last batch, and saves a dropped one. */
+    if (rc == 0)
+        segment_reader_keep_only(&log->reader, log->replayed ? log->replayed : replay.at.offset,
+                                 replay.at.offset + last_write_bytes(log));
     return rc;
 }

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
 
 /* Bytes per read. */
 #define READ_BYTES (1024U * 1024U)
@@ -48,6 +49,7 @@ int segment_reader_open(struct segment_reader *reader, struct log *log, uint64_t
     disk_close(reader->file);
     reader->file = NULL;
     reader->number = 0;
+    reader->first = 0;
     reader->loaded = 0;
     reader->checked = 0;
     segment_name(number, name);
@@ -94,6 +96,34 @@ int segment_reader_load(struct segment_reader *reader, uint64_t end)
             reader->size = reader->loaded; /* cut behind our back, or not a multiple */
     }
     return 0;
+}
+
+int segment_reader_load_from(struct segment_reader *reader, uint64_t offset)
+{
+    while (reader->first > offset) {
+        uint64_t first = reader->first - READ_BYTES;
+        size_t got = 0;
+        int rc = disk_read(reader->file, reader->data + first, READ_BYTES, first, &got);
+
+        if (rc != 0 || got < READ_BYTES)
+            return rc != 0 ? rc : -EIO;
+        reader->first = first;
+    }
+    return 0;
+}
+
+/* With --recover everything stays, since all messages are read, and an unreadable block must be reported only once. */
+void segment_reader_keep_only(struct segment_reader *reader, uint64_t from, uint64_t end)
+{
+    uint64_t kept_end = (MIN(end, reader->size) / READ_BYTES + 1) * READ_BYTES;
+
+    if (reader->log->settings.recovers)
+        return;
+    reader->first = MAX(reader->first, MIN(from, reader->size) / READ_BYTES * READ_BYTES);
+    reader->loaded = MAX(reader->first, MIN(reader->loaded, kept_end));
+    reader->checked = 0;
+    (void)madvise(reader->data, reader->first, MADV_DONTNEED);
+    (void)madvise(reader->data + kept_end, reader->capacity - kept_end, MADV_DONTNEED);
 }
 
 /* Only one sector changes, so a power cut leaves the bit right or as it was. */
