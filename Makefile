@@ -170,6 +170,7 @@ bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEE
 	$(if $(ARGS),,bench/tls $(PEER_OPTIONS))
 	$(if $(ARGS),,bench/backlog read-runs read-short-runs read-in-turn)
 	$(if $(ARGS),,bench/broadcast $(PEER_OPTIONS))
+	$(if $(ARGS),,bench/start)
 	$(if $(ARGS),,bench/growth)
 
 bench-cluster: build ## only the rows with three nodes; ARGS='--list'
