@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A disk that fails or is full, or cannot do all that others can: no false confirm, a clear word, an orderly end or a wait. timeout: 150
+import contextlib
 import inspect
 import select
 import signal
@@ -107,6 +108,20 @@ def fails_under_load(rule, *words):
 @check
 def a_failed_sync():
     fails_under_load(f"sync:EIO:{dice.randrange(20, 150)}:segment-", "what='sync'", "error='Input/output error'")
+
+
+@check
+def a_deleted_segment_takes_no_more_messages():
+    with FaultyNode() as node:
+        ch = node.up()
+        ch.queue("q", exclusive=False, durable=True)
+        for name in os.listdir(node.broker.data):
+            if name.startswith("segment-"):
+                os.unlink(os.path.join(node.broker.data, name))
+        # The write that seals the log may have stopped the node already.
+        with contextlib.suppress(OSError, Closed):
+            ch.publish("", "q", b"nowhere", PERSISTENT)
+        node.has_failed("the message store has failed", "file=segment-", "No such file or directory")
 
 
 @check

@@ -38,6 +38,7 @@ struct posix_file {
     /* The caller asked for DISK_DIRECT, so its calls must be aligned whatever the file system does:
      * else a mistake would show on other file systems only. */
     bool must_align;
+    bool had_name; /* at an earlier sync; some file systems count no links at all */
 };
 
 static struct posix_disk *posix_disk(struct disk *disk)
@@ -88,6 +89,19 @@ static int posix_open(struct disk *disk, const char *name, unsigned flags, struc
     f->must_align = flags & DISK_DIRECT;
     *out = &f->file;
     return 0;
+}
+
+/* What goes into a file that somebody has deleted or replaced is lost at the next start. This asks for no times,
+ * since the kernel would then record finer ones with each write. */
+static bool has_lost_name(struct posix_file *f)
+{
+    struct statx info;
+
+    if (statx(f->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &info) == -1 ||
+        !(info.stx_mask & STATX_NLINK))
+        return false;
+    f->had_name |= info.stx_nlink > 0;
+    return f->had_name && info.stx_nlink == 0;
 }
 
 static void posix_close(struct disk_file *file)
@@ -165,7 +179,9 @@ static int posix_write(struct disk_file *file, const void *data, size_t n, uint6
  * and would tell the next caller that all is well. */
 static int posix_sync(struct disk_file *file)
 {
-    return fdatasync(posix_file(file)->fd) == -1 ? -errno : 0;
+    if (fdatasync(posix_file(file)->fd) == -1)
+        return -errno;
+    return has_lost_name(posix_file(file)) ? -ENOENT : 0;
 }
 
 /* Whatever it says, fdatasync says it again. */
