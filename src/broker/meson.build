@@ -51,6 +51,7 @@ sources += files(
   'exchange/interceptors.c',
   'exchange/last_values.c',
   'exchange/letter_form.c',
+  'exchange/letter_pace.c',
   'exchange/overdue.c',
   'exchange/shared_history.c',
   'exchange/shared_keys.c',

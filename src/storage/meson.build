@@ -14,6 +14,7 @@ sources += files(
   'fetch/fetch_file.c',
   'fetch/fetch_resolve.c',
   'fetch/fetch_round.c',
+  'fetch/fetch_unwritten.c',
   'format/format.c',
   'format/one_bit.c',
   'format/part_places.c',

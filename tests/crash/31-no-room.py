@@ -213,6 +213,49 @@ def a_backlog_expires():
         site.is_served_again()
 
 
+def dead_letter_all(site: Site, pattern: str) -> None:
+    definition = {"max-length": 0, "dead-letter-exchange": "", "dead-letter-routing-key": "work"}
+    eq(site.api.send("PUT", "/policies/%2F/dead", {"pattern": pattern, "definition": definition})[0], 201)
+
+
+def broadcast(site: Site, queues: int, count: int, props: dict) -> None:
+    """The queues are "copy0", "copy1" and so on."""
+    for index in range(queues):
+        site.ch.queue(f"copy{index}", exclusive=False, durable=True)
+    others = [f"copy{index}" for index in range(1, queues)]
+    site.put("copy0", [body(number) for number in range(count)], {**props, "headers": {"CC": others}})
+
+
+@check
+def a_backlog_is_dead_lettered_on_a_full_disk():
+    """The letters of one queue only move. Those of a broadcast need several times the room of their originals."""
+    for queues, count in (1, 400), (2, 400):
+        with small_volume() as site:
+            broadcast(site, queues, count, PERSISTENT)
+            site.fill()
+            dead_letter_all(site, "^copy")
+            until(lambda site=site: site.ch.count("work") > 0, "the first dead letter")
+            eq(sorted(consume(site.ch, "work", queues * count)), sorted(queues * list(range(count))))
+            site.is_served_again()
+
+
+@check
+def paged_messages_that_found_no_room_are_delivered():
+    """Each queue pages its own copy of a transient message, and together they exceed the volume."""
+    with small_volume("tokkimq.queue_memory = 1MiB", "disk_free_limit.absolute = 0", options="size=64m") as site:
+        names, large = [f"copy{index}" for index in range(30)], os.urandom(3_000_000)
+        for name in names:
+            site.ch.queue(name, exclusive=False, durable=True)
+        site.amqp().publish("", names[0], large, {"headers": {"CC": names[1:]}})
+        until(site.has_alarm, "the alarm")
+        # Without acknowledgements nothing is freed meanwhile.
+        for name in names:
+            assert site.ch.get(name, no_ack=False).body == large
+        for name in names:
+            site.ch.rpc("queue.delete", queue=name)
+        site.is_served_again()
+
+
 @check
 def streams_are_read_trimmed_and_deleted():
     with small_volume() as site:

@@ -9,6 +9,7 @@
 #include "base/seq_ring.h"
 #include "broker/exchange/delayed.h"
 #include "broker/exchange/letter_form.h"
+#include "broker/exchange/letter_pace.h"
 #include "broker/exchange/overdue.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
@@ -28,6 +29,8 @@
 #define LETTERS_PER_LOOK 4U
 /* So many may wait for their confirms: each has an entry in two queues. */
 #define WAITING_MAX 65536U
+/* A letter takes about so much more disk space than its original has bytes: its x-death, and its records. */
+#define LETTER_OVERHEAD_BYTES 512U
 
 /* Then letters that no queue took are tried again. */
 #define AGAIN_MS 2000U
@@ -52,6 +55,7 @@ struct origin {
     uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
     struct overdue *overdue; /* of a delayed message; else NULL */
     bool has_met_full_queue;
+    uint64_t paced_bytes; /* what its copies may take on the disk; 0 once it is answered */
 };
 
 /* Owner: the shard. Thread: the shard's. Freed by: dead_letters_free. */
@@ -69,6 +73,7 @@ struct dead_letters {
     struct rota stuck;      /* their last letter could not */
     uint32_t copies_behind_memories; /* of the last route that was computed */
     struct overdues overdues;
+    struct letter_pace pace;
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -96,6 +101,7 @@ static struct origin *origin_at(const struct dead_letters *letters, uint64_t num
 static void add_origin(struct dead_letters *letters, const struct origin *origin)
 {
     SEQ_RING_MAKE_ROOM(letters->origins, letters->capacity, letters->first, letters->count, 64);
+    letter_pace_note_sent(&letters->pace, letters->first + letters->count, origin->paced_bytes);
     *origin_at(letters, letters->first + letters->count++) = *origin;
 }
 
@@ -117,6 +123,8 @@ static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t t
 
     for (uint64_t n = from; n <= to; n++) {
         struct origin *origin = origin_at(letters, n);
+        letter_pace_note_answered(&letters->pace, n, origin->paced_bytes);
+        origin->paced_bytes = 0;
         if (origin->is_settled)
             continue;
         origin->is_settled = true;
@@ -318,6 +326,7 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     rota_init(&letters->costly, here->shard);
     rota_init(&letters->stuck, here->shard);
     overdues_init(&letters->overdues, here);
+    letter_pace_init(&letters->pace, here);
     service_of(here)->letters = letters;
     return letters;
 }
@@ -346,6 +355,7 @@ void dead_letters_free(struct broker_shard *here)
         if (!origin_at(letters, n)->is_settled)
             mem_free(origin_at(letters, n)->overdue);
     overdues_fini(&letters->overdues);
+    letter_pace_fini(&letters->pace);
     letter_form_fini(&letters->form);
     mem_free(letters->origins);
     mem_free(letters);
@@ -503,6 +513,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
+        origin.paced_bytes = (uint64_t)targets * (entry_bytes(message) + LETTER_OVERHEAD_BYTES);
         add_origin(letters, &origin);
         send_letter(here, &letter, is_new, message, reason);
     } else if (origin.overdue) {
@@ -529,15 +540,21 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
 }
 
 /* A shard that is to stop sends no more of them, or the end would wait for all. They die again after the next start. */
+static bool has_letters_to_send(const struct broker_shard *here)
+{
+    return !list_is_empty(&here->queues.dead) &&
+           !atomic_load_explicit(&here->shard->stop_requested, memory_order_relaxed);
+}
+
 bool dead_letters_are_due(const struct broker_shard *here)
 {
     const struct dead_letters *letters;
 
-    if (LIKELY(list_is_empty(&here->queues.dead)) ||
-        atomic_load_explicit(&here->shard->stop_requested, memory_order_relaxed))
+    if (LIKELY(!has_letters_to_send(here)))
         return false;
     letters = service_of(here)->letters;
-    return !letters || (letters->count < WAITING_MAX && !session_fills_links(&letters->session));
+    return !letters || (letters->count < WAITING_MAX && letter_pace_allows(&letters->pace) &&
+                        !session_fills_links(&letters->session));
 }
 
 /* A link from another node has no vhost, and waits for the queues of all. */
@@ -609,17 +626,23 @@ static void resume_after_failover(struct broker_shard *here)
 
 void dead_letters_send(struct broker_shard *here)
 {
+    struct letter_pace *pace;
     uint64_t until_ns;
+    uint32_t step;
 
     resume_after_failover(here);
     tell_shards(here);
-    if (LIKELY(!dead_letters_are_due(here)))
+    if (LIKELY(!has_letters_to_send(here)))
         return;
+    pace = &letters_of(here)->pace;
+    letter_pace_update(pace);
+    if (!dead_letters_are_due(here))
+        return;
+    step = pace->is_tight ? 1 : LETTERS_PER_LOOK;
     /* A reject frees prefetch for the next message, which a letter that returns to its priority queue must not overtake. */
     broker_dispatch(here);
     until_ns = clock_mono_ns() + SLICE_NS;
-    while (dead_letters_are_due(here) &&
-           dead_hand_over(&here->queues, LETTERS_PER_LOOK) == LETTERS_PER_LOOK &&
+    while (dead_letters_are_due(here) && dead_hand_over(&here->queues, step) == step &&
            clock_mono_ns() < until_ns)
         ;
     dead_take_turns(&here->queues);

@@ -98,6 +98,22 @@ void fetch_read(struct log *log);
 /* What is read over in this segment rather than begin another read. */
 uint32_t fetch_gap(const struct segment *segment);
 
+/* ---- records that wait for room on the disk ---- */
+
+/* It begins as zeros, and is valid only while log->mutex is held. */
+struct unwritten_cursor {
+    const struct log_part *part; /* of the last record */
+    uint8_t *next_copy;          /* within bytes that the fetch holds */
+    size_t room;
+};
+
+/* Answers records[i] with a copy that the fetch holds. ERR_AGAIN: its part is not submitted yet.
+ * Thread: the reader's, under log->mutex, while room.lacks_file is set. */
+MUST_CHECK int fetch_copy_unwritten(struct log *log, struct unwritten_cursor *cursor,
+                                    struct log_fetch *fetch, uint32_t i);
+/* Shows these copies to the fetch's `take`, if it has one. Call it before anything is read for the fetch. */
+void fetch_take_unwritten(struct log_fetch *fetch);
+
 /* ---- the reader ---- */
 
 /* Owner: the log. */

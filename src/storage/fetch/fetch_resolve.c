@@ -65,6 +65,7 @@ struct looking {
     struct part_place place; /* of the last one; neighbours mostly are of one part */
     bool is_new;             /* the next one is not of the last want */
     int give_up;
+    struct unwritten_cursor unwritten;
 };
 
 /* Compaction gives the records that it moves a new checksum, so it must have seen the old one. */
@@ -140,9 +141,11 @@ static uint32_t find_some(struct log *log, struct log_fetch *fetch, uint32_t at,
     pthread_mutex_lock(&log->mutex);
     while (at < end && rc != ERR_AGAIN) {
         struct log_fetched *record = &fetch->records[at];
-        rc = find_record(log, &looking, at);
-        record->rc = rc;
         record->payload = NULL;
+        rc = find_record(log, &looking, at);
+        if (rc == ERR_AGAIN && log->room.lacks_file)
+            rc = fetch_copy_unwritten(log, &looking.unwritten, fetch, at);
+        record->rc = rc;
         at += rc != ERR_AGAIN;
     }
     pthread_mutex_unlock(&log->mutex);
@@ -157,7 +160,7 @@ static bool still_waits(struct log *log, const struct log_fetch *fetch)
     bool waits;
 
     pthread_mutex_lock(&log->mutex);
-    waits = !part_places_find(&log->places, part, &place) &&
+    waits = !log->room.lacks_file && !part_places_find(&log->places, part, &place) &&
             place_missing(log, fetch, part, 0) == ERR_AGAIN;
     pthread_mutex_unlock(&log->mutex);
     return waits;
@@ -179,9 +182,11 @@ bool fetch_resolve(struct log *log, struct log_fetch *fetch, int give_up)
             fetch->waits_for = at;
             round->count = before;
             round->records = records;
+            log_fetch_release(fetch);
             return false;
         }
     }
+    fetch_take_unwritten(fetch);
     fetch->left = (uint32_t)(round->count - before);
     if (fetch->left == 0)
         fetch_answer(log, fetch);

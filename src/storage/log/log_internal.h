@@ -113,6 +113,8 @@ struct log_room {
     bool wants_fill;   /* the reserve may lack something */
     int write_error;   /* the writer waits for room, after this error; or 0 */
     uint64_t retry_ns; /* no file is prepared before this time */
+    /* The writer waits for a file on a full disk. Meanwhile it touches no unwritten part, so the reader may. */
+    bool lacks_file;
 };
 
 /* The copies of checkpoints that a start has found (checkpoint_copy.h). */
@@ -130,7 +132,7 @@ struct newest_batch {
 
 /* How the writing side reaches the reader and the cleaner, which are built on top of it. */
 struct log_hooks {
-    /* A batch was written. Thread: the writer's. */
+    /* A batch was written, or room.lacks_file is set. Thread: the writer's. */
     void (*written)(struct log *log);
     /* The log has failed. Thread: any. */
     void (*failed)(struct log *log);

@@ -60,7 +60,7 @@ void reserve_fini(struct reserve *reserve)
     pthread_mutex_destroy(&reserve->mutex);
 }
 
-static uint64_t usual_bytes(const struct reserve *reserve, enum reserve_use use)
+uint64_t reserve_usual_bytes(const struct reserve *reserve, enum reserve_use use)
 {
     switch (use) {
     case RESERVE_FORMAT:
@@ -82,7 +82,8 @@ void reserve_plan(struct reserve *reserve, uint64_t budget_bytes, bool has_check
     (void)!disk_unlink(reserve->disk, SEGMENT_NEW); /* a crash may have left it */
     for (uint32_t i = 0; i < RESERVE_FILES; i++) {
         struct reserve_file *file = &reserve->files[i];
-        uint64_t bytes = usual_bytes(reserve, uses[i]);
+        uint64_t bytes = reserve_usual_bytes(reserve, uses[i]);
+        uint64_t found_bytes = 0;
 
         file_name(i, name);
         if (bytes > budget_bytes || (!has_checkpoints && !is_segment(i))) {
@@ -90,10 +91,11 @@ void reserve_plan(struct reserve *reserve, uint64_t budget_bytes, bool has_check
             continue;
         }
         budget_bytes -= bytes;
-        if (measure(reserve->disk, name, &file->bytes) != 0)
-            file->bytes = 0;
+        if (measure(reserve->disk, name, &found_bytes) != 0)
+            found_bytes = 0;
+        file->bytes = found_bytes;
         /* Until a checkpoint is written, the earlier process knows best how large one is. */
-        file->wanted_bytes = uses[i] == RESERVE_CHECKPOINT ? MAX(bytes, file->bytes) : bytes;
+        file->wanted_bytes = uses[i] == RESERVE_CHECKPOINT ? MAX(bytes, found_bytes) : bytes;
     }
 }
 
@@ -122,6 +124,7 @@ static int resize(struct reserve *reserve, uint32_t index)
 {
     struct reserve_file *file = &reserve->files[index];
     struct disk_file *opened;
+    uint64_t found_bytes = file->bytes;
     char name[DISK_NAME_MAX];
     int rc;
 
@@ -129,7 +132,8 @@ static int resize(struct reserve *reserve, uint32_t index)
     rc = disk_open(reserve->disk, name, DISK_CREATE, &opened);
     if (rc != 0)
         return rc;
-    rc = disk_size(opened, &file->bytes);
+    rc = disk_size(opened, &found_bytes);
+    file->bytes = found_bytes;
     if (rc == 0 && file->bytes > file->wanted_bytes)
         rc = shorten(reserve, opened, file->wanted_bytes);
     else if (rc == 0 && (rc = disk_reserve(opened, file->wanted_bytes)) != 0)
@@ -166,6 +170,15 @@ static uint64_t usable_bytes(const struct reserve *reserve, uint32_t index)
     const struct reserve_file *file = &reserve->files[index];
 
     return !is_segment(index) || file->bytes == file->wanted_bytes ? file->bytes : 0;
+}
+
+uint32_t reserve_count(const struct reserve *reserve, enum reserve_use use)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < RESERVE_FILES; i++)
+        count += uses[i] == use && usable_bytes(reserve, i) > 0;
+    return count;
 }
 
 static uint32_t find_largest(const struct reserve *reserve, enum reserve_use use)

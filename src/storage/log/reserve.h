@@ -20,8 +20,8 @@ enum reserve_use {
 #define RESERVE_FILES 7U
 
 struct reserve_file {
-    uint64_t wanted_bytes; /* 0: the log does without this file */
-    uint64_t bytes;        /* 0: it is missing */
+    uint64_t wanted_bytes;  /* 0: the log does without this file */
+    _Atomic uint64_t bytes; /* 0: it is missing */
 };
 
 /* Owner: the log. Thread: any, but not under log->mutex. Freed by: reserve_fini. */
@@ -42,6 +42,10 @@ void reserve_plan(struct reserve *reserve, uint64_t budget_bytes, bool has_check
 void reserve_note_checkpoint(struct reserve *reserve, uint64_t bytes);
 /* Brings the files to their sizes. The one for compaction is made only if `may_compact`. Errors: -errno. */
 MUST_CHECK int reserve_fill(struct reserve *reserve, bool may_compact);
+
+uint64_t reserve_usual_bytes(const struct reserve *reserve, enum reserve_use use);
+/* Counts the files that are ready for this use. It never waits for the disk, so a shard may call it. */
+uint32_t reserve_count(const struct reserve *reserve, enum reserve_use use);
 
 /* Renames a file for this use to `name`, and returns its size. 0: there is none. */
 MUST_CHECK uint64_t reserve_take(struct reserve *reserve, enum reserve_use use, const char *name);

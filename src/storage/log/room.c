@@ -46,6 +46,28 @@ uint64_t log_volume_bytes(const struct log *log)
     return log->room.volume_bytes != 0 ? log->room.volume_bytes : UINT64_MAX;
 }
 
+/* When the writer begins its last file but one, what is on its way fills half of that. */
+uint64_t log_sure_room_bytes(struct log *log)
+{
+    bool is_low = false;
+
+    if (reserve_count(&log->reserve, RESERVE_WRITER) < 2) {
+        pthread_mutex_lock(&log->mutex);
+        is_low = log->has_told_low;
+        pthread_mutex_unlock(&log->mutex);
+    }
+    return is_low ? 0 : reserve_usual_bytes(&log->reserve, RESERVE_WRITER) / 2;
+}
+
+uint64_t log_unwritten_bytes(const struct log *log)
+{
+    uint64_t bytes = 0;
+
+    for (uint16_t i = 0; i < log->settings.streams; i++)
+        bytes += log_under_way(&log->streams[i]);
+    return bytes;
+}
+
 void log_set_short_of_room(struct log *log, bool is_short)
 {
     bool changed;

@@ -22,6 +22,12 @@ bool log_make_room(struct log *log, int error);
 /* The size of the volume as log_keep_reserve got it; UINT64_MAX if it is unknown. Any thread. */
 uint64_t log_volume_bytes(const struct log *log);
 
+/* So many bytes may be on their way to the log, and a full disk still leaves it the files to free room. It is 0 while
+ * only those files are left. Any thread. */
+uint64_t log_sure_room_bytes(struct log *log);
+/* The bytes that all streams have submitted, and that are not durable yet. Any thread. */
+uint64_t log_unwritten_bytes(const struct log *log);
+
 /* While the disk is short of room, the log gives back all that it can, as soon as it can. Any thread. */
 void log_set_short_of_room(struct log *log, bool is_short);
 bool log_is_short_of_room(struct log *log);

@@ -438,13 +438,16 @@ static int take_file(struct log *log, struct next_file *out)
     while (log->spare_count == 0 && out->bytes == 0 && !gives_up) {
         if (log->is_space_low) {
             gives_up = log->is_ending || atomic_load(&log->is_stopping);
+            log->room.lacks_file = true;
             pthread_mutex_unlock(&log->mutex);
             take_reserve(log, out);
+            log->hooks->written(log);
             pthread_mutex_lock(&log->mutex);
         }
         if (log->spare_count == 0 && out->bytes == 0 && !gives_up)
             thread_wait_until(&log->changed, &log->mutex, clock_mono_ns() + ROOM_RETRY_NS);
     }
+    log->room.lacks_file = false;
     if (out->bytes == 0 && log->spare_count > 0)
         pop_spare(log, out);
     pthread_mutex_unlock(&log->mutex);

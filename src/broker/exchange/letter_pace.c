@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A window of unconfirmed letters that follows the free disk space. */
+#include "broker/exchange/letter_pace.h"
+
+#include "base/log.h"
+#include "broker/state/broker_shard.h"
+#include "storage/log/room.h"
+
+/* So much may have been written since the free space was measured. */
+#define UNSURE_BYTES (2ULL * 1024 * 1024 * 1024)
+#define LOOK_MS 100U
+
+/* Letters that get no answer although the store keeps up wait for another node. They must not hold up all others. */
+static void on_timer(struct timer *timer)
+{
+    struct letter_pace *pace = CONTAINER_OF(timer, struct letter_pace, timer);
+    struct log *log = pace->here->node->log;
+
+    if (!pace->has_progressed && log_unwritten_bytes(log) < pace->window_bytes / 2) {
+        pace->last_uncounted = pace->last_sent;
+        pace->unconfirmed_bytes = 0;
+    }
+}
+
+void letter_pace_init(struct letter_pace *pace, struct broker_shard *here)
+{
+    *pace = (struct letter_pace){.here = here, .window_bytes = UINT64_MAX};
+    timer_init(&pace->timer, on_timer);
+}
+
+void letter_pace_fini(struct letter_pace *pace)
+{
+    timer_stop(&pace->here->shard->timers, &pace->timer);
+}
+
+void letter_pace_update(struct letter_pace *pace)
+{
+    struct shard *shard = pace->here->shard;
+    const struct node *node = pace->here->node;
+    uint64_t free_bytes = atomic_load_explicit(&node->disk_free_bytes, memory_order_relaxed);
+    uint64_t bytes;
+
+    if (!node->log || log_volume_bytes(node->log) == UINT64_MAX)
+        return;
+    bytes = log_sure_room_bytes(node->log);
+    pace->is_tight = free_bytes <= UNSURE_BYTES;
+    if (bytes == 0)
+        log_warn_rarely(
+            "dead letters and delayed messages wait until the disk has room. Consume or "
+            "purge a queue, or free disk space",
+            "free_bytes=%llu", (unsigned long long)free_bytes);
+    else if (!pace->is_tight)
+        bytes += (free_bytes - UNSURE_BYTES) / 2;
+    pace->window_bytes = bytes / shard->count;
+    if (!timer_is_running(&pace->timer)) {
+        pace->has_progressed = false;
+        timer_start(&shard->timers, &pace->timer, shard->now_ms + LOOK_MS);
+    }
+}
+
+bool letter_pace_allows(const struct letter_pace *pace)
+{
+    /* Without the timer the window is out of date, and the next turn must update it. */
+    return pace->unconfirmed_bytes < pace->window_bytes || !timer_is_running(&pace->timer);
+}
+
+void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes)
+{
+    pace->has_progressed = true;
+    pace->last_sent = number;
+    pace->unconfirmed_bytes += bytes;
+}
+
+void letter_pace_note_answered(struct letter_pace *pace, uint64_t number, uint64_t bytes)
+{
+    if (number > pace->last_uncounted)
+        pace->unconfirmed_bytes -= bytes;
+}

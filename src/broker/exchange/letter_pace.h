@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Dead letters and due messages pass a disk alarm, but go no faster than the disk has room for them. */
+#ifndef TOKKI_BROKER_LETTER_PACE_H
+#define TOKKI_BROKER_LETTER_PACE_H
+
+#include "io/timer.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct broker_shard;
+
+/* A letter is written before its original goes. If letters used up the store's reserve, no acknowledgement could be
+ * written behind them, and no room would ever be freed. So the unconfirmed letters of all shards must fit into a part
+ * of the reserve, and none is sent while the reserve is low.
+ * Owner: the shard's dead letters. Thread: the shard's. Freed by: letter_pace_fini. */
+struct letter_pace {
+    struct broker_shard *here;
+    struct timer timer;
+    uint64_t window_bytes;
+    uint64_t unconfirmed_bytes;
+    uint64_t last_sent;      /* the number of the newest letter */
+    uint64_t last_uncounted; /* the letters up to this number are not in unconfirmed_bytes */
+    bool has_progressed;     /* a letter was sent since the timer began */
+    bool is_tight;           /* the disk may be full at any moment */
+};
+
+void letter_pace_init(struct letter_pace *pace, struct broker_shard *here);
+void letter_pace_fini(struct letter_pace *pace);
+/* Looks at the disk. Call it in each turn in which letters wait: it sees to a later turn while they are held back. */
+void letter_pace_update(struct letter_pace *pace);
+bool letter_pace_allows(const struct letter_pace *pace);
+/* The numbers of letters rise, and are never 0. */
+void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes);
+void letter_pace_note_answered(struct letter_pace *pace, uint64_t number, uint64_t bytes);
+
+#endif
