@@ -91,11 +91,24 @@ struct chunk_entry {
     struct str bytes;     /* the message, or the batch */
 };
 
+/* Each entry's place follows from the size of the one before, so a walk would wait for memory at every step. This asks
+ * for the two cache lines that a walk over small entries needs a little later. */
+static inline void chunk_prefetch_entries(const struct cursor *in)
+{
+    const size_t ahead = 2048;
+
+    if (cursor_left(in) > ahead + CACHE_LINE_BYTES) {
+        __builtin_prefetch(in->pos + ahead);
+        __builtin_prefetch(in->pos + ahead + CACHE_LINE_BYTES);
+    }
+}
+
 /* Sets in->failed when the bytes are no entry. */
 static inline struct chunk_entry chunk_entry_read(struct cursor *in)
 {
     struct chunk_entry entry = {.records = 1};
 
+    chunk_prefetch_entries(in);
     if (UNLIKELY(cursor_left(in) > 0 && (*in->pos & 0x80))) {
         entry.is_batch = true;
         entry.compression = cursor_u8(in) >> 4 & 7;
