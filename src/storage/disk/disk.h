@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 /* What is on a disk after a crash, whoever implements this:
  *
@@ -66,6 +67,9 @@ struct disk_ops {
     /* NULL: does nothing. */
     void (*read_many)(struct disk_file *file, struct disk_extent *extents, size_t count);
     int (*write)(struct disk_file *file, const void *data, size_t n, uint64_t offset);
+    /* Returns how many bytes it has written, which may be any number. NULL: it writes none. */
+    size_t (*write_parts)(struct disk_file *file, const struct iovec *parts, size_t count,
+                          uint64_t offset);
     int (*sync)(struct disk_file *file);
     void (*start_sync)(struct disk_file *file, size_t n, uint64_t offset); /* NULL: does nothing */
     int (*size)(struct disk_file *file, uint64_t *bytes);
@@ -158,6 +162,27 @@ MUST_CHECK static inline int disk_write(struct disk_file *file, const void *data
                                         uint64_t offset)
 {
     return file->disk->ops->write(file, data, n, offset);
+}
+
+/* This is disk_write for parts that follow each other in a file that is not DISK_DIRECT. What the disk does not take in
+ * one call is written part by part, and errors show there. */
+MUST_CHECK static inline int disk_write_parts(struct disk_file *file, const struct iovec *parts,
+                                              size_t count, uint64_t offset)
+{
+    const struct disk_ops *ops = file->disk->ops;
+    size_t written = ops->write_parts ? ops->write_parts(file, parts, count, offset) : 0;
+    int rc = 0;
+
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        size_t done = MIN(written, parts[i].iov_len);
+
+        if (done < parts[i].iov_len)
+            rc = disk_write(file, (const char *)parts[i].iov_base + done, parts[i].iov_len - done,
+                            offset + done);
+        written -= done;
+        offset += parts[i].iov_len;
+    }
+    return rc;
 }
 
 /* An error means that what was written may be lost and must not be tried again (fdatasync). */

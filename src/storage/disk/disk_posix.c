@@ -39,6 +39,8 @@ struct posix_file {
      * else a mistake would show on other file systems only. */
     bool must_align;
     bool had_name; /* at an earlier sync; some file systems count no links at all */
+    /* posix_write_parts has met this error. The next write returns it, since the kernel may report it only once. */
+    int write_error;
 };
 
 static struct posix_disk *posix_disk(struct disk *disk)
@@ -161,6 +163,12 @@ static int posix_write(struct disk_file *file, const void *data, size_t n, uint6
 
     DEBUG_BUG_ON(f->must_align && !disk_is_aligned(data, n, offset), "unaligned write: %zu at %llu",
                  n, (unsigned long long)offset);
+    if (UNLIKELY(f->write_error != 0)) {
+        int error = f->write_error;
+
+        f->write_error = 0;
+        return error;
+    }
     while (done < n) {
         ssize_t rc = pwrite(f->fd, (const char *)data + done, n - done, (off_t)(offset + done));
         if (rc == -1 && (errno == EINTR || (errno == EINVAL && fall_back_to_plain(f))))
@@ -173,6 +181,16 @@ static int posix_write(struct disk_file *file, const void *data, size_t n, uint6
         done += (size_t)rc;
     }
     return 0;
+}
+
+static size_t posix_write_parts(struct disk_file *file, const struct iovec *parts, size_t count,
+                                uint64_t offset)
+{
+    ssize_t written = pwritev(posix_file(file)->fd, parts, (int)count, (off_t)offset);
+
+    if (written == -1 && errno != EINTR)
+        posix_file(file)->write_error = -errno;
+    return written > 0 ? (size_t)written : 0;
 }
 
 /* Never tried again, not even after EINTR: the kernel may have dropped the pages it could not write
@@ -369,6 +387,7 @@ static const struct disk_ops posix_ops = {
     .read = posix_read,
     .read_many = posix_read_many,
     .write = posix_write,
+    .write_parts = posix_write_parts,
     .sync = posix_sync,
     .start_sync = posix_start_sync,
     .size = posix_size,

@@ -40,6 +40,16 @@ static ssize_t fake_pwrite(int fd, const void *data, size_t n, off_t offset)
     return pwrite(fd, data, n, offset);
 }
 
+static ssize_t fake_pwritev(int fd, const struct iovec *parts, int count, off_t offset)
+{
+    char joined[64];
+    size_t n = 0;
+
+    for (int i = 0; i < count; n += parts[i++].iov_len)
+        memcpy(joined + n, parts[i].iov_base, parts[i].iov_len);
+    return fake_pwrite(fd, joined, n, offset);
+}
+
 static ssize_t fake_pread(int fd, void *data, size_t n, off_t offset)
 {
     if (fake.read_error) {
@@ -69,11 +79,13 @@ static int fake_openat(int dir_fd, const char *name, int flags, unsigned mode)
 }
 
 #define pwrite fake_pwrite
+#define pwritev fake_pwritev
 #define pread fake_pread
 #define fallocate fake_fallocate
 #define openat fake_openat
 #include "disk_posix.c"
 #undef pwrite
+#undef pwritev
 #undef pread
 #undef fallocate
 #undef openat
@@ -376,6 +388,28 @@ static void many_extents_are_read_at_once(void **state)
     disk_close(file);
 }
 
+static void parts_go_on_after_a_short_write_but_not_after_an_error(void **state)
+{
+    struct fixture *f = *state;
+    char text[] = "abc-de-fghi";
+    const struct iovec parts[] = {{text, 3}, {text + 4, 2}, {text + 7, 4}};
+    struct disk_file *file;
+    char found[10];
+    size_t got;
+
+    assert_int_equal(disk_open(f->disk, "parts", DISK_CREATE, &file), 0);
+    fake.write_errors[0] = EIO;
+    assert_int_equal(disk_write_parts(file, parts, 3, 0), -EIO);
+    for (size_t most = 1; most <= 9; most++) {
+        fake.write_at_most = most;
+        assert_int_equal(disk_write_parts(file, parts, 3, 100 * most), 0);
+        assert_int_equal(disk_read(file, found, sizeof found, 100 * most, &got), 0);
+        assert_int_equal(got, 9);
+        assert_memory_equal(found, "abcdefghi", 9);
+    }
+    disk_close(file);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -386,6 +420,7 @@ int main(void)
         TEST(a_plain_file_tells_einval),
         TEST(signals_and_short_writes_go_on),
         TEST(errors_are_told),
+        TEST(parts_go_on_after_a_short_write_but_not_after_an_error),
         TEST(many_extents_are_read_at_once),
         TEST(reserve_grows_and_keeps),
         TEST(a_full_disk_is_told_by_reserve),

@@ -11,6 +11,7 @@
 
 /* The size of one write: larger ones would delay the writes of the log. The largest index fits. */
 #define BUFFER_BYTES (1024U * 1024U)
+#define PARTS_PER_WRITE 256U
 /* From this size on the whole blocks of an append go past the page cache. Smaller appends, and the odd ends of larger
  * ones, go through it: the kernel completes their blocks, and writes many files at once. */
 #define DIRECT_BYTES (256U * 1024U)
@@ -66,15 +67,49 @@ static int write_index(struct appending *to, uint64_t *position)
                       FILE_HEADER_BYTES + (uint64_t)first * SLOT_BYTES);
 }
 
+/* Takes the next bytes of one chunk. */
+static struct str take_part(struct appending *to, size_t most)
+{
+    struct str part;
+
+    if (to->rest.len == 0)
+        to->rest = *RING_AT(to->chunks, struct str, to->next++);
+    part = str_of(to->rest.data, MIN(to->rest.len, most));
+    to->rest = str_of(to->rest.data + part.len, to->rest.len - part.len);
+    return part;
+}
+
 static void fill_buffer(struct appending *to, size_t bytes)
 {
-    for (size_t used = 0, n; used < bytes; used += n) {
-        if (to->rest.len == 0)
-            to->rest = *RING_AT(to->chunks, struct str, to->next++);
-        n = MIN(to->rest.len, bytes - used);
-        memcpy(to->archive->buffer + used, to->rest.data, n);
-        to->rest = str_of(to->rest.data + n, to->rest.len - n);
+    struct writer w = writer_of(to->archive->buffer, bytes);
+
+    while (writer_len(&w) < bytes)
+        writer_str(&w, take_part(to, bytes - writer_len(&w)));
+}
+
+/* The page cache needs no aligned buffer, so it gets the chunks from where they are. */
+static int write_into_cache(struct appending *to, uint64_t end)
+{
+    int rc = 0;
+
+    while (rc == 0 && to->offset < end) {
+        size_t most = (size_t)MIN(end - to->offset, (uint64_t)BUFFER_BYTES);
+        struct iovec parts[PARTS_PER_WRITE];
+        size_t count = 0;
+        size_t bytes = 0;
+
+        while (bytes < most && count < PARTS_PER_WRITE) {
+            struct str part = take_part(to, most - bytes);
+
+            parts[count++] = (struct iovec){(void *)(uintptr_t)part.data, part.len};
+            bytes += part.len;
+        }
+        rc = disk_write_parts(to->cached, parts, count, to->offset);
+        if (rc == 0 && end - to->offset >= bytes + BUFFER_BYTES)
+            disk_start_sync(to->cached, bytes, to->offset);
+        to->offset += bytes;
     }
+    return rc;
 }
 
 static int write_up_to(struct appending *to, struct disk_file *file, uint64_t end)
@@ -85,8 +120,6 @@ static int write_up_to(struct appending *to, struct disk_file *file, uint64_t en
         size_t bytes = (size_t)MIN(end - to->offset, (uint64_t)BUFFER_BYTES);
         fill_buffer(to, bytes);
         rc = disk_write(file, to->archive->buffer, bytes, to->offset);
-        if (rc == 0 && to->stays_cached && bytes == BUFFER_BYTES)
-            disk_start_sync(file, bytes, to->offset);
         to->offset += bytes;
     }
     return rc;
@@ -116,7 +149,9 @@ static int write_all(struct appending *to)
     to->offset = archive_file_offset(to->file, to->file->end);
     if (rc == 0 && to->file->start == to->file->end)
         rc = write_header(to);
-    if (rc == 0 && end - to->offset >= DIRECT_BYTES && !to->stays_cached)
+    if (rc == 0 && to->stays_cached)
+        return write_into_cache(to, end);
+    if (rc == 0 && end - to->offset >= DIRECT_BYTES)
         rc = write_whole_blocks(to, end);
     return rc == 0 ? write_up_to(to, to->cached, end) : rc;
 }
