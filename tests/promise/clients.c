@@ -150,7 +150,7 @@ static void on_committed(struct operation *operation, struct broker_shard *here)
     client->sim->machine.operations--;
 }
 
-static void commit(struct client *client)
+void client_commit(struct client *client)
 {
     struct barrier barrier = {.operation = {.done = on_committed, .context = client},
                               .session = &client->session};
@@ -283,7 +283,7 @@ void client_act(struct client *client)
     for (uint32_t n = 1 + roll(sim, 8); n > 0 && client->deliveries.count > 0; n--)
         settle_one(client);
     if (client->uses_transactions)
-        commit(client);
+        client_commit(client);
 }
 
 static void on_purged(struct operation *operation, struct broker_shard *here)
@@ -313,19 +313,26 @@ void purge_queue(struct sim *sim, uint8_t queue)
 
 /* ---- life ---- */
 
+void client_connect(struct client *client, struct machine *machine, uint32_t shard,
+                    const struct session_events *events)
+{
+    static struct port port;
+    struct broker_shard *here = machine_enter(machine, shard);
+
+    connection_init(&client->connection);
+    client->connection.port = &port;
+    session_open(&client->session, here, &client->connection, machine_vhost(machine), NULL, events);
+}
+
 void client_open(struct sim *sim, struct machine *machine, struct client *client, enum role role)
 {
     static const struct session_events events = {.deliver = on_deliver, .confirm = on_confirm};
-    static struct port port;
-    struct broker_shard *here = machine_enter(machine, roll(sim, machine->node->shards->count));
+    uint32_t shard = roll(sim, machine->node->shards->count);
 
     *client = (struct client){.sim = sim, .role = role};
     client->no_ack = role == ROLE_AUDITOR || (role == ROLE_CONSUMER && roll(sim, 25) == 0);
     client->uses_transactions = !client->no_ack && roll(sim, 8) == 0;
-    connection_init(&client->connection);
-    client->connection.port = &port;
-    session_open(&client->session, here, &client->connection, machine_vhost(machine), NULL,
-                 &events);
+    client_connect(client, machine, shard, &events);
     client->session.is_confirming = !client->uses_transactions && roll(sim, 4) != 0;
     client->starts_late = role == ROLE_WORKER && roll(sim, 2) == 0;
     for (uint32_t queue = 0; queue < QUEUES && role != ROLE_PUBLISHER && !client->starts_late;

@@ -12,6 +12,8 @@
 
 #define LIVES 3U
 #define STEPS 1500U
+/* One in so many histories also has lives with streams, which take longer. */
+#define STREAMS_EVERY 10U
 
 struct promise_counts promise_counts;
 
@@ -194,6 +196,8 @@ void history_run(uint64_t seed, bool is_verbose)
     clock_advance(UINT64_C(1000000000000));
     for (uint32_t life = 0; life < LIVES; life++)
         disk = live(sim, disk);
+    if (seed % STREAMS_EVERY == 0)
+        streams_live(sim);
     clock_release();
     disk_free(disk);
     mem_free(sim);
@@ -207,6 +211,7 @@ void history_tell_totals(void)
            "deferred writes; %llu crashes, after which %llu messages were found\n",
            U(counts->published), U(counts->confirmed), U(counts->confirmed_early),
            U(counts->deferred), U(counts->audits), U(counts->found));
+    printf("%llu crashes came while a stream bypassed the log\n", U(counts->audits_of_bypass));
 }
 
 int main(int count, char **words)

@@ -5,9 +5,11 @@
 #include "broker/node/life.h"
 #include "broker/node/recover.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/ops/streams.h"
 #include "core/recovery/marks.h"
 #include "core/table.h"
 #include "storage/sim/disk_memory.h"
+#include "storage/stream/archive_internal.h"
 
 #include <sys/types.h>
 #include <time.h>
@@ -81,6 +83,8 @@ void machine_settle(struct sim *sim, struct machine *machine)
         for (uint32_t i = 0; i < machine->node->shards->count; i++)
             machine_turn(machine, i);
         machine_sync(machine);
+        for (enum archive_job_kind kind = 0; kind < ARCHIVE_JOB_KINDS; kind++)
+            (void)archive_step(machine->node->archive, kind);
     }
 }
 
@@ -166,12 +170,14 @@ void machine_start(struct sim *sim, struct machine *machine, struct disk *disk)
     settings.log = open_log(sim, disk, settings.shards);
     settings.spill = open_log(sim, disk_memory_new(), settings.shards);
     BUG_ON(node_new(&settings, &machine->node) != 0, "no descriptors");
+    machine->node->archive->settings.is_threaded = false;
     if (roll(sim, 4) != 0)
         open_undo_window(machine->node);
     CHECK(sim, node_recover(machine->node, &error) == 0, "no start: %s", error.reason);
     node_log_events(machine->node, &events);
     log_set_events(machine->node->log, &events);
     CHECK(sim, log_start(machine->node->log, &error) == 0, "no start: %s", error.reason);
+    streams_start(machine->node);
     for (uint32_t queue = 0; queue < QUEUES; queue++)
         declare(sim, machine, queue);
     machine_settle(sim, machine);

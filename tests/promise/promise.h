@@ -87,6 +87,7 @@ struct promise_counts {
     uint64_t confirmed_early; /* before any sync */
     uint64_t deferred;        /* turns that ended with a deferred message */
     uint64_t audits;
+    uint64_t audits_of_bypass; /* At these crashes a stream's chunks were bypassing the log. */
     uint64_t found;
 };
 extern struct promise_counts promise_counts;
@@ -121,6 +122,10 @@ void clock_release(void);
 
 /* clients.c */
 void client_open(struct sim *sim, struct machine *machine, struct client *client, enum role role);
+/* Only opens the session, for a client that has events of its own. */
+void client_connect(struct client *client, struct machine *machine, uint32_t shard,
+                    const struct session_events *events);
+void client_commit(struct client *client);
 void client_close(struct client *client);
 void client_act(struct client *client);
 /* While they rest, clients take no deliveries. */
@@ -133,5 +138,8 @@ uint32_t client_unconfirmed(const struct client *client);
 /* Starts a node on `disk`, which it takes, and compares what is there with what was promised. `found` gets the queues that
  * have each message. */
 void audit(struct sim *sim, struct disk *disk, uint8_t found[MESSAGES_MAX]);
+
+/* streams.c */
+void streams_live(struct sim *sim);
 
 #endif
