@@ -5,6 +5,7 @@
  * usage: bench-stream-floor DIRECTORY */
 #include "base/attr.h"
 #include "base/bug.h"
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <fcntl.h>
@@ -21,24 +22,16 @@
 #define READ_BYTES (1024L * 1024L)
 #define CHUNK_BYTES (128L * 1024L)
 #define FILE_BYTES (300L * READ_BYTES)
-#define ENTRY_BYTES 104.0
+#define ENTRY_BYTES 112.0
 #define READERS_MAX 10
 
 struct way {
     const char *title;
     bool is_cold;
     bool is_checked;
-    bool uses_sendfile; /* else the file is read past the page cache */
+    bool uses_sendfile; /* else a cold file is read past the page cache */
     int readers;
 };
-
-static double cpu_ns(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
-    return (double)now.tv_sec * 1e9 + (double)now.tv_nsec;
-}
 
 /* Returns a socket to a child process that drops all it gets. */
 static int connect_reader(uint8_t *buffer)
@@ -74,17 +67,21 @@ static void send_part(const struct way *way, int file, int reader, uint8_t *buff
     }
 }
 
-static double measure(const struct way *way, int file, uint8_t *buffer)
+static void measure(const struct way *way, int file, uint8_t *buffer)
 {
     int readers[READERS_MAX];
-    double ns;
+    double entries = (double)FILE_BYTES / ENTRY_BYTES * way->readers;
+    uint64_t cpu_ns;
+    uint64_t wall_ns;
 
     for (int i = 0; i < way->readers; i++)
         readers[i] = connect_reader(buffer);
-    BUG_ON(fcntl(file, F_SETFL, way->uses_sendfile ? 0 : O_DIRECT) != 0, "no O_DIRECT here");
+    BUG_ON(fcntl(file, F_SETFL, way->uses_sendfile || !way->is_cold ? 0 : O_DIRECT) != 0,
+           "no O_DIRECT here");
     if (way->is_cold)
         (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
-    ns = cpu_ns();
+    wall_ns = clock_mono_ns();
+    cpu_ns = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID);
     for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES) {
         if (way->is_checked) {
             BUG_ON(pread(file, buffer, READ_BYTES, offset) != READ_BYTES, "cannot read");
@@ -93,23 +90,26 @@ static double measure(const struct way *way, int file, uint8_t *buffer)
         for (int i = 0; i < way->readers; i++)
             send_part(way, file, readers[i], buffer, offset);
     }
-    ns = cpu_ns() - ns;
+    cpu_ns = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu_ns;
+    wall_ns = clock_mono_ns() - wall_ns;
     for (int i = 0; i < way->readers; i++)
         close(readers[i]);
     while (wait(NULL) > 0)
         continue;
-    return ns * ENTRY_BYTES / (double)FILE_BYTES / way->readers;
+    printf("| %s | %.1f | %.0f |\n", way->title, entries * 1e3 / (double)wall_ns,
+           (double)cpu_ns / entries);
 }
 
 int main(int count, char **words)
 {
-    /* The last two find the file in the page cache, where the one before them has left it. */
+    /* The last three find the file in the page cache, where the one before them has left it. */
     static const struct way ways[] = {
         {"read past the page cache, check, send", true, true, false, 1},
         {"the same for ten readers, who share the read and the check", true, true, false,
          READERS_MAX},
         {"read through the page cache, check, sendfile", true, true, true, 1},
         {"the same from a warm cache", false, true, true, 1},
+        {"read from a warm cache, check, send", false, true, false, 1},
         {"sendfile from a warm cache, without a check", false, false, true, 1},
     };
     int file = count == 2 ? open(words[1], O_TMPFILE | O_RDWR | O_DIRECT, 0600) : -1;
@@ -122,9 +122,9 @@ int main(int count, char **words)
     buffer = memset(mem_alloc_aligned(4096, READ_BYTES), 1, READ_BYTES);
     for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES)
         BUG_ON(write(file, buffer, READ_BYTES) != READ_BYTES, "cannot write");
-    printf("| a bare program | CPU ns for each entry |\n|---|---|\n");
+    printf("| a bare program | million entries/s | CPU ns for each entry |\n|---|---|---|\n");
     for (size_t i = 0; i < ARRAY_LEN(ways); i++)
-        printf("| %s | %.0f |\n", ways[i].title, measure(&ways[i], file, buffer));
+        measure(&ways[i], file, buffer);
     mem_free(buffer);
     return 0;
 }
