@@ -43,8 +43,9 @@ def a_policy_that_drops():
     eq(preview({"message-ttl": 1})[0]["messages_dropped"], 0, "it counts for new messages")
     answer, rows = preview({"max-length-bytes": 20})
     eq((answer["messages_dropped"], rows["orders.a"]["message_bytes_dropped_at_least"]), (None, 30))
-    answer, rows = preview({"max-length": 4, "dead-letter-exchange": "dead", "expires": 60000})
-    eq((rows["orders.a"]["dead_letter_exchange"], rows["orders.a"]["seconds_to_deletion"]), ("dead", 60))
+    answer, rows = preview({"max-length": 4, "dead-letter-exchange": "amq.fanout", "expires": 60000})
+    eq((rows["orders.a"]["dead_letter_exchange"], rows["orders.a"]["seconds_to_deletion"]), ("amq.fanout", 60))
+    eq(preview({"max-length": 4, "dead-letter-exchange": "missing"})[1]["orders.a"]["dead_letter_exchange"], None)
 
 
 @check
@@ -104,6 +105,29 @@ def ways_of_a_message():
         ("shop", "amq.fanout", "exchange", "alternate exchange"),
         ("amq.fanout", "other", "queue", "binding"),
     ])
+
+
+@check
+def a_shorter_retention_is_a_loss():
+    ch = connect(vhost=vhost).channel()
+    ch.rpc("confirm.select")
+    ch.rpc("queue.declare", queue="events", durable=True, arguments={"x-queue-type": "stream"})
+    ch.publish("", "events", body=b"12345")
+    ch.confirms(1)
+    api.put(f"/policies/{vhost}/kept", {"pattern": "^events", "definition": {"max-age": "7D"}})
+    for key, shorter, longer in ("max-age", "1s", "8D"), ("max-length-bytes", 1, 10**9):
+        answers = [preview({key: value}, pattern="^events", name="kept")[0] for value in (shorter, longer)]
+        eq([answer["messages_dropped"] for answer in answers], [None, 0], key)
+
+
+@check
+def a_queue_that_falls_to_another_policy_is_counted():
+    api.put(f"/policies/{vhost}/roomy", {"pattern": "^other", "definition": {"max-length": 99}, "priority": 9})
+    eq(preview({"max-length": 99}, pattern="^none", name="roomy")[1], {})
+    api.put(f"/policies/{vhost}/tight", {"pattern": "^other", "definition": {"max-length": 1}, "priority": 8})
+    answer, rows = preview({"max-length": 99}, pattern="^none", name="roomy")
+    eq(answer["messages_dropped"], 9)
+    eq(rows["other"]["policy_after"], "tight")
 
 
 @check

@@ -179,6 +179,22 @@ check("a policy shows what it matches and drops before it is saved", async ({ op
   await waitForMessages(api, "long", 9);
 });
 
+check("a policy that shortens a stream's retention says so", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/journal", { durable: true, arguments: { "x-queue-type": "stream" } });
+  await api("POST", "exchanges/%2F/amq.default/publish", { routing_key: "journal", payload: "a", payload_encoding: "string", properties: {} });
+  await waitForMessages(api, "journal", 1);
+  const page = await open();
+  page.mayLog = /400/; // while the form is not finished
+  await page.goto("/#/policies");
+  await page.getByRole("link", { name: "Add policy" }).click();
+  await page.getByLabel(/^Pattern/).fill("^journal");
+  await page.getByLabel("Key").first().selectOption("max-age");
+  await page.getByLabel("max-age", { exact: true }).fill("1s");
+  await page.getByText("The retention of journal gets shorter.").waitFor();
+  await button(page, "Save and drop the oldest messages").waitFor();
+  await api("DELETE", "queues/%2F/journal");
+});
+
 check("definitions go out and come in again", async ({ open, api }) => {
   await api("PUT", "queues/%2F/exported", { durable: true });
   const page = await open();

@@ -42,7 +42,8 @@ const Expired = ({ matches }) => (
 function Effects({ matches: all }) {
   const unknown = all.filter(({ messages }) => messages === null);
   const matches = all.filter(({ messages }) => messages !== null);
-  const over = matches.filter((match) => match.messages_dropped === null || match.messages_dropped > 0);
+  const streams = matches.filter((match) => match.messages_dropped === null && !match.message_bytes_dropped_at_least);
+  const over = matches.filter((match) => match.message_bytes_dropped_at_least > 0 || match.messages_dropped > 0);
   const lost = over.filter((match) => match.dead_letter_exchange === null);
   const kept = over.filter((match) => match.dead_letter_exchange !== null);
   const expired = matches.filter((match) => typeof match.seconds_to_deletion === "number");
@@ -50,6 +51,9 @@ function Effects({ matches: all }) {
     <div>
       {unknown.length > 0 && (
         <Effect kind="need" title={t("The length of {who} is unknown.", { who: who(unknown) })}>{t("A node does not answer. The policy takes effect there when the node is back.")}</Effect>
+      )}
+      {streams.length > 0 && (
+        <Effect kind="need" title={t("The retention of {who} gets shorter.", { who: who(streams) })}>{t("Segments beyond it are deleted when you save. This cannot be undone.")}</Effect>
       )}
       {lost.length > 0 && <Dropped matches={lost} isLost />}
       {kept.length > 0 && <Dropped matches={kept} />}

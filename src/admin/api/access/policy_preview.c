@@ -21,8 +21,8 @@
 /* Of one queue or exchange that the pattern matches. Strings are the catalog's or the listing's. */
 struct match {
     bool is_exchange;
-    bool is_unknown; /* the queue's node has not reported its length ... */
-    bool may_drop;   /* ... and the queue would have a limit */
+    bool is_unknown; /* the queue's node has not reported its length */
+    bool may_drop;   /* a limit would drop an unknown amount */
     struct str name;
     struct str now;   /* its policy of this kind; "" for none */
     struct str after; /* and with the new one */
@@ -54,46 +54,62 @@ static struct str policy_in(struct preview *preview, struct policy_cache *cache,
     return preview->draft.kind == SETTING_POLICY ? match.name : match.operator_name;
 }
 
-/* NULL: the new policy is not for it. */
-static struct match *match_object(struct preview *preview, enum type_bit type, struct str name)
+static bool is_matched(struct preview *preview, enum type_bit type, struct str name)
 {
     struct policy_match match;
-    struct match *out;
 
     (void)policy_find(&preview->only, preview->view, type, name, &match);
-    if ((preview->draft.kind == SETTING_POLICY ? match.definition : match.operator_definition)
-            .len == 0)
-        return NULL;
-    ARRAY_RESERVE(preview->matches, preview->capacity, preview->count + 1, 64);
-    out = &preview->matches[preview->count++];
-    *out = (struct match){.is_exchange = type == TYPE_EXCHANGE,
+    return (preview->draft.kind == SETTING_POLICY ? match.definition : match.operator_definition)
+               .len > 0;
+}
+
+static struct match match_of(struct preview *preview, enum type_bit type, struct str name)
+{
+    return (struct match){.is_exchange = type == TYPE_EXCHANGE,
                           .name = name,
                           .now = policy_in(preview, &preview->now, type, name),
                           .after = policy_in(preview, &preview->after, type, name),
                           .expires_ms = QUEUE_NO_TTL};
-    return out;
+}
+
+static void add_match(struct preview *preview, struct match match)
+{
+    ARRAY_RESERVE(preview->matches, preview->capacity, preview->count + 1, 64);
+    preview->matches[preview->count++] = match;
+}
+
+/* A stream deletes whole segments, whose sizes and ages are not known here. */
+static bool may_stream_drop(struct preview *preview, const struct queue_record *record,
+                            const struct queue_length *row, const struct queue_effective *after)
+{
+    const struct queue_effective now =
+        policy_queue_effective(&preview->now, preview->view, record->name, record->arguments);
+
+    return (after->stream.max_age_ms < now.stream.max_age_ms && (!row || row->counts.ready > 0)) ||
+           (after->max_bytes < now.max_bytes &&
+            (!row || row->counts.ready_bytes > after->max_bytes));
 }
 
 /* As core/queue/classic/classic_length.c does it. A time to live counts for new messages only. */
-static void match_queue(struct preview *preview, const struct queue_record *record,
-                        const struct listing *lengths)
+static void count_loss(struct preview *preview, const struct queue_record *record,
+                       const struct queue_length *row, struct match *match)
 {
-    struct match *match = match_object(preview, type_bit_of(record->ref.type), record->name);
-    const struct queue_length *row;
-    struct queue_effective effective;
-
-    if (!match)
-        return;
-    row = queue_lengths_find(lengths, record->name);
-    effective =
+    const struct queue_effective effective =
         policy_queue_effective(&preview->after, preview->view, record->name, record->arguments);
+
     match->is_unknown = !row;
     match->messages = row ? queue_length_total(row) : 0;
+    if (record->ref.type == QUEUE_STREAM) {
+        match->may_drop = may_stream_drop(preview, record, row, &effective);
+        return;
+    }
     if (!row || row->consumers == 0)
         match->expires_ms = effective.expires_ms;
     if (effective.overflow != OVERFLOW_DROP_HEAD)
         return;
-    match->dead_letter_exchange = effective.dead_letter_exchange;
+    if (effective.dead_letter_exchange.data &&
+        view_find_exchange(preview->view, effective.dead_letter_exchange))
+        match->dead_letter_exchange = effective.dead_letter_exchange;
     if (!row) {
         match->may_drop =
             effective.max_length != QUEUE_NO_LIMIT || effective.max_bytes != QUEUE_NO_LIMIT;
@@ -109,6 +125,21 @@ static bool is_loss_known(const struct match *match)
     return match->dropped_bytes == 0 && !match->may_drop;
 }
 
+/* A queue that the policy no longer matches gets the next policy. It is listed if that one costs it something. */
+static void match_queue(struct preview *preview, const struct queue_record *record,
+                        const struct listing *lengths)
+{
+    enum type_bit type = type_bit_of(record->ref.type);
+    struct match match = match_of(preview, type, record->name);
+    bool is_meant = is_matched(preview, type, record->name);
+
+    if (!is_meant && str_equals(match.now, match.after))
+        return;
+    count_loss(preview, record, queue_lengths_find(lengths, record->name), &match);
+    if (is_meant || match.dropped > 0 || !is_loss_known(&match) || match.expires_ms != QUEUE_NO_TTL)
+        add_match(preview, match);
+}
+
 /* What loses most comes first. */
 static int compare(const void *a, const void *b)
 {
@@ -121,6 +152,8 @@ static int compare(const void *a, const void *b)
         return one->dropped_bytes > two->dropped_bytes ? -1 : 1;
     if (one->may_drop != two->may_drop)
         return one->may_drop ? -1 : 1;
+    if (one->expires_ms != two->expires_ms)
+        return one->expires_ms < two->expires_ms ? -1 : 1;
     return str_compare(one->name, two->name);
 }
 
@@ -135,8 +168,8 @@ static void find_matches(struct preview *preview, const struct listing *queues)
         match_queue(preview, queue, queues);
     hamt_iter_init(&iter, &preview->view->exchanges);
     while ((exchange = view_next_exchange(&iter)))
-        if (exchange->name.len > 0)
-            (void)match_object(preview, TYPE_EXCHANGE, exchange->name);
+        if (exchange->name.len > 0 && is_matched(preview, TYPE_EXCHANGE, exchange->name))
+            add_match(preview, match_of(preview, TYPE_EXCHANGE, exchange->name));
     if (preview->count > 0)
         qsort(preview->matches, preview->count, sizeof *preview->matches, compare);
 }
