@@ -145,6 +145,8 @@ def cause_backlogs():
     queue("limited", is_fed=True, rate_limit=1, rate_period=5000).consume("limited", no_ack=True)
     queue("paused", is_fed=True)
     queue("halted", 1)
+    safe = {"queue_type": "quorum", "dead_letter_strategy": "at-least-once", "overflow": "reject-publish"}
+    queue("holding", 3, message_ttl=1, dead_letter_exchange="", dead_letter_routing_key="late", **safe)
     for name in "paused", "halted":
         api.put(f"/queues/%2F/{name}/pause/delivery")
     worker = queue("deserted")
@@ -159,6 +161,7 @@ def cause_backlogs():
         ("queue_growing", "no_consumers", "deserted"),
         ("queue_stuck", "all_unacknowledged", "hoarded"),
         ("queue_stuck", "delivery_paused", "halted"),
+        ("queue_stuck", "dead_letters", "holding"),
     }
 
 
@@ -244,6 +247,7 @@ def they_end_when_they_are_mended():
     api.delete("/parameters/shovel/%2F/broken")
     api.delete("/vhost-limits/small/max-queues")
     authority.sign("node", days=90)
+    queue("late").consume("late", no_ack=True)
     for name in "paused", "halted":
         api.delete(f"/queues/%2F/{name}/pause/delivery")
     for name in "growing left hung looping burst long-jobs unacked hoarded slow limited paused halted deserted".split():

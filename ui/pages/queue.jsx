@@ -103,6 +103,7 @@ const Figures = ({ queue }) => (
     [t("Ready"), number(queue.messages_ready)],
     [t("Unacked"), number(queue.messages_unacknowledged)],
     queue.messages_delayed ? [t("Delayed"), number(queue.messages_delayed)] : null,
+    queue.messages_dlx ? [t("Dead letters in transit"), number(queue.messages_dlx)] : null,
     [t("Incoming"), rate(incoming(queue)), "/s"],
     [t("Ack"), rate(rateOf(queue.message_stats, "ack")), "/s"],
     [t("Redelivered"), rate(rateOf(queue.message_stats, "redeliver")), "/s"],

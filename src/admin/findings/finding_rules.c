@@ -274,6 +274,14 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues are paused with messages",
         .detail = "Its delivery is paused. Ready: {ready}, unacknowledged: {unacknowledged}.",
         .advice = "Resume delivery."},
+    [FINDING_STUCK_LETTERS] = {
+        .kind = "queue_stuck", .cause = "dead_letters", .object = ABOUT_QUEUE,
+        .begin_s = 25, .end_s = 15,
+        .figures = {"messages"},
+        .title = "{name} holds dead letters that no queue takes",
+        .title_of_many = "{count} queues hold dead letters that no queue takes",
+        .detail = "Dead letters waiting: {messages}.",
+        .advice = "Check that the dead letter exchange routes to a queue with room."},
     [FINDING_TOO_LONG] = {
         .kind = "queue_threshold", .cause = "length", .object = ABOUT_QUEUE,
         .begin_s = 5, .end_s = 15,

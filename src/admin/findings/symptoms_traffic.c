@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/state/connection_name.h"
 #include "core/catalog/catalog.h"
+#include "core/queue/lane/dead.h"
 #include "core/queue/model/queue.h"
 
 #define SHARDS_MS 4000U
@@ -174,6 +175,8 @@ static void look_at_queue(struct listing *symptoms, const struct queue *queue)
     counts = queue->history ? queue_count(queue) : (struct queue_counts){0};
     if (queue->history && !queue->settings.effective.dead_letter_exchange.data)
         add_deaths(symptoms, queue);
+    if (counts.dead > 0 && queue->dead && queue->dead->is_put_off)
+        symptom_set_figures(add(symptoms, FINDING_STUCK_LETTERS, queue), counts.dead, 0);
     add_thresholds(symptoms, queue, counts.ready + counts.unacked);
     if (queue->consumer_count == 0 && !queue->settings.exclusive &&
         str_starts_with(queue->name, STR("amq.gen-")))

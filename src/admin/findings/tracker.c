@@ -37,8 +37,8 @@ void tracker_fini(struct tracker *tracker)
 
 static bool is_same(const struct symptom *one, const struct symptom *two)
 {
-    return (one->rule == two->rule ||
-            (one->rule->cause_may_change && strcmp(one->rule->kind, two->rule->kind) == 0)) &&
+    return (one->rule == two->rule || (one->rule->cause_may_change && two->rule->cause_may_change &&
+                                       strcmp(one->rule->kind, two->rule->kind) == 0)) &&
            str_equals(one->name, two->name) && str_equals(one->vhost, two->vhost);
 }
 
