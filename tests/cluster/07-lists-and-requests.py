@@ -105,4 +105,42 @@ def who_sees_nothing_here_sees_nothing_there():
             assert status in (400, 401, 403), (queue, trick, status, text)
 
 
+@check
+def only_the_connections_that_are_meant_are_closed():
+    def running():
+        lines = a.ctl("-s", "list_connections", "port", "state").splitlines()
+        return [lines.count(f"{node.port}\trunning") for node in (a, b)]
+
+    for options, closed, left in (
+        (["--global"], 2, [[0, 2]]),
+        (["--global", "--per-connection-delay=1"], 2, [[0, 2]]),
+        (["--limit=3"], 3, [[0, 1], [1, 0]]),
+        ([], 4, [[0, 0]]),
+    ):
+        a.ctl("close_all_connections", "start")
+        clients = [node.connect() for node in (a, a, b, b)]
+        eq(a.ctl("-q", "close_all_connections", *options, "why"), f"Closed {closed} connections\n", options)
+        until(lambda: running() in left, f"{left} after {options}")
+        for client in clients:
+            client.close()
+
+
+@check
+def a_preview_names_the_queues_that_would_expire():
+    b.declare("unused")
+    assert "'unused' would be deleted" in a.tool("preview_policy", "p", "^unused", '{"expires": 1000}')[2]
+
+
+@check
+def the_queues_of_a_lost_node_are_unresponsive():
+    def listed(*options):
+        return set(a.ctl("-s", "list_unresponsive_queues", "--queue-timeout=30", *options).split()) & {"of_a", "of_b"}
+
+    eq(listed(), set())
+    b.power_off()
+    until(lambda: listed() == {"of_b"}, "the queue of that node")
+    eq(listed("--local"), set())
+    assert "a missing node may still have" in a.tool("undelete_queue", "gone")[2]
+
+
 main()

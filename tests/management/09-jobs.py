@@ -57,6 +57,16 @@ def copy_delete_and_requeue():
 
 
 @check
+def an_unclear_choice_deletes_nothing():
+    source = durable()
+    publisher.put(source, b"a", b"b")
+    for path in "jobs", "delayed":
+        for choice in {"filtr": "a"}, {"count": 1}, {"from": 1}, {"filter": ""}, {"filter": "body="}:
+            run(source, 400, path, action="delete", **choice)
+    eq(ch.drain(source), ["a", "b"])
+
+
+@check
 def no_duplicate_of_itself():
     """The copy is safe before the message goes: a queue that takes no message twice must not mistake one for the other."""
     queue = unique()

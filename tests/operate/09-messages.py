@@ -77,6 +77,27 @@ def return_dead_letters():
 
 
 @check
+def no_restriction_is_ignored():
+    queue = ch.queue("precious", exclusive=False)
+    publisher.put(queue, b"a1", b"a2")
+    changes = ["purge_queue", queue], ["delete_messages", queue, "--filter=a"], ["delete_vhost", "/"]
+    for words in changes:
+        for option in "--limit=1", "--if-empty", "--if-unused", "--user=anna", "--local":
+            ctl(*words, option, code=64)
+    ctl("close_all_connections", "--user=anna", "why", code=64)
+    assert "only once" in ctl("delete_messages", queue, "--filter=1", "--filter=a", code=64)
+    assert "empty" in ctl("delete_messages", queue, "--filter=", code=69)
+    eq(ch.drain(queue), ["a1", "a2"])
+
+
+@check
+def the_wait_for_a_job_ends_with_the_timeout():
+    queue = ch.queue("slow", exclusive=False)
+    publisher.put(queue, *[b"a"] * 100)
+    assert "stop_job" in ctl("delete_messages", queue, "--filter=a", "--rate=1", "--timeout=5", code=75)
+
+
+@check
 def the_end():
     node.halt()
     node.broker.remove()

@@ -390,18 +390,26 @@ void reach_delete(const struct request *request, const char *address)
             send_as(&(struct admin_operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
 }
 
+static bool wants_only_this_node(const struct request *request)
+{
+    const char *only = request_argument(request, "only");
+
+    return request->caller.is_local && only && strcmp(only, "local") == 0;
+}
+
 static void gather(const struct admin_operation *operation, struct request *request)
 {
     char path[PATH_MAX_BYTES];
 
-    if (write_path(request, request->caller.is_local ? "tool" : "monitor", "", path))
+    if (!wants_only_this_node(request) &&
+        write_path(request, request->caller.is_local ? "tool" : "monitor", "", path))
         add_rows_of_others(request, path, request->answer);
     if (operation->merge)
         operation->merge(request);
     request->answer = sort_rows(request->answer);
 }
 
-/* Takes `answers`. */
+/* Adds what the other nodes have counted to the answer's "count", if it has one. Takes `answers`. */
 static void check_all(struct request *request, json_t *answers)
 {
     const json_t *answer;
@@ -410,6 +418,11 @@ static void check_all(struct request *request, json_t *answers)
     json_array_foreach(answers, i, answer)
     {
         json_int_t status = json_integer_value(json_object_get(answer, "status"));
+        json_t *count = json_object_get(request->answer, "count");
+
+        json_integer_set(count,
+                         json_integer_value(count) +
+                             (json_int_t)json_count(json_object_get(answer, "body"), "count"));
         if (status >= 300 && status != 404) /* there was nothing to do */
             request_refuse(request, REQUEST_UNAVAILABLE,
                            "The operation failed on another node; see that node's log");
@@ -425,6 +438,7 @@ void reach_finish(const struct admin_operation *operation, struct request *reque
         gather(operation, request);
     else if (operation->reach == REACH_ANY && request->status == 404)
         (void)take_answer(request, send_on(operation, request, NULL));
-    else if (operation->reach == REACH_ALL && request->status < 300)
+    else if (operation->reach == REACH_ALL && request->status < 300 &&
+             !wants_only_this_node(request))
         check_all(request, send_on(operation, request, NULL));
 }

@@ -381,13 +381,14 @@ static const struct admin_operation connection_operations[] = {
           .reach = REACH_ROWS),
     ROUTE("DELETE", "/api/connections", delete_connections, FOR_ADMINISTRATORS,
           .help = "close all connections; clients receive the X-Reason header as the reason",
-          .reach = REACH_ALL),
+          .is_parallel = true, .reach = REACH_ALL),
     ROUTE("DELETE", "/api/connections/*", delete_connection, FOR_ADMINISTRATORS,
-          .help = "close a connection", .reach = REACH_ANY),
+          .help = "close a connection", .is_parallel = true, .reach = REACH_ANY),
     ROUTE("DELETE", "/api/connections/username/*", delete_connections_of_user, FOR_ADMINISTRATORS,
-          .help = "close the connections of a user", .reach = REACH_ALL),
+          .help = "close the connections of a user", .is_parallel = true, .reach = REACH_ALL),
     ROUTE("DELETE", "/api/vhosts/*/connections", delete_connections_of_vhost, FOR_ADMINISTRATORS,
-          .help = "close the connections in a virtual host", .vhost = 1, .reach = REACH_ALL),
+          .help = "close the connections in a virtual host", .is_parallel = true, .vhost = 1,
+          .reach = REACH_ALL),
 };
 const struct route_table connection_routes = ROUTE_TABLE(connection_operations);
 
@@ -406,6 +407,6 @@ const struct route_table stream_connection_routes = ROUTE_TABLE(stream_connectio
 
 static const struct admin_operation stream_close_operations[] = {
     ROUTE("DELETE", "/api/stream/connections/*/*", delete_stream_connection, FOR_ADMINISTRATORS,
-          .help = "close a stream connection", .reach = REACH_ANY),
+          .help = "close a stream connection", .is_parallel = true, .reach = REACH_ANY),
 };
 const struct route_table stream_close_routes = ROUTE_TABLE(stream_close_operations);

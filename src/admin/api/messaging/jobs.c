@@ -53,14 +53,54 @@ static bool is_list_of_positions(const json_t *positions)
     return json_is_array(positions);
 }
 
-static bool read_choice(struct request *request, json_t *order)
+/* A job that ignored a misspelt "filter", or a "count", would take all messages. */
+static const char *find_unknown_member(const struct request *request, bool is_of_past)
 {
+    static const struct {
+        const char *name;
+        bool needs_past;
+    } members[] = {
+        {"action", false}, {"destination", false}, {"filter", false}, {"positions", false},
+        {"rate", false},   {"from", true},         {"to", true},      {"id", true}};
+    const char *name;
+    json_t *value;
+
+    json_object_foreach((json_t *)(uintptr_t)request->body, name, value)
+    {
+        size_t i = 0;
+
+        while (i < ARRAY_LEN(members) && strcmp(members[i].name, name) != 0)
+            i++;
+        if (i == ARRAY_LEN(members) || (members[i].needs_past && !is_of_past))
+            return name;
+    }
+    return NULL;
+}
+
+/* That is what an unset variable in a script leads to. */
+static bool deletes_by_empty_filter(const json_t *body)
+{
+    const json_t *text = json_object_get(body, "filter");
+    struct message_filter filter = message_filter_read(json_text(text));
+
+    return text && str_equals(json_text(json_object_get(body, "action")), STR("delete")) &&
+           (filter.kind == FILTER_NOTHING || (filter.kind == FILTER_BODY && filter.text.len == 0));
+}
+
+static bool read_choice(struct request *request, bool is_of_past, json_t *order)
+{
+    const char *unknown = find_unknown_member(request, is_of_past);
     json_t *filter = json_object_get(request->body, "filter");
     json_t *positions = json_object_get(request->body, "positions");
     json_t *rate = json_object_get(request->body, "rate");
 
-    if (filter && !json_is_string(filter)) {
+    if (unknown) {
+        request_refuse(request, REQUEST_BAD,
+                       "This job has no '%s'; choose messages by 'filter' or 'positions'", unknown);
+    } else if (filter && !json_is_string(filter)) {
         request_refuse(request, REQUEST_BAD, "'filter' must be a string");
+    } else if (deletes_by_empty_filter(request->body)) {
+        request_refuse(request, REQUEST_BAD, "The filter is empty, and would delete all messages");
     } else if (positions && !is_list_of_positions(positions)) {
         request_refuse(
             request, REQUEST_BAD,
@@ -183,7 +223,7 @@ json_t *job_request_read_past(struct request *request)
 
     if (!has_destination)
         json_object_set(order, "to_queue", json_object_get(order, "queue"));
-    if (read_choice(request, order) && read_second(request, "from", order) &&
+    if (read_choice(request, true, order) && read_second(request, "from", order) &&
         read_second(request, "to", order) && (!has_destination || read_destination(request, order)))
         return order;
     json_decref(order);
@@ -207,7 +247,7 @@ static void post_job(struct request *request)
         i++;
     if (i == ARRAY_LEN(actions))
         request_refuse(request, REQUEST_BAD, "'action' must be delete, copy, move or requeue");
-    else if (read_choice(request, order) &&
+    else if (read_choice(request, false, order) &&
              (actions[i].action == JOB_DELETE || actions[i].action == JOB_REQUEUE ||
               read_destination(request, order)))
         job_request_start(request, actions[i].action, order);
@@ -222,7 +262,7 @@ static void start_delayed_job(struct request *request, json_t *order)
 
     if (!deletes && !str_equals(action, STR("deliver-now")))
         request_refuse(request, REQUEST_BAD, "'action' must be delete or deliver-now");
-    else if (read_choice(request, order))
+    else if (read_choice(request, false, order))
         job_request_start(request, deletes ? JOB_DELETE_DELAYED : JOB_DELIVER_NOW, order);
     json_decref(order);
 }
@@ -243,7 +283,7 @@ static void return_dead_letters(struct request *request)
 {
     json_t *order = new_order(request);
 
-    if (read_choice(request, order))
+    if (read_choice(request, false, order))
         job_request_start(request, JOB_RETURN_DEAD_LETTERS, order);
     json_decref(order);
 }

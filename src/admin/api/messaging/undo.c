@@ -267,7 +267,14 @@ static void undelete_queue(struct request *request)
     if (!request_may_use_queue(request, PERMISSION_READ) || undo_listed(request) ||
         reach_pass_on(&at_leader, request))
         return;
-    if (reach_finds_leader(REACH_HOME, request) && !undo_listed(request))
+    if (!reach_finds_leader(REACH_HOME, request) || undo_listed(request))
+        return;
+    if (json_object_size(request->missing_nodes) > 0)
+        request_refuse(
+            request, REQUEST_NOT_FOUND,
+            "Nothing to undo on the nodes that answer; a missing node may still have queue '%.*s'",
+            STR_ARG(request->names[1]));
+    else
         request_refuse(request, REQUEST_NOT_FOUND,
                        "Nothing to undo: no durable classic or quorum queue '%.*s' was purged or "
                        "deleted within the undo window",

@@ -47,15 +47,14 @@ static void add_conditions(struct text *out, const struct invocation *invocation
 
 static void add_connections_path(struct text *out, const struct invocation *invocation)
 {
-    char query[80];
-
     if (!invocation->is_global) {
         add_text(out, "vhosts/", false);
         add_text(out, invocation->vhost, true);
         add_text(out, "/", false);
     }
-    snprintf(query, sizeof query, "connections?columns=pid&limit=%ld", invocation->limit);
-    add_text(out, query, false);
+    add_text(out, "connections?columns=pid", false);
+    /* As in RabbitMQ, --global means all virtual hosts of one node. */
+    add_text(out, invocation->is_global ? "&only=local" : "", false);
 }
 
 static void add_connections(struct text *out, const struct invocation *invocation)

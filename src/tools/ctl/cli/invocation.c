@@ -85,6 +85,13 @@ static bool read_number(const char *text, long *out)
     return end != text && *end == '\0' && *out >= 0 && errno == 0;
 }
 
+static bool read_seconds(const char *text, long *out_ms)
+{
+    long seconds;
+
+    return read_number(text, &seconds) && !__builtin_mul_overflow(seconds, 1000, out_ms);
+}
+
 /* All users of this machine see its command lines. Of this one they see the secret for a moment only, until it is
  * overwritten. */
 static const char *take_secret(char *word, char **copy)
@@ -156,7 +163,7 @@ static bool take_option(int option, struct invocation *out)
     case OPTION_DELAY:
         return read_number(optarg, &out->delay_ms);
     case OPTION_QUEUE_TIMEOUT:
-        return read_number(optarg, &out->queue_timeout_ms);
+        return read_seconds(optarg, &out->queue_timeout_ms);
     case OPTION_OFFLINE:
         out->is_offline = true;
         out->only = "offline";
@@ -205,6 +212,11 @@ static bool take_own(int option, struct invocation *out)
 {
     for (size_t i = 0; i < out->own_count; i++)
         if (option == OPTION_OWN + (int)i || (out->own[i].letter && option == out->own[i].letter)) {
+            /* The last filter alone would choose more messages than were meant. */
+            if (out->own[i].value && strcmp(out->own[i].name, "filter") == 0) {
+                fputs("Error: --filter may be given only once\n", stderr);
+                return false;
+            }
             out->own[i].value = optarg ? optarg : "";
             return true;
         }

@@ -3,6 +3,7 @@
 #include "tools/ctl/queues/messages.h"
 
 #include "admin/json/json.h"
+#include "base/clock.h"
 #include "base/escape.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
@@ -244,14 +245,22 @@ static long long number_of(const json_t *job, const char *name)
     return json_integer_value(json_object_get(job, name));
 }
 
-/* Ask until it has ended. Takes `job`; the result is the caller's. */
+static bool is_running(const json_t *job)
+{
+    return strcmp(json_string_in(job, "state"), "running") == 0;
+}
+
+/* Ask until it has ended, or a --timeout that was given is over. Takes `job`; the result is the caller's. */
 static json_t *wait_for(const struct invocation *invocation, json_t *job)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
+    bool has_limit = invocation->has_timeout && invocation->timeout_s > 0;
+    uint64_t began_ms = clock_mono_ms();
     char path[60];
 
     snprintf(path, sizeof path, "/api/jobs/%lld", number_of(job, "id"));
-    while (job && strcmp(json_string_value(json_object_get(job, "state")), "running") == 0) {
+    while (job && is_running(job) &&
+           (!has_limit || (clock_mono_ms() - began_ms) / 1000 < (uint64_t)invocation->timeout_s)) {
         struct answer answer;
         (void)nanosleep(&pause, NULL);
         client_request(invocation, "GET", path, NULL, false, &answer);
@@ -283,7 +292,12 @@ int run_job(struct invocation *invocation, const struct command *command)
            number_of(job, "messages_left"));
     if (*json_string_in(job, "warning"))
         escape_print_line(stderr, "Warning: %s", json_string_in(job, "warning"));
-    if (reason && *reason) {
+    if (is_running(job)) {
+        fprintf(stderr,
+                "Error:\nthe timeout is over, but the job goes on; 'stop_job %lld' cancels it\n",
+                number_of(job, "id"));
+        code = EXIT_TIMEOUT;
+    } else if (reason && *reason) {
         print_error(reason);
         code = EXIT_UNAVAILABLE;
     }

@@ -98,7 +98,8 @@ static int send_command(struct invocation *invocation, const struct command *com
     if (command->columns && invocation->only)
         (void)snprintf(path + strlen(path), sizeof path - strlen(path), "&only=%s",
                        invocation->only);
-    if (command->one_path && invocation->delay_ms > 0)
+    /* Each node would apply a limit to its own connections. */
+    if (command->one_path && (invocation->delay_ms > 0 || invocation->limit > 0))
         close_one_by_one(invocation, command, path, &answer);
     else
         client_request(invocation, command->method, path, body, command->must_be_new, &answer);
@@ -145,8 +146,35 @@ static void split_columns(struct invocation *invocation)
     }
 }
 
+static bool only_looks(const struct command *command)
+{
+    return !command->method || strcmp(command->method, "GET") == 0;
+}
+
+/* These options are read for every command. A change that ignored one would do more than was asked. */
+static const char *find_ignored_restriction(const struct invocation *invocation,
+                                            const struct command *command)
+{
+    const struct {
+        const char *name;
+        bool is_given;
+    } options[] = {
+        {"--limit", invocation->limit > 0},
+        {"--if-empty", invocation->if_empty},
+        {"--if-unused", invocation->if_unused},
+        {"--user", invocation->user != NULL},
+        {"--local", invocation->only && strcmp(invocation->only, "local") == 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(options) && !only_looks(command); i++)
+        if (options[i].is_given && !(command->usage && strstr(command->usage, options[i].name)))
+            return options[i].name;
+    return NULL;
+}
+
 static int run(struct invocation *invocation, const struct command *command)
 {
+    const char *ignored = find_ignored_restriction(invocation, command);
     struct columns columns = {0};
     struct columns known;
     char unknown[200];
@@ -154,6 +182,11 @@ static int run(struct invocation *invocation, const struct command *command)
     char text[300];
     int code;
 
+    if (ignored) {
+        snprintf(text, sizeof text, "Invalid options for this command:\n%s : ", ignored);
+        tell_arguments(invocation, text);
+        return EXIT_USAGE;
+    }
     if (invocation->count < command->least)
         return refuse_usage(invocation, command, "not enough arguments.");
     if (invocation->count > command->most)
@@ -200,12 +233,11 @@ static int run_in_format(struct invocation *invocation, const struct command *co
 {
     bool has_csv = command->columns || command->has_csv;
     bool wants_csv = invocation->format == FORMAT_CSV;
-    bool only_looks = !command->method || strcmp(command->method, "GET") == 0;
     int code = run(invocation, command);
 
     if (code != EXIT_SUCCESS)
         return code;
-    if (!has_csv && (invocation->escapes_formulas || (wants_csv && only_looks)))
+    if (!has_csv && (invocation->escapes_formulas || (wants_csv && only_looks(command))))
         fprintf(stderr, "Warning: %s prints no CSV, so %s is ignored\n", command->name,
                 invocation->escapes_formulas ? "--escape-formulas" : "--formatter csv");
     else if (invocation->escapes_formulas && !wants_csv)
