@@ -170,7 +170,7 @@ def dead_letters_that_wait_are_shown():
     safe = {"x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once", "x-message-ttl": 1}
     queue = quorum(ch, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "nowhere", **safe})
     fill(queue, "1abc 9abcde")
-    shows(queue, messages_dlx=2, message_bytes_dlx=10)
+    shows(queue, messages=2, messages_dlx=2, message_bytes_dlx=10)
     ch.rpc("queue.delete", queue=queue)
 
 

@@ -5,6 +5,7 @@
 #include "admin/views/stream_copies.h"
 #include "auth/user/pattern.h"
 #include "core/stream/stream.h"
+#include "admin/views/queue_lengths.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/remote/replicas.h"
@@ -258,7 +259,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     all->queue->oldest_age_s = MAX(all->queue->oldest_age_s, queue_oldest_age_s(queue));
     all->queue->ready += counts.ready;
     all->queue->unacked += counts.unacked;
-    all->queue->messages += counts.ready + counts.unacked;
+    all->queue->messages += counts.ready + counts.unacked + queue_kept_letters(queue, &counts);
     all->queue->consumers += queue_listed_consumers(queue);
     all->queue->capacity_ppm += (uint64_t)(queue_capacity(queue) * 1e6);
 }

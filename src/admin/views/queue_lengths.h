@@ -22,4 +22,13 @@ static inline uint64_t queue_length_total(const struct queue_length *length)
     return length->counts.ready + length->counts.unacked + length->counts.delayed;
 }
 
+/* With the strategy at-least-once, dead letters stay until a queue takes them. RabbitMQ counts them as messages. */
+static inline uint64_t queue_kept_letters(const struct queue *queue,
+                                          const struct queue_counts *counts)
+{
+    return queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE
+               ? counts->dead
+               : 0;
+}
+
 #endif

@@ -8,6 +8,7 @@
 #include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "admin/views/queue_details.h"
+#include "admin/views/queue_lengths.h"
 #include "admin/views/queue_samples.h"
 #include "admin/views/queue_views.h"
 #include "admin/views/reasons.h"
@@ -36,6 +37,7 @@ struct queue_row {
     uint64_t incarnation;
     uint64_t owner; /* connection of an exclusive queue, or 0 */
     struct queue_counts counts;
+    uint64_t messages;
     uint64_t history; /* acknowledged messages that are kept */
     uint32_t consumers;
     double capacity;
@@ -74,6 +76,8 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->incarnation = queue->ref.incarnation;
     row->owner = queue->settings.owner;
     row->counts = queue_count(queue);
+    row->messages = row->counts.ready + row->counts.unacked + row->counts.delayed +
+                    queue_kept_letters(queue, &row->counts);
     row->history = queue_past_totals(queue, PAST_ACKED).count;
     row->consumers = queue_listed_consumers(queue);
     row->capacity = queue_capacity(queue);
@@ -232,7 +236,7 @@ static void describe_counts(const struct request *request, json_t *json,
         const char *name;
         uint64_t value;
     } numbers[] = {
-        {"messages", row->counts.ready + row->counts.unacked + row->counts.delayed},
+        {"messages", row->messages},
         {"messages_ready", row->counts.ready},
         {"messages_unacknowledged", row->counts.unacked},
         {"messages_delayed", row->counts.delayed},
@@ -434,7 +438,7 @@ static enum page_glance look_at_row(const struct request *request, void *context
         const char *path;
         uint64_t number;
     } numbers[] = {
-        {"messages", row->counts.ready + row->counts.unacked + row->counts.delayed},
+        {"messages", row->messages},
         {"messages_ready", row->counts.ready},
         {"messages_unacknowledged", row->counts.unacked},
         {"message_bytes_ready", row->counts.ready_bytes},
