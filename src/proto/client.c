@@ -38,6 +38,7 @@ static void free_client(struct deferred *work, struct shard *shard)
 
     (void)shard;
     identity_fini(&client->base.identity);
+    mem_free((void *)(uintptr_t)client->challenged_user.data);
     client->ops->free(client);
 }
 

@@ -59,6 +59,8 @@ struct client_ops {
     void (*logged_in)(struct client *client, enum client_admission admission, const char *reason);
     /* The result of client_authenticate, already logged. A refused client is closed after this. */
     void (*authenticated)(struct client *client, enum client_verdict verdict);
+    /* Sends a challenge in place of that result. The client's answer goes to client_authenticate again. */
+    void (*challenged)(struct client *client, struct str challenge);
     /* The backend has answered the questions of an open client (client_ask). May be NULL. */
     void (*answered)(struct client *client);
     /* Tell an open client why it is closed after this. */
@@ -116,6 +118,7 @@ struct client {
     struct inquiry *inquiry;
     struct str wanted_vhost; /* heap, during the login */
     const char *mechanism;
+    struct str challenged_user; /* It is on the heap while a challenge has no answer. */
     enum client_end_step end_step;
     enum client_holdings holdings;
     uint16_t move_to;

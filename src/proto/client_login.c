@@ -228,7 +228,7 @@ void client_authenticate(struct client *client, struct str mechanism, struct str
 {
     struct node *node = client->broker->node;
     enum sasl_mechanism found = sasl_mechanism_find(mechanism);
-    struct str name;
+    struct str name = client->challenged_user;
     struct str password;
 
     if (found == SASL_UNKNOWN ||
@@ -242,12 +242,19 @@ void client_authenticate(struct client *client, struct str mechanism, struct str
         return;
     }
     client->mechanism = sasl_mechanism_name(found);
+    if (found == SASL_CR_DEMO && !name.data) {
+        client->challenged_user = str_dup(response);
+        client->ops->challenged(client, SASL_PASSWORD_CHALLENGE);
+        return;
+    }
     if (found == SASL_EXTERNAL)
         authenticate_by_certificate(client);
     else if (sasl_credentials(&node->settings.sasl, found, response, &name, &password) != 0)
         refuse_sasl(client, CLIENT_MALFORMED_RESPONSE, STR(""), "malformed SASL response");
     else
         start_sasl_login(client, name, &password);
+    mem_free((void *)(uintptr_t)client->challenged_user.data);
+    client->challenged_user = str_of(NULL, 0);
 }
 
 void client_enter(struct client *client, struct str vhost)

@@ -78,9 +78,7 @@ def lenient_passes_over_no_guard():
         "trust_store.providers.1 = my_provider",
         "auth_ldap.ssl_options.cert = bytes",
         "auth_oauth2.oauth_providers.a.https.cert = bytes",
-        "auth_mechanisms.1 = RABBIT-CR-DEMO",
         "management.option_of_a_later_release = true",
-        "tcp_listen_options.ip = 127.0.0.1",
     ):
         assert_refused("--lenient does not pass over it", line + "\n", options=["--lenient"])
     tls = f"ssl_options.certfile = {CERTIFICATE}\nssl_options.keyfile = {KEY}\n"

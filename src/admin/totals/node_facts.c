@@ -28,6 +28,7 @@ json_t *fact_auth_mechanisms(const struct request *request)
         [SASL_AMQPLAIN] = "name and password, in a table",
         [SASL_EXTERNAL] = "the name in the client's certificate",
         [SASL_ANONYMOUS] = "no credentials: all clients log in as one user",
+        [SASL_CR_DEMO] = "the name, and after a challenge the password",
     };
     const struct sasl_settings *settings = &request->node->settings.sasl;
     json_t *rows = json_array();

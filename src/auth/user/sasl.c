@@ -3,15 +3,14 @@
 #include "auth/user/sasl.h"
 
 #include "base/err.h"
+#include "base/text.h"
 #include "core/table.h"
 
 #include <stdio.h>
 
 static const char *const names[] = {
-    [SASL_PLAIN] = "PLAIN",
-    [SASL_AMQPLAIN] = "AMQPLAIN",
-    [SASL_EXTERNAL] = "EXTERNAL",
-    [SASL_ANONYMOUS] = "ANONYMOUS",
+    [SASL_PLAIN] = "PLAIN",         [SASL_AMQPLAIN] = "AMQPLAIN",      [SASL_EXTERNAL] = "EXTERNAL",
+    [SASL_ANONYMOUS] = "ANONYMOUS", [SASL_CR_DEMO] = "RABBIT-CR-DEMO",
 };
 
 bool sasl_is_offered(const struct sasl_settings *settings, enum sasl_mechanism mechanism)
@@ -74,6 +73,10 @@ int sasl_credentials(const struct sasl_settings *settings, enum sasl_mechanism m
         *name = settings->anonymous_user;
         *password = settings->anonymous_password;
         return 0;
+    }
+    if (mechanism == SASL_CR_DEMO) {
+        *password = response;
+        return text_skip(password, STR("My password is ")) ? 0 : ERR_CORRUPT;
     }
     return mechanism == SASL_PLAIN ? plain(response, name, password)
                                    : amqplain(response, name, password);

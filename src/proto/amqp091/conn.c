@@ -122,6 +122,8 @@ static void free_conn(struct deferred *work, struct shard *shard)
     mem_free(conn->pages);
     mem_free((void *)(uintptr_t)conn->client_properties.data);
     conn_drop_secret(conn);
+    mem_free((void *)(uintptr_t)conn->challenged_user.data);
+    conn->challenged_user = str_of(NULL, 0);
     identity_fini(&conn->base.identity);
     mem_free(conn);
 }

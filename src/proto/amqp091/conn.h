@@ -87,6 +87,7 @@ struct amqp_conn {
     struct inquiry *inquiry; /* may the user enter the vhost? While it is open, its frame stays */
     struct amqp_channel *asking; /* what the user may do there is to be found out (channel_ask) */
     enum sasl_mechanism mechanism;
+    struct str challenged_user; /* It is on the heap while connection.secure has no answer. */
     struct sockaddr_storage peer;
     struct str client_properties; /* heap, table */
     uint64_t quiet_since_ms;      /* last time that the heartbeat check saw input */

@@ -218,6 +218,12 @@ static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_sta
         log_in_external(conn);
         return;
     }
+    if (conn->mechanism == SASL_CR_DEMO) {
+        conn->challenged_user = str_dup(args->response);
+        conn_send(conn, 0, AMQP_CONNECTION_SECURE,
+                  &(struct amqp_connection_secure){SASL_PASSWORD_CHALLENGE});
+        return;
+    }
     if (conn->mechanism == SASL_UNKNOWN ||
         sasl_credentials(sasl, conn->mechanism, args->response, &name, &password) != 0) {
         refuse_response(conn, args->mechanism);
@@ -225,6 +231,22 @@ static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_sta
     }
     start_login(conn, name, &password, on_login);
     flow_stop(&conn->flow, STOP_WAIT);
+}
+
+static void on_secure_ok(struct amqp_conn *conn, struct str response)
+{
+    struct str name = conn->challenged_user;
+    struct str password;
+
+    conn->challenged_user = str_of(NULL, 0);
+    if (sasl_credentials(&conn->broker->node->settings.sasl, SASL_CR_DEMO, response, &name,
+                         &password) == 0) {
+        start_login(conn, name, &password, on_login);
+        flow_stop(&conn->flow, STOP_WAIT);
+    } else {
+        refuse_response(conn, str_from_c(sasl_mechanism_name(SASL_CR_DEMO)));
+    }
+    mem_free((void *)(uintptr_t)name.data);
 }
 
 /* ---- tune, open ---- */
@@ -415,8 +437,10 @@ void conn_on_method(struct amqp_conn *conn, const struct amqp_method *method, un
 
     if (state >= CONN_CLOSING && id != AMQP_CONNECTION_CLOSE && id != AMQP_CONNECTION_CLOSE_OK)
         return;
-    if (id == AMQP_CONNECTION_START_OK && state == CONN_STARTING)
+    if (id == AMQP_CONNECTION_START_OK && state == CONN_STARTING && !conn->challenged_user.data)
         on_start_ok(conn, &args->connection_start_ok);
+    else if (id == AMQP_CONNECTION_SECURE_OK && conn->challenged_user.data)
+        on_secure_ok(conn, args->connection_secure_ok.response);
     else if (id == AMQP_CONNECTION_TUNE_OK && state == CONN_TUNING)
         on_tune_ok(conn, &args->connection_tune_ok);
     else if (id == AMQP_CONNECTION_OPEN && state == CONN_OPENING)

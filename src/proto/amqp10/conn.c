@@ -238,6 +238,7 @@ static const struct client_ops ops = {
     .parse = parse,
     .parsed = on_parsed,
     .authenticated = amqp10_authenticated,
+    .challenged = amqp10_challenged,
     .logged_in = amqp10_logged_in,
     .dismissed = on_dismissed,
     .heartbeat = send_heartbeat,

@@ -128,6 +128,7 @@ size_t amqp10_on_header(struct amqp10_conn *conn, struct str input);
 /* Any frame before PHASE_FRAMES. */
 enum handled amqp10_on_handshake(struct amqp10_conn *conn, const struct frame *frame);
 void amqp10_authenticated(struct client *client, enum client_verdict verdict);
+void amqp10_challenged(struct client *client, struct str challenge);
 void amqp10_logged_in(struct client *client, enum client_admission admission, const char *reason);
 
 /* ---- session.c ---- */

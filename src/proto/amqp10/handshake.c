@@ -64,21 +64,28 @@ size_t amqp10_on_header(struct amqp10_conn *conn, struct str input)
     return header.len;
 }
 
-static void on_sasl_init(struct amqp10_conn *conn, const struct frame *init)
+void amqp10_challenged(struct client *client, struct str challenge)
 {
-    struct str mechanism = init->fields.at[SASL_INIT_MECHANISM].bytes;
+    struct amqp10_conn *conn = CONN_OF(client, client);
     uint8_t bytes[SASL_FRAME_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
 
-    conn->mechanism = sasl_mechanism_find(mechanism);
-    if (frame_has(init, SASL_INIT_RESPONSE) || conn->mechanism > SASL_AMQPLAIN) {
-        client_authenticate(&conn->client, mechanism, init->fields.at[SASL_INIT_RESPONSE].bytes);
-        return;
-    }
     frame_begin(&w, AMQP10_SASL_CHALLENGE, 0);
-    amqp10_put_binary(&w, STR(""));
+    amqp10_put_binary(&w, challenge);
     amqp10_write(conn, frame_end(&w, 1));
     conn->phase = PHASE_SASL_RESPONSE;
+}
+
+static void on_sasl_init(struct amqp10_conn *conn, const struct frame *init)
+{
+    struct str mechanism = init->fields.at[SASL_INIT_MECHANISM].bytes;
+
+    conn->mechanism = sasl_mechanism_find(mechanism);
+    if (frame_has(init, SASL_INIT_RESPONSE) ||
+        (conn->mechanism > SASL_AMQPLAIN && conn->mechanism != SASL_CR_DEMO))
+        client_authenticate(&conn->client, mechanism, init->fields.at[SASL_INIT_RESPONSE].bytes);
+    else
+        amqp10_challenged(&conn->client, STR(""));
 }
 
 void amqp10_authenticated(struct client *client, enum client_verdict verdict)

@@ -253,6 +253,7 @@ void rsp_accept(struct shard *shard, int fd, const struct sockaddr_storage *peer
     static const struct client_ops ops = {
         .parse = parse,
         .authenticated = rsp_authenticated,
+        .challenged = rsp_challenged,
         .answered = rsp_review_permissions,
         .logged_in = rsp_logged_in,
         .dismissed = on_dismissed,

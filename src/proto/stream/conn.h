@@ -149,6 +149,7 @@ void rsp_fail(struct rsp_conn *conn, enum rsp_code code, const char *reason);
 /* ---- handshake.c ---- */
 
 void rsp_authenticated(struct client *client, enum client_verdict verdict);
+void rsp_challenged(struct client *client, struct str challenge);
 void rsp_logged_in(struct client *client, enum client_admission admission, const char *reason);
 
 /* ---- publish.c, confirms.c ---- */

@@ -71,6 +71,16 @@ void rsp_on_sasl_authenticate(struct rsp_conn *conn, const struct rsp_request *r
     client_authenticate(&conn->client, request->name, request->secret);
 }
 
+void rsp_challenged(struct client *client, struct str challenge)
+{
+    struct rsp_conn *conn = RSP_OF(client, client);
+    struct rsp_frame frame;
+
+    rsp_put_string(rsp_begin_answer(conn, &frame, RSP_SASL_CHALLENGE, 2 + challenge.len),
+                   challenge);
+    rsp_send(conn, &frame);
+}
+
 static void send_tune(struct rsp_conn *conn)
 {
     struct rsp_frame frame;

@@ -642,7 +642,6 @@ const struct value_feature value_features[] = {
     ANY_ADDRESS("$.tcp_listen_options.$"),
     ANY_ADDRESS("$.tcp.ifaddr"),
     ANY_ADDRESS("erlang.inet_dist_listen_address"),
-    {"auth_mechanisms*", "RABBIT-CR-DEMO", "a login with challenges", KEY_GUARD},
     ALLOWED("shovel.operating_mode", "standard"),
     {"trust_store.providers.$", "file", NULL, KEY_WORKS},
     {"trust_store.providers.$", "rabbit_trust_store_file_provider", NULL, KEY_WORKS},

@@ -19,8 +19,8 @@ WORDS_RULE(stdio, "stdout or stderr", "stdout", "stderr");
 WORDS_RULE(transport, "udp, tcp or tls", "udp", "tcp", "tls", "ssl");
 WORDS_RULE(event_protocol, "amqp_0_9_1 or amqp_1_0", "amqp_0_9_1", "amqp_1_0");
 WORDS_RULE(syslog_protocol, "rfc3164 or rfc5424", "rfc3164", "rfc5424");
-WORDS_RULE(mechanism, "PLAIN, AMQPLAIN, EXTERNAL or ANONYMOUS", "PLAIN", "AMQPLAIN", "EXTERNAL",
-           "ANONYMOUS");
+WORDS_RULE(mechanism, "PLAIN, AMQPLAIN, EXTERNAL, ANONYMOUS or RABBIT-CR-DEMO", "PLAIN", "AMQPLAIN",
+           "EXTERNAL", "ANONYMOUS", "RABBIT-CR-DEMO");
 WORDS_RULE(partition_handling, "ignore, pause_minority, pause_if_all_down or autoheal", "ignore",
            "pause_minority", "pause_if_all_down", "autoheal");
 WORDS_RULE(partition_recovery, "ignore or autoheal", "ignore", "autoheal");
