@@ -124,12 +124,14 @@ def a_proxy_and_the_address_of_an_interface():
 def variables_override_the_configuration():
     lines = "peer_discovery_backend = consul", "consul.host = 127.0.0.1", f"consul.port = {port}", "consul.svc_tags.9 = old"
     variables = {"CONSUL_PORT": f"tcp://127.0.0.1:{port}", "CONSUL_ACL_TOKEN": TOKEN, "CONSUL_SVC": "mq"}
+    variables["CONSUL_SVC_META"] = "rack=7, owner=a=b"
     with patch.dict(os.environ, variables, CLUSTER_NAME="farm", CONSUL_SVC_TAGS="red, green", CONSUL_SVC_ID="d"):
         node = Node("d", starts=False)
         node.configure("".join(f"cluster_formation.{line}\n" for line in [*lines, "consul.svc_id = old"]))
         form([node])
     services = [each["Service"] for each in json.load(ask("GET", "health/service/mq"))]
     eq([service["Tags"] for service in services if service["ID"] == "d"], [["farm", "red", "green"]])
+    eq([(each["Meta"].get("rack"), each["Meta"].get("owner")) for each in services if each["ID"] == "d"], [("7", "a=b")])
     assert TOKEN not in node.ctl("environment") + node.log().decode()
     eq(node.halt(), [])
 

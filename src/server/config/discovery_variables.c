@@ -13,8 +13,9 @@
 
 enum form {
     FORM_PLAIN,
-    FORM_PORT, /* Kubernetes sets it to "tcp://HOST:PORT" if a service has the backend's name. */
-    FORM_LIST, /* Commas separate its members. */
+    FORM_PORT,  /* Kubernetes sets it to "tcp://HOST:PORT" if a service has the backend's name. */
+    FORM_LIST,  /* Commas separate its members. */
+    FORM_PAIRS, /* It is a list of NAME=VALUE. */
 };
 
 static const struct variable {
@@ -38,6 +39,7 @@ static const struct variable {
     {&discovery_consul, "$CONSUL_SVC_ADDR_NIC", "consul.svc_addr_nic", FORM_PLAIN},
     {&discovery_consul, "$CONSUL_SVC_ADDR_NODENAME", "consul.svc_addr_use_nodename", FORM_PLAIN},
     {&discovery_consul, "$CONSUL_SVC_ID", "consul.svc_id", FORM_PLAIN},
+    {&discovery_consul, "$CONSUL_SVC_META", "consul.svc_meta", FORM_PAIRS},
     {&discovery_consul, "$CONSUL_SVC_PORT", "consul.svc_port", FORM_PLAIN},
     {&discovery_consul, "$CONSUL_SVC_TAGS", "consul.svc_tags", FORM_LIST},
     {&discovery_consul, "$CONSUL_SVC_TTL", "consul.svc_ttl", FORM_PLAIN},
@@ -53,7 +55,7 @@ static const struct variable {
 };
 
 static void replace_list(struct config_items *items, struct str key, struct str members,
-                         const char *source)
+                         const struct variable *variable)
 {
     char text[SETTING_NAME_MAX];
     size_t kept = 0;
@@ -64,9 +66,14 @@ static void replace_list(struct config_items *items, struct str key, struct str 
     items->count = kept;
     for (unsigned number = 1; members.len > 0; number++) {
         struct str member = text_trim(text_cut(&members, ','));
-        if (member.len > 0)
-            config_items_add(items, arena_print(&items->arena, "%s.%u", key.data, number), member,
-                             source, 0);
+        struct str name;
+
+        if (member.len == 0)
+            continue;
+        name = variable->form == FORM_PAIRS ? text_trim(text_cut(&member, '='))
+                                            : arena_print(&items->arena, "%u", number);
+        config_items_add(items, arena_print(&items->arena, "%s.%.*s", key.data, STR_ARG(name)),
+                         text_trim(member), variable->source, 0);
     }
 }
 
@@ -75,8 +82,8 @@ static void follow(struct config_items *items, const struct variable *variable, 
     struct str key = arena_print(&items->arena, FORMATION "%s", variable->key);
     const char *colon = variable->form == FORM_PORT ? strrchr(value, ':') : NULL;
 
-    if (variable->form == FORM_LIST)
-        replace_list(items, key, str_from_c(value), variable->source);
+    if (variable->form == FORM_LIST || variable->form == FORM_PAIRS)
+        replace_list(items, key, str_from_c(value), variable);
     else
         config_items_add(items, key, str_from_c(colon ? colon + 1 : value), variable->source, 0);
 }
