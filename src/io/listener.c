@@ -184,7 +184,7 @@ static int take_address(int fd, const struct sockaddr_storage *address, socklen_
 }
 
 /* A socket that has taken the address; -errno. */
-static int bind_socket(const char *address, uint16_t port)
+static int bind_socket(const char *address, uint16_t port, const struct socket_place *place)
 {
     struct sockaddr_storage where;
     socklen_t len = make_address(address, port, &where);
@@ -193,14 +193,14 @@ static int bind_socket(const char *address, uint16_t port)
 
     if (len == 0)
         return -EINVAL;
-    fd = socket(where.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd == -1 && errno == EAFNOSUPPORT && !address) {
+    fd = socket_place_open(place, where.ss_family);
+    if (fd == -EAFNOSUPPORT && !address) {
         /* A host without IPv6. */
         len = make_address("0.0.0.0", port, &where);
-        fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        fd = socket_place_open(place, AF_INET);
     }
-    if (fd == -1)
-        return -errno;
+    if (fd < 0)
+        return fd;
     rc = take_address(fd, &where, len);
     if (rc == 0)
         return fd;
@@ -215,12 +215,13 @@ static uint16_t port_of(const struct sockaddr_storage *address)
     return ntohs(((const struct sockaddr_in6 *)address)->sin6_port);
 }
 
-int listener_open_socket(const char *address, uint16_t port, int *fd, uint16_t *taken)
+int listener_open_socket(const char *address, uint16_t port, const struct socket_place *place,
+                         int *fd, uint16_t *taken)
 {
     struct sockaddr_storage where;
     socklen_t len = sizeof where;
 
-    *fd = bind_socket(address, port);
+    *fd = bind_socket(address, port, place);
     if (*fd < 0)
         return *fd;
     BUG_ON(getsockname(*fd, (struct sockaddr *)&where, &len) != 0, "getsockname: %d", errno);
@@ -228,10 +229,10 @@ int listener_open_socket(const char *address, uint16_t port, int *fd, uint16_t *
     return 0;
 }
 
-int listener_open(const char *address, uint16_t port, accept_fn accept, void *context,
-                  struct listener **out)
+int listener_open(const char *address, uint16_t port, const struct socket_options *options,
+                  accept_fn accept, void *context, struct listener **out)
 {
-    int fd = bind_socket(address, port);
+    int fd = bind_socket(address, port, &options->place);
 
     *out = NULL;
     if (fd < 0)
@@ -241,6 +242,7 @@ int listener_open(const char *address, uint16_t port, accept_fn accept, void *co
     (*out)->address_len = sizeof(*out)->address;
     BUG_ON(getsockname(fd, (struct sockaddr *)&(*out)->address, &(*out)->address_len) != 0,
            "getsockname: %d", errno);
+    (*out)->options = *options;
     (*out)->accept = accept;
     (*out)->context = context;
     return 0;
@@ -254,11 +256,6 @@ uint16_t listener_port(const struct listener *listener)
 const struct sockaddr_storage *listener_where(const struct listener *listener)
 {
     return &listener->address;
-}
-
-void listener_set_options(struct listener *listener, const struct socket_options *options)
-{
-    listener->options = *options;
 }
 
 /* The listening socket needs the options, too: its receive buffer decides the window that TCP's handshake agrees on. */
@@ -333,9 +330,9 @@ int listener_resume(struct listener *listener)
 
     if (listener->fd >= 0)
         return 0;
-    fd = socket(listener->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd == -1)
-        return -errno;
+    fd = socket_place_open(&listener->options.place, listener->address.ss_family);
+    if (fd < 0)
+        return fd;
     rc = take_address(fd, &listener->address, listener->address_len);
     if (rc == 0 && start_listening(listener, fd) == -1)
         rc = -errno;

@@ -21,12 +21,12 @@ typedef void (*accept_fn)(struct shard *shard, int fd, const struct sockaddr_sto
 /* Take `address` (numeric IPv4 or IPv6; NULL = all addresses, both families on one socket) and
  * `port` (0 = any). Clients are refused until listener_attach. SO_REUSEADDR is set. Errors: -errno
  * (-EADDRINUSE: port taken). */
-MUST_CHECK int listener_open(const char *address, uint16_t port, accept_fn accept, void *context,
+MUST_CHECK int listener_open(const char *address, uint16_t port,
+                             const struct socket_options *options, accept_fn accept, void *context,
                              struct listener **out);
 /* Only the socket, for who accepts by himself, and the port that it has taken. Likewise, without listening. */
-MUST_CHECK int listener_open_socket(const char *address, uint16_t port, int *fd, uint16_t *taken);
-/* Replaces the default options, before listener_attach. */
-void listener_set_options(struct listener *listener, const struct socket_options *options);
+MUST_CHECK int listener_open_socket(const char *address, uint16_t port,
+                                    const struct socket_place *place, int *fd, uint16_t *taken);
 /* The port it listens on. */
 uint16_t listener_port(const struct listener *listener);
 /* Listen, and watch it on the first `count` shards of `set`, which may run already. Errors: -errno (-EADDRINUSE:

@@ -3,6 +3,8 @@
 #ifndef TOKKI_IO_SOCKET_OPTIONS_H
 #define TOKKI_IO_SOCKET_OPTIONS_H
 
+#include "io/socket_place.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -17,9 +19,10 @@ struct socket_options {
     uint32_t delays; /* 1 turns Nagle's algorithm on. */
     bool keeps_alive;
     bool avoids_routers;
+    struct socket_place place;
 };
 
-/* Sets all options but the backlog. Returns the name of one that the kernel has refused, with errno set, or NULL. */
+/* Sets all options but the backlog and the place. Returns the name of one that the kernel has refused, with errno set, or NULL. */
 const char *socket_options_apply(int fd, const struct socket_options *options);
 
 #endif

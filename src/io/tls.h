@@ -4,6 +4,7 @@
 #define TOKKI_IO_TLS_H
 
 #include "base/attr.h"
+#include "io/socket_place.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,6 +38,7 @@ struct tls_revocations {
 
 /* What a port offers and demands. Owner: who made it; all strings stay as long as the context. */
 struct tls_settings {
+    struct socket_place place;    /* Erlang takes these socket options among those of TLS, too. */
     const char *certificate_file; /* with the chain behind it */
     const char *key_file;         /* NULL: in the certificate's file */
     const char *password;         /* of the key; NULL: it has none */

@@ -6,8 +6,6 @@
 #include "base/config/key_rows.h"
 #include "proto/port_settings.h"
 
-#define SOCKET_ADDRESS "addresses among the options of sockets (name the address with the listener)"
-
 #define TLS_LOG "the levels of the log decide what is logged about TLS"
 
 /* Directories and downloads of revocation lists, as rabbitmq.conf and as terms name them. */
@@ -31,7 +29,10 @@
         ITEM(begin ".crl_file", rule_text), GUARD(begin ".cert", "certificates in this file"),     \
         GUARD(begin ".key*", "keys in this file"), GUARD(begin ".dh", "parameters in this file"),  \
         GUARD(begin ".cacerts*", "certificates in this file"), REVOCATION_SOURCES(begin),          \
-        ITEM(begin ".eccs.$", rule_text), ITEM(begin ".supported_groups.$", rule_text),            \
+        ITEM(begin ".ifaddr", rule_text), ITEM(begin ".ifaddr.addr", rule_text),                   \
+        REST_OF_IFADDR(begin), ITEM(begin ".bind_to_device", rule_text),                           \
+        ITEM(begin ".netns", rule_text), ITEM(begin ".eccs.$", rule_text),                         \
+        ITEM(begin ".supported_groups.$", rule_text),                                              \
         WARNED(begin ".handshake_timeout", "'ssl_handshake_timeout' is the time for TLS"),         \
         ITEM(begin ".session_tickets", rule_text), TUNING(begin ".middlebox_comp_mode"),           \
         TUNING(begin ".padding_check"), TUNING(begin ".beast_mitigation"),                         \
@@ -43,9 +44,15 @@
         WARNED(begin ".log_level", TLS_LOG, .agrees = "notice")
 
 /* Besides "ip", these options of Erlang's sockets decide where a listener can be reached. Each list of options needs them. */
-#define SOCKET_PLACES(begin)                                                                       \
-    GUARD(begin ".ifaddr*", SOCKET_ADDRESS, .members = ".addr .port .family"),                     \
-        GUARD(begin ".bind_to_device", SOCKET_ADDRESS), GUARD(begin ".netns", SOCKET_ADDRESS)
+#define SOCKET_PLACES(begin, field)                                                                \
+    WORKS(begin ".ifaddr", SETTING_TEXT, field.address, 0, 0),                                     \
+        WORKS(begin ".ifaddr.addr", SETTING_TEXT, field.address, 0, 0),                            \
+        WORKS(begin ".bind_to_device", SETTING_TEXT, field.device, 0, 0),                          \
+        WORKS(begin ".netns", SETTING_TEXT, field.namespace_file, 0, 0), REST_OF_IFADDR(begin)
+#define REST_OF_IFADDR(begin)                                                                      \
+    TUNING(begin ".ifaddr.family"),                                                                \
+        GUARD(begin ".ifaddr.*", "a port or scope in 'ifaddr' (name the port with the listener)",  \
+              .members = "port")
 
 /* The options of Erlang's sockets that do not decide who can connect. */
 #define SOCKET_TUNING                                                                              \
@@ -74,7 +81,8 @@
                "a connection is closed without a reset, so that its last frames arrive"),          \
         WARNED(begin ".max_connections", "it is not a socket option; use connection_max",          \
                .agrees = "infinity"),                                                              \
-        GUARD(begin ".ip", SOCKET_ADDRESS), SOCKET_PLACES(begin),                                  \
+        WORKS(begin ".ip", SETTING_TEXT, field.place.address, 0, 0),                               \
+        SOCKET_PLACES(begin, field.place),                                                         \
         TUNING(begin "*", .members = SOCKET_TUNING, .may_restrict = true)
 
 /* The listeners of a plugin: `field` is a struct tcp_ports. */
@@ -127,8 +135,8 @@
               SIZE_MAX_BYTES),                                                                     \
         WORKS(begin ".ssl.max_connections", SETTING_LIMIT, field.http.tls_clients_max, 0,          \
               SIZE_MAX_BYTES),                                                                     \
-        SOCKET_PLACES(begin ".tcp"), TLS_OPTIONS(begin ".ssl"), PORT_RULES(begin, field.tcp),      \
-        TERMS(begin ".tcp.*", "rabbitmq_" begin ".tcp_config.*"),                                  \
+        SOCKET_PLACES(begin ".tcp", field.http.place), TLS_OPTIONS(begin ".ssl"),                  \
+        PORT_RULES(begin, field.tcp), TERMS(begin ".tcp.*", "rabbitmq_" begin ".tcp_config.*"),    \
         TERMS(begin ".ssl.*", "rabbitmq_" begin ".ssl_config.*"),                                  \
         TERMS(begin ".tcp.listener", "rabbitmq_" begin ".tcp_config"),                             \
         TERMS(begin ".ssl.listener", "rabbitmq_" begin ".ssl_config"),                             \

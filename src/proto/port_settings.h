@@ -24,8 +24,9 @@ struct listener_list {
 
 /* Of a port for HTTP. */
 struct http_setting {
-    const char *address; /* NULL: `address` of the settings */
-    uint32_t port;       /* 0: any */
+    const char *address;       /* NULL: `address` of the settings */
+    uint32_t port;             /* 0: any */
+    struct socket_place place; /* It is that of the plain port; `tls` has its own. */
     const char *tls_address;
     uint32_t tls_port;
     struct tls_settings tls;

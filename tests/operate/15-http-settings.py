@@ -109,7 +109,7 @@ def what_is_not_followed_is_named():
             assert f"there is no setting '{name}', so the term is ignored" in said, said
         assert "'management.tcp.backlog' has no effect" in said, said
         assert "'management.tcp.port' has no effect" not in said, said
-    for options in "{listener, [{ifaddr, loopback}]}", "{ssl_config, [{verify_fun, mine}]}":
+    for options in "{listener, [{fd, 7}]}", "{ssl_config, [{verify_fun, mine}]}":
         assert_refused("--lenient does not pass over it", terms=f"[{{rabbitmq_management, [{options}]}}].")
 
 

@@ -775,7 +775,7 @@ int http_port_open(const struct http_events *events, enum http_role role,
     self->tls_keep_alive = place->tls_keep_alive;
     self->access_log = place->access_log;
     if (!place->is_only_tls)
-        rc = listener_open_socket(place->address, place->port, &fd, &self->number);
+        rc = listener_open_socket(place->address, place->port, &place->socket, &fd, &self->number);
     if (rc == 0)
         rc = start_daemon(self, place->clients_max);
     if (rc != 0 && fd >= 0)
@@ -783,7 +783,7 @@ int http_port_open(const struct http_events *events, enum http_role role,
     else if (fd >= 0)
         rc = accept_thread_start(fd, "http-accept", take_plain, self, &self->acceptor);
     if (rc == 0 && place->tls)
-        rc = tls_door_open(place->tls_address, place->tls_port, place->tls,
+        rc = tls_door_open(place->tls_address, place->tls_port, &place->tls_socket, place->tls,
                            keep_alive_longest_ms(&place->tls_keep_alive), take_plain, self,
                            &self->door);
     else if (rc != 0)

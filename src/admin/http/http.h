@@ -6,6 +6,7 @@
 #include "admin/http/http_policy.h"
 #include "admin/http/keep_alive.h"
 #include "admin/http/metrics_rules.h"
+#include "io/socket_place.h"
 
 struct access_log;
 struct admin_operation;
@@ -55,6 +56,8 @@ struct http_place {
     bool is_only_tls; /* these two do not count */
     const char *tls_address;
     uint16_t tls_port;
+    struct socket_place socket;
+    struct socket_place tls_socket;
     struct tls_context *tls; /* NULL: there is no port with TLS. Taken, also on an error */
     uint64_t clients_max;    /* of both ports together, if that is below the built-in limit */
     struct keep_alive_rules keep_alive;

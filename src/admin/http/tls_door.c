@@ -375,12 +375,13 @@ struct tls_door *tls_door_new(uint16_t port, struct tls_context *tls, tls_door_t
     return self;
 }
 
-int tls_door_open(const char *address, uint16_t port, struct tls_context *tls, uint64_t idle_ms,
-                  tls_door_take *take, void *context, struct tls_door **out)
+int tls_door_open(const char *address, uint16_t port, const struct socket_place *place,
+                  struct tls_context *tls, uint64_t idle_ms, tls_door_take *take, void *context,
+                  struct tls_door **out)
 {
     struct tls_door *self;
     int listener;
-    int rc = listener_open_socket(address, port, &listener, &port);
+    int rc = listener_open_socket(address, port, place, &listener, &port);
 
     *out = NULL;
     if (rc != 0) {

@@ -17,9 +17,9 @@ typedef void tls_door_take(void *context, int fd, const struct sockaddr_storage 
 
 /* `address` NULL: all; `port` 0: any. `tls` is taken. The server ends a connection that is silent for
  * `idle_ms`, and the door waits longer than that. Errors: -errno. */
-MUST_CHECK int tls_door_open(const char *address, uint16_t port, struct tls_context *tls,
-                             uint64_t idle_ms, tls_door_take *take, void *context,
-                             struct tls_door **out);
+MUST_CHECK int tls_door_open(const char *address, uint16_t port, const struct socket_place *place,
+                             struct tls_context *tls, uint64_t idle_ms, tls_door_take *take,
+                             void *context, struct tls_door **out);
 /* One without a port of its own: somebody else accepts at `port`. `tls` is taken. It is for tools, which may use the
  * node's reserve of descriptors once they have shown their certificate. */
 struct tls_door *tls_door_new(uint16_t port, struct tls_context *tls, tls_door_take *take,

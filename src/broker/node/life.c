@@ -245,12 +245,11 @@ int node_listen(struct node *node, const char *address, uint16_t number,
 
     BUG_ON(node->port_count == PORTS_MAX, "more listeners than the settings can name");
     *port = (struct port){.protocol = protocol, .tls = tls, .rules = *rules};
-    rc = listener_open(address, number, protocol->accept, port, &port->listener);
+    rc = listener_open(address, number, &rules->socket, protocol->accept, port, &port->listener);
     if (rc != 0) {
         tls_context_free(tls);
         return rc;
     }
-    listener_set_options(port->listener, &rules->socket);
     node->port_count++;
     return 0;
 }

@@ -396,7 +396,7 @@ static int watch_own(const struct door *door, int *fd)
 
 static int open_descriptors(struct door *door, const char *address, uint16_t port)
 {
-    int rc = listener_open_socket(address, port, &door->listener, &door->port);
+    int rc = listener_open_socket(address, port, NULL, &door->listener, &door->port);
 
     if (rc != 0)
         return rc;

@@ -138,8 +138,8 @@ static bool serve(const struct port_mapper *self)
     int listener;
     bool listens;
 
-    if (listener_open_socket(self->address[0] ? self->address : NULL, port_mapper_port(), &listener,
-                             &port) != 0)
+    if (listener_open_socket(self->address[0] ? self->address : NULL, port_mapper_port(), NULL,
+                             &listener, &port) != 0)
         return false;
     listens = listen(listener, SOMAXCONN) == 0;
     if (listens) {

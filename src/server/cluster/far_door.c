@@ -144,7 +144,8 @@ void far_door_check(const struct settings *settings, struct arena *arena,
 
     if (port == 0)
         return;
-    listener_check_add(check, "distribution.listener", address_of(settings), port, NULL, NULL);
+    listener_check_add(check, "distribution.listener", address_of(settings), port, NULL, NULL,
+                       NULL);
     if (needs_port_mapper(settings, port))
         listener_check_reserve(check, "the port mapper (tokkimq.port_mapper)",
                                port_mapper_address(settings, arena_take(arena, ADDRESS_TEXT_MAX)),

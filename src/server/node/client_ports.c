@@ -28,6 +28,8 @@ struct plan {
     struct port_rules rules;
     uint64_t plain_clients_max; /* These two count beside the limit of `ports`. */
     uint64_t tls_clients_max;
+    struct socket_place plain_place;
+    struct socket_place tls_place;
     const struct tls_settings *tls;
     const struct trust_store *trust_store; /* or NULL */
     const struct settings *at_start; /* NULL when an administrator has asked for the plugin. */
@@ -51,6 +53,7 @@ static void plan_web(struct plan *plan, const struct web_ports *web)
     plan->tls_clients_max = web->http.tls_clients_max;
     plan->tls = &web->http.tls;
     plan->trust_store = NULL;
+    plan->plain_place = web->http.place;
     plan->rules.websocket = web->websocket;
     plan->rules.websocket.subprotocols = plan->row->protocol->subprotocols;
     plan->rules.websocket.is_binary = plan->row->protocol->is_binary;
@@ -70,6 +73,8 @@ static struct plan plan_of(const struct protocol_listeners *row, const void *por
         plan_web(&plan, ports);
     else
         plan.ports = *(const struct tcp_ports *)ports;
+    plan.plain_place = socket_place_join(plan.plain_place, plan.ports.socket.place);
+    plan.tls_place = socket_place_join(plan.tls->place, plan.ports.socket.place);
     plan.rules.settings = configuration;
     plan.rules.adopt = row->protocol == &amqp_protocol ? amqp10_adopt : NULL;
     plan.rules.socket = plan.ports.socket;
@@ -123,6 +128,8 @@ static int open_listener(struct node *node, const struct plan *plan, const char 
     }
     rules.clients_max =
         MIN(plan->ports.clients_max, has_tls ? plan->tls_clients_max : plan->plain_clients_max);
+    rules.socket.place = has_tls ? plan->tls_place : plan->plain_place;
+    address = socket_place_address(&rules.socket.place, address);
     rc = node_listen(node, address, port, plan->row->protocol, &rules, tls);
     if (rc == -EADDRINUSE && starts_without(plan, port))
         return 0;
@@ -198,9 +205,11 @@ void client_ports_check(const struct settings *settings, plugin_set enabled,
         for (uint32_t i = 0; is_enabled(row, enabled) && i < plain + plan.ports.tls.count; i++) {
             const struct listener_setting *one =
                 i < plain ? &plan.ports.plain.all[i] : &plan.ports.tls.all[i - plain];
-            listener_check_add(check, i < plain ? row->protocol->name : row->protocol->tls_name,
-                               one->address ? one->address : settings->address, one->port,
-                               i < plain ? NULL : plan.tls, plan.trust_store);
+            const struct socket_place *place = i < plain ? &plan.plain_place : &plan.tls_place;
+            listener_check_add(
+                check, i < plain ? row->protocol->name : row->protocol->tls_name,
+                socket_place_address(place, one->address ? one->address : settings->address),
+                one->port, place, i < plain ? NULL : plan.tls, plan.trust_store);
         }
     }
 }

@@ -55,6 +55,8 @@ static struct http_place place_of(const struct settings *settings,
         .is_only_tls = setting->is_only_tls,
         .tls_address = setting->tls_address ? setting->tls_address : settings->address,
         .tls_port = (uint16_t)setting->tls_port,
+        .socket = setting->place,
+        .tls_socket = setting->tls.place,
         .clients_max = MIN(setting->is_only_tls ? NO_LIMIT : setting->clients_max,
                            setting->has_tls ? setting->tls_clients_max : NO_LIMIT),
     };
@@ -158,10 +160,11 @@ static void check_port(const struct settings *settings, size_t i,
     struct http_place place = place_of(settings, setting);
 
     if (!place.is_only_tls)
-        listener_check_add(check, ports[i].what, place.address, place.port, NULL, NULL);
-    if (setting->has_tls)
-        listener_check_add(check, ports[i].what, place.tls_address, place.tls_port, &setting->tls,
+        listener_check_add(check, ports[i].what, place.address, place.port, &place.socket, NULL,
                            NULL);
+    if (setting->has_tls)
+        listener_check_add(check, ports[i].what, place.tls_address, place.tls_port,
+                           &place.tls_socket, &setting->tls, NULL);
 }
 
 void http_ports_check(const struct settings *settings, plugin_set enabled,

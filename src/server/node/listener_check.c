@@ -24,13 +24,14 @@ static bool covers(const char *a, const char *b)
     return b && (strcmp(a, b) == 0 || (strcmp(a, "0.0.0.0") == 0 && !strchr(b, ':')));
 }
 
-static void check_address(struct listener_check *check, const struct seen_listener *listener)
+static void check_address(struct listener_check *check, const struct seen_listener *listener,
+                          const struct socket_place *place)
 {
     /* Only a privileged port is tried itself, because the process may lack the right to it. */
     uint16_t tried = listener->port < IPPORT_RESERVED ? listener->port : 0;
     uint16_t taken;
     int fd;
-    int rc = listener_open_socket(listener->address, tried, &fd, &taken);
+    int rc = listener_open_socket(listener->address, tried, place, &fd, &taken);
 
     if (rc == 0)
         close(fd);
@@ -43,17 +44,19 @@ static void check_address(struct listener_check *check, const struct seen_listen
 }
 
 void listener_check_add(struct listener_check *check, const char *what, const char *address,
-                        uint16_t port, const struct tls_settings *tls,
-                        const struct trust_store *trust_store)
+                        uint16_t port, const struct socket_place *place,
+                        const struct tls_settings *tls, const struct trust_store *trust_store)
 {
     const struct seen_listener listener = {what, address, port};
     struct tls_context *context = NULL;
     char error[TLS_ERROR_MAX];
 
-    check_address(check, &listener);
+    check_address(check, &listener, place);
     if (tls && tls_context_new_trusting(tls, trust_store, &context, error) != 0)
         lines_add(check->errors, "%s: %s", what, error);
     tls_context_free(context);
+    if (place && (place->device || place->namespace_file))
+        return; /* Another device or namespace may have the same port. */
     for (uint32_t i = 0; port != 0 && i < check->seen.count; i++) {
         const struct seen_listener *other = RING_AT(&check->seen, struct seen_listener, i);
         if (other->port == port &&

@@ -17,10 +17,10 @@ struct listener_check {
 
 /* Adds a line to the errors if the address or the certificates cannot be used, or if an earlier listener has the port.
  * A port that another process has is no mistake: that may be the node whose configuration is checked. `what` and
- * `address` outlive the check; `address`, `tls` and `trust_store` may be NULL. */
+ * `address` outlive the check; `address`, `place`, `tls` and `trust_store` may be NULL. */
 void listener_check_add(struct listener_check *check, const char *what, const char *address,
-                        uint16_t port, const struct tls_settings *tls,
-                        const struct trust_store *trust_store);
+                        uint16_t port, const struct socket_place *place,
+                        const struct tls_settings *tls, const struct trust_store *trust_store);
 /* Keeps later listeners off a port that the node takes if it can, and otherwise does without. */
 void listener_check_reserve(struct listener_check *check, const char *what, const char *address,
                             uint16_t port);

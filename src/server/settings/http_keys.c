@@ -62,7 +62,8 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
         WORKS(begin ".tcp.max_connections", SETTING_LIMIT, field.clients_max, 1, SIZE_MAX_BYTES),  \
         WORKS(begin ".ssl.max_connections", SETTING_LIMIT, field.tls_clients_max, 1,               \
               SIZE_MAX_BYTES),                                                                     \
-        TLS_OPTIONS(begin ".ssl"), HTTP_TUNING(begin ".tcp"), HTTP_TUNING(begin ".ssl")
+        SOCKET_PLACES(begin ".tcp", field.place), TLS_OPTIONS(begin ".ssl"),                       \
+        HTTP_TUNING(begin ".tcp"), HTTP_TUNING(begin ".ssl")
 
 /* The first row that matches counts. */
 static const struct setting_key rows[] = {
@@ -73,7 +74,7 @@ static const struct setting_key rows[] = {
     TERMS("management.tcp.*", "rabbitmq_management.tcp_config.cowboy_opts.*"),
     TERMS("management.ssl.*", "rabbitmq_management.ssl_config.cowboy_opts.*"),
     TERMS("management.listener.server.*", "rabbitmq_management.listener.cowboy_opts.*"),
-    SOCKET_PLACES("management.tcp"),
+    SOCKET_PLACES("management.listener", second_management.place),
     GUARD("management.tcp.ssl", "TLS among the options of the plain port (use ssl_config)"),
     TUNING("management.tcp*",
            .members = SOCKET_TUNING " .send_timeout .tos .priority .dontroute _config",

@@ -48,6 +48,7 @@ static void describe_legacy(struct settings *settings, bool has_tls)
     legacy->has_tls = legacy->is_only_tls = has_tls;
     legacy->port = legacy->tls_port = port_of(text_of(settings, STR("management.listener.port")));
     legacy->address = address;
+    legacy->tls.place = socket_place_join(legacy->tls.place, legacy->place);
     legacy->tls_address =
         address ? address : text_of(settings, STR("management.listener.ssl_opts.ip"));
     legacy->clients_max = legacy->tls_clients_max = NO_LIMIT;
@@ -168,6 +169,12 @@ static const char *normalize_prefix(struct arena *arena, const char *written)
     return prefix.len > 0 ? arena_print(arena, "/%.*s", STR_ARG(prefix)).data : NULL;
 }
 
+static void follow_places(struct http_setting *setting)
+{
+    setting->address = socket_place_address(&setting->place, setting->address);
+    setting->tls_address = socket_place_address(&setting->tls.place, setting->tls_address);
+}
+
 void http_listeners_take(struct settings *settings)
 {
     struct http_keep_alive *keep_alive = &settings->management_keep_alive;
@@ -181,4 +188,10 @@ void http_listeners_take(struct settings *settings)
     if (take_management(settings, has_legacy_tls))
         take_legacy_keep_alive(&settings->legacy_keep_alive,
                                has_legacy_tls ? &keep_alive->tls : &keep_alive->plain);
+    if (!has_legacy_tls && !settings->has_second_management)
+        settings->management.place =
+            socket_place_join(settings->management.place, settings->second_management.place);
+    follow_places(&settings->management);
+    follow_places(&settings->second_management);
+    follow_places(&settings->metrics);
 }

@@ -147,6 +147,7 @@ const struct setting_key setting_keys[] = {
     WORKS("listeners.ssl", SETTING_LISTENER, amqp.tls, 0, 0),
     WORKS("listeners.ssl.$", SETTING_LISTENER, amqp.tls, 0, 0, .term = "rabbit.ssl_listeners*"),
     TLS_OPTIONS("ssl_options"),
+    ITEM("ssl_options.ip", rule_text),
     WORKS("ssl_cert_login_from", SETTING_TEXT, name_from, 0, 0),
     WORKS("ssl_cert_login_san_type", SETTING_TEXT, name_type, 0, 0),
     WORKS("ssl_cert_login_san_index", SETTING_NUMBER32, name_index, 0, 1000),
@@ -571,7 +572,8 @@ const struct setting_key setting_keys[] = {
                       "triggers.process.heap_size triggers.process.long_scheduled_execution "
                       "port_limit process_limit busy_dist_port busy_port gc_ms_limit "
                       "heap_word_limit schedule_ms_limit"),
-    GUARD("erlang.inet_dist_listen_address", SOCKET_ADDRESS,
+    GUARD("erlang.inet_dist_listen_address",
+          "the sockets of Erlang's kernel (use distribution.listener.interface)",
           .term = "kernel.inet_dist_listen_options.ifaddr*"),
     TERMS("erlang.inet_dist_listen_address", "kernel.inet_dist_listen_options.bind_to_device"),
     TERMS("erlang.inet_dist_listen_address", "kernel.inet_dist_listen_options.netns"),
@@ -638,9 +640,8 @@ const size_t setting_key_count = ARRAY_LEN(setting_keys);
         ALLOWED(name, "any")
 
 const struct value_feature value_features[] = {
-    ANY_ADDRESS("tcp_listen_options.$"),
-    ANY_ADDRESS("$.tcp_listen_options.$"),
-    ANY_ADDRESS("$.tcp.ifaddr"),
+    ALLOWED("$.ifaddr.port", "0"),
+    ALLOWED("$.$.ifaddr.port", "0"),
     ANY_ADDRESS("erlang.inet_dist_listen_address"),
     ALLOWED("shovel.operating_mode", "standard"),
     {"trust_store.providers.$", "file", NULL, KEY_WORKS},

@@ -190,6 +190,19 @@ static int take_revocation(const struct reading *reading, bool verifies,
                     errors);
 }
 
+/* Only ssl_options has no listener of its own whose address "ip" would be. */
+static struct socket_place place_of(const struct reading *reading)
+{
+    const char *address = text_of(reading, "ifaddr");
+
+    if (!address)
+        address = text_of(reading, "ifaddr.addr");
+    if (!address && str_equals(reading->begin, STR("ssl_options")))
+        address = text_of(reading, "ip");
+    return (struct socket_place){address, text_of(reading, "bind_to_device"),
+                                 text_of(reading, "netns")};
+}
+
 static int take(const struct reading *reading, struct tls_settings *out, struct lines *errors)
 {
     const char *verify = text_of(reading, "verify");
@@ -199,6 +212,7 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
     if (!curves)
         curves = join(reading, "supported_groups", false);
     *out = (struct tls_settings){
+        .place = place_of(reading),
         .certificate_file = text_of(reading, "certfile"),
         .key_file = text_of(reading, "keyfile"),
         .password = text_of(reading, "password"),
