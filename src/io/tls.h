@@ -36,8 +36,18 @@ struct tls_revocations {
     enum tls_revocation check;
 };
 
+/* What the configuration holds itself, as hexadecimal DER. Where a member is not NULL, the name of the matching file
+ * is only used in messages. */
+struct tls_der {
+    const char *certificates;
+    const char *key;
+    const char *authorities;
+    const char *parameters;
+};
+
 /* What a port offers and demands. Owner: who made it; all strings stay as long as the context. */
 struct tls_settings {
+    struct tls_der der;
     struct socket_place place;    /* Erlang takes these socket options among those of TLS, too. */
     const char *certificate_file; /* with the chain behind it */
     const char *key_file;         /* NULL: in the certificate's file */

@@ -3,6 +3,7 @@
 #include "io/tls_certificates.h"
 
 #include "base/bug.h"
+#include "io/tls_der.h"
 #include "io/tls_internal.h"
 
 #include <openssl/err.h>
@@ -61,6 +62,16 @@ static void read_file(const char *name, struct arena *arena, struct tls_certific
     ERR_clear_error(); /* the end of the file is an error to OpenSSL */
 }
 
+static void read_der(const char *hex, struct arena *arena, struct tls_certificate **place)
+{
+    STACK_OF(X509) *all = tls_der_certificates(hex);
+
+    for (int i = 0; i < sk_X509_num(all); i++)
+        place = append(place, sk_X509_value(all, i), arena);
+    sk_X509_pop_free(all, X509_free);
+    ERR_clear_error();
+}
+
 void tls_certificates_read(struct tls_context *context, struct arena *arena,
                            struct tls_certificates *out)
 {
@@ -73,5 +84,8 @@ void tls_certificates_read(struct tls_context *context, struct arena *arena,
     if (!settings->authorities_file)
         return;
     out->authorities.name = arena_copy(arena, str_from_c(settings->authorities_file)).data;
-    read_file(settings->authorities_file, arena, &out->authorities.first);
+    if (settings->der.authorities)
+        read_der(settings->der.authorities, arena, &out->authorities.first);
+    else
+        read_file(settings->authorities_file, arena, &out->authorities.first);
 }

@@ -3,6 +3,7 @@
 #include "io/tls_client.h"
 
 #include "base/bug.h"
+#include "io/tls_der.h"
 #include "io/tls_internal.h"
 #include "io/tls_machine.h"
 
@@ -33,6 +34,10 @@ static int use_authorities(const struct tls_client_options *options, SSL_CTX *ss
     SSL_CTX_set_cert_store(ssl, store);
     /* Every certificate of the file is trusted, also one that is not self-signed. */
     (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    if (options->der.authorities)
+        return tls_der_use_authorities(ssl, options->der.authorities)
+                   ? 0
+                   : tls_complain(error, "cannot use the CA certificates", "cacerts");
     if (options->ca_file)
         return SSL_CTX_load_verify_file(ssl, options->ca_file) == 1
                    ? 0
@@ -65,7 +70,8 @@ static void expect_name(SSL_CTX *ssl, const char *name)
 int tls_client_equip(const struct tls_client_options *options, const char *host, SSL_CTX *ssl,
                      char error[TLS_ERROR_MAX])
 {
-    const struct tls_settings own = {.certificate_file = options->cert_file,
+    const struct tls_settings own = {.der = options->der,
+                                     .certificate_file = options->cert_file,
                                      .key_file = options->key_file,
                                      .password = options->key_password,
                                      .ciphers = options->ciphers,

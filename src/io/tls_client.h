@@ -7,6 +7,7 @@
 
 /* A zeroed struct verifies the server with the machine's authorities. The strings outlive every connection. */
 struct tls_client_options {
+    struct tls_der der;
     const char *ca_file; /* the only authorities that count; NULL means the machine's */
     const char *cert_file;
     const char *key_file; /* NULL means that the key is in cert_file */

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/tls_der.h"
 #include "io/tls_internal.h"
 #include "io/tls_trust_store.h"
 
@@ -116,9 +117,12 @@ int tls_use_certificate(SSL_CTX *ssl, const struct tls_settings *settings, char 
     }
     SSL_CTX_set_default_passwd_cb(ssl, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, (void *)(uintptr_t)settings->password);
-    if (SSL_CTX_use_certificate_chain_file(ssl, settings->certificate_file) != 1)
+    if (settings->der.certificates
+            ? !tls_der_use_chain(ssl, settings->der.certificates)
+            : SSL_CTX_use_certificate_chain_file(ssl, settings->certificate_file) != 1)
         return tls_complain(error, "cannot use the certificate", settings->certificate_file);
-    if (SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1)
+    if (settings->der.key ? !tls_der_use_key(ssl, settings->der.key)
+                          : SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1)
         return tls_complain(error, "cannot use the key", key);
     if (SSL_CTX_check_private_key(ssl) != 1)
         return tls_complain(error, "the private key does not match the certificate", key);
@@ -158,12 +162,14 @@ int tls_use_ciphers(SSL_CTX *ssl, const struct tls_settings *settings, char *err
     return 0;
 }
 
-static int use_parameters(SSL_CTX *ssl, const char *name, char *error)
+static int use_parameters(SSL_CTX *ssl, const char *name, const char *der, char *error)
 {
-    BIO *file = name ? BIO_new_file(name, "r") : NULL;
+    BIO *file = name && !der ? BIO_new_file(name, "r") : NULL;
     EVP_PKEY *parameters = file ? PEM_read_bio_Parameters(file, NULL) : NULL;
 
     BIO_free(file);
+    if (der)
+        parameters = tls_der_key(der, "DH");
     if (!name) {
         SSL_CTX_set_dh_auto(ssl, 1);
         return 0;
@@ -174,10 +180,18 @@ static int use_parameters(SSL_CTX *ssl, const char *name, char *error)
     return tls_complain(error, "cannot use the DH parameters", name);
 }
 
+static bool use_authorities_file(SSL_CTX *ssl, const char *name)
+{
+    STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(name);
+
+    SSL_CTX_set_client_CA_list(ssl, names);
+    return names && SSL_CTX_load_verify_file(ssl, name) == 1;
+}
+
 static int use_authorities(SSL_CTX *ssl, const struct tls_settings *settings, char *error)
 {
     const char *name = settings->authorities_file;
-    STACK_OF(X509_NAME) * names;
+    const char *der = settings->der.authorities;
 
     if (!settings->asks_client)
         return 0;
@@ -187,12 +201,8 @@ static int use_authorities(SSL_CTX *ssl, const struct tls_settings *settings, ch
             "client certificates are to be verified, but no CA certificate is set (cacertfile)");
         return ERR_USAGE;
     }
-    names = SSL_load_client_CA_file(name);
-    if (!names || SSL_CTX_load_verify_file(ssl, name) != 1) {
-        sk_X509_NAME_pop_free(names, X509_NAME_free);
+    if (der ? !tls_der_use_authorities(ssl, der) : !use_authorities_file(ssl, name))
         return tls_complain(error, "cannot use the CA certificates", name);
-    }
-    SSL_CTX_set_client_CA_list(ssl, names);
     SSL_CTX_set_verify_depth(ssl, (int)settings->depth);
     SSL_CTX_set_verify(
         ssl, SSL_VERIFY_PEER | (settings->needs_client ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
@@ -237,7 +247,7 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
     if (rc == 0)
         rc = tls_use_ciphers(ssl, settings, error);
     if (rc == 0)
-        rc = use_parameters(ssl, settings->parameters_file, error);
+        rc = use_parameters(ssl, settings->parameters_file, settings->der.parameters, error);
     if (rc == 0)
         rc = use_authorities(ssl, settings, error);
     if (rc == 0 && settings->asks_client)

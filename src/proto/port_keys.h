@@ -16,6 +16,12 @@
         ITEM(begin ".crl_cache.$.internal.http", rule_count),                                      \
         GUARD(begin ".crl_cache*", "this Erlang module for revocation lists (use 'crl_sources')")
 
+/* term_forms.c makes these of the binaries in advanced.config. No line of rabbitmq.conf can hold such bytes. */
+#define DER_OPTIONS(begin)                                                                         \
+    ITEM(begin ".cert.der", rule_text), ITEM(begin ".key.der", rule_text),                         \
+        ITEM(begin ".cacerts.der", rule_text), ITEM(begin ".dh.der", rule_text)
+#define NOT_DER "another form than a binary with DER in advanced.config"
+
 /* Every port with TLS has these options. server/settings/tls_options.c reads them. */
 #define TLS_OPTIONS(begin)                                                                         \
     ITEM(begin, rule_nothing), ITEM(begin ".cacertfile", rule_text),                               \
@@ -26,9 +32,9 @@
         ITEM(begin ".curves.$", rule_text), ITEM(begin ".depth", rule_count),                      \
         ITEM(begin ".dhfile", rule_text), ITEM(begin ".honor_cipher_order", rule_flag),            \
         ITEM(begin ".reuse_sessions", rule_flag), ITEM(begin ".crl_check", rule_crl_check),        \
-        ITEM(begin ".crl_file", rule_text), GUARD(begin ".cert", "certificates in this file"),     \
-        GUARD(begin ".key*", "keys in this file"), GUARD(begin ".dh", "parameters in this file"),  \
-        GUARD(begin ".cacerts*", "certificates in this file"), REVOCATION_SOURCES(begin),          \
+        ITEM(begin ".crl_file", rule_text), DER_OPTIONS(begin), GUARD(begin ".cert", NOT_DER),     \
+        GUARD(begin ".key*", NOT_DER), GUARD(begin ".dh", NOT_DER),                                \
+        GUARD(begin ".cacerts*", NOT_DER), REVOCATION_SOURCES(begin),                              \
         ITEM(begin ".ifaddr", rule_text), ITEM(begin ".ifaddr.addr", rule_text),                   \
         REST_OF_IFADDR(begin), ITEM(begin ".bind_to_device", rule_text),                           \
         ITEM(begin ".netns", rule_text), ITEM(begin ".eccs.$", rule_text),                         \

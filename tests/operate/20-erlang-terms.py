@@ -92,7 +92,7 @@ def an_unknown_term_is_a_warning():
 def an_unknown_option_of_tls_stops_the_start():
     assert_refused("verify_fun", terms="[{rabbit, [{ssl_options, [{verify_fun, {our_module, check}}]}]}].")
     inline = """[{rabbit, [{ssl_options, [{key, {'PrivateKeyInfo', "sesame"}}]}]}]."""
-    said = assert_refused("keys in this file", terms=inline)
+    said = assert_refused("a binary with DER", terms=inline)
     assert "sesame" not in said, said
 
 

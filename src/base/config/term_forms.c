@@ -7,6 +7,8 @@
 #include <ctype.h>
 #include <fnmatch.h>
 
+#define DER_SEQUENCE 0x30
+
 static struct str below(const struct flattener *to, struct str path, const char *name)
 {
     return arena_print(to->arena, "%.*s.%s", STR_ARG(path), name);
@@ -65,12 +67,40 @@ static bool take_with_spaces(const struct flattener *to, struct str path, const 
     return join(to, path, list, " ");
 }
 
-/* {'RSAPrivateKey', <<...>>} must not become a value, because values are shown. */
+/* A binary with DER, or a list of them, becomes the secret item "der", in hexadecimal. */
+static bool take_der(const struct flattener *to, struct str path, const struct term *term)
+{
+    static const char digits[] = "0123456789abcdef";
+    const struct term *first = term->kind == TERM_LIST ? term->first : term;
+    const struct term *end = term->kind == TERM_LIST ? NULL : term->next;
+    size_t len = 0;
+    char *hex;
+
+    if (!first)
+        return false;
+    for (const struct term *one = first; one != end; one = one->next) {
+        if (one->kind != TERM_BINARY || one->text.len < 2 || one->text.data[0] != DER_SEQUENCE)
+            return false;
+        len += 2 * one->text.len;
+    }
+    hex = arena_take(to->arena, len + 1);
+    len = 0;
+    for (const struct term *one = first; one != end; one = one->next)
+        for (size_t i = 0; i < one->text.len; i++) {
+            hex[len++] = digits[(uint8_t)one->text.data[i] >> 4];
+            hex[len++] = digits[(uint8_t)one->text.data[i] & 15];
+        }
+    term_add_item(to, below(to, path, "der"), str_of(hex, len), term);
+    return true;
+}
+
+/* {'RSAPrivateKey', <<...>>} holds DER. Any other form must not become a value, because values are shown. */
 static bool take_private_key(const struct flattener *to, struct str path, const struct term *term)
 {
     if (term->kind != TERM_TUPLE && term->kind != TERM_MAP)
         return false;
-    term_add_item(to, path, STR("(hidden)"), term);
+    if (!is_tuple(term, 2) || !take_der(to, path, term->first->next))
+        term_add_item(to, path, STR("(hidden)"), term);
     return true;
 }
 
@@ -330,6 +360,7 @@ bool term_take_form(const struct flattener *to, struct str path, const struct te
         {"*.message_interceptors.*", take_interceptor},
         {"*.tcp_listen_options.linger", take_linger},
         {"*ssl_*.key", take_private_key},
+        {"*@(ssl_|oauth2.)*.@(cert|cacerts|dh)", take_der},
         {"*.ciphers.*", take_cipher},
         {"*_listeners.*", take_listener},
         {"rabbit.cluster_nodes", take_nodes},
@@ -337,7 +368,7 @@ bool term_take_form(const struct flattener *to, struct str path, const struct te
     const char *name = arena_copy(to->arena, path).data;
 
     for (size_t i = 0; i < ARRAY_LEN(forms); i++)
-        if (fnmatch(forms[i].path, name, 0) == 0 && forms[i].take(to, path, term))
+        if (fnmatch(forms[i].path, name, FNM_EXTMATCH) == 0 && forms[i].take(to, path, term))
             return true;
     return false;
 }

@@ -18,7 +18,8 @@
         WARNED(begin ".hostname_verification",                                                     \
                "the server's name is checked with its certificate, and wildcards match",           \
                .agrees = "wildcard"),                                                              \
-        REVOCATION_SOURCES(begin), TUNING(begin ".honor_*", .members = "cipher_order ecc_order"),  \
+        DER_OPTIONS(begin), REVOCATION_SOURCES(begin),                                             \
+        TUNING(begin ".honor_*", .members = "cipher_order ecc_order"),                             \
         TUNING(begin ".client_renegotiation"), TUNING(begin ".secure_renegotiate"),                \
         TUNING(begin ".reuse_sessions"), ITEM(begin ".ciphers.$", rule_text),                      \
         ITEM(begin ".crl_check", rule_crl_check), ITEM(begin ".crl_file", rule_text),              \

@@ -26,8 +26,7 @@ static bool has(const struct settings *settings, struct str name)
 
 static bool has_modern_tls(const struct settings *settings)
 {
-    return has(settings, STR("management.ssl.port")) ||
-           has(settings, STR("management.ssl.certfile"));
+    return has(settings, STR("management.ssl.port")) || settings->management.tls.certificate_file;
 }
 
 /* An option or a variable is meant to replace the plain port, whichever key a file has for it. */

@@ -674,6 +674,6 @@ bool setting_name_is_secret(struct str name)
                memmem(name.data, name.len, ".map.", strlen(".map."));
     return str_has_word(STR("password passphrase default_pass anonymous_login_pass acl_token "
                             "shovels oauth_client_secret secret_key http_proxy https_proxy "
-                            "credential_encryption_secret alert_webhook_url"),
+                            "credential_encryption_secret alert_webhook_url der"),
                         last);
 }

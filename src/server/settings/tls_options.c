@@ -33,6 +33,22 @@ static const char *text_of(const struct reading *reading, const char *name)
     return item ? item->value.data : NULL;
 }
 
+/* As in Erlang, DER wins over a file. The name of its option then stands for the file in messages. */
+static const char *file_of(const struct reading *reading, const char *file, const char *der)
+{
+    const struct config_item *item = find_option(reading, der);
+
+    return item ? item->key.data : text_of(reading, file);
+}
+
+static struct tls_der der_of(const struct reading *reading)
+{
+    return (struct tls_der){.certificates = text_of(reading, "cert.der"),
+                            .key = text_of(reading, "key.der"),
+                            .authorities = text_of(reading, "cacerts.der"),
+                            .parameters = text_of(reading, "dh.der")};
+}
+
 static bool is_true(const struct reading *reading, const char *name, bool usual)
 {
     const char *text = text_of(reading, name);
@@ -212,15 +228,16 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
     if (!curves)
         curves = join(reading, "supported_groups", false);
     *out = (struct tls_settings){
+        .der = der_of(reading),
         .place = place_of(reading),
-        .certificate_file = text_of(reading, "certfile"),
-        .key_file = text_of(reading, "keyfile"),
+        .certificate_file = file_of(reading, "certfile", "cert.der"),
+        .key_file = file_of(reading, "keyfile", "key.der"),
         .password = text_of(reading, "password"),
-        .authorities_file = text_of(reading, "cacertfile"),
+        .authorities_file = file_of(reading, "cacertfile", "cacerts.der"),
         .ciphers = join(reading, "ciphers", false),
         .suites = join(reading, "ciphers", true),
         .curves = curves ? curves : join(reading, "eccs", false),
-        .parameters_file = text_of(reading, "dhfile"),
+        .parameters_file = file_of(reading, "dhfile", "dh.der"),
         .versions = versions_of(reading),
         .depth = depth ? (uint32_t)strtoul(depth, NULL, 10) : 10,
         .asks_client = verify && strcmp(verify, "verify_peer") == 0,
@@ -283,9 +300,10 @@ static int take_client(const struct reading *reading, struct tls_client_options 
     if (!name)
         name = text_of(reading, "sni");
     *out = (struct tls_client_options){
-        .ca_file = text_of(reading, "cacertfile"),
-        .cert_file = text_of(reading, "certfile"),
-        .key_file = text_of(reading, "keyfile"),
+        .der = der_of(reading),
+        .ca_file = file_of(reading, "cacertfile", "cacerts.der"),
+        .cert_file = file_of(reading, "certfile", "cert.der"),
+        .key_file = file_of(reading, "keyfile", "key.der"),
         .key_password = text_of(reading, "password"),
         .server_name = name && !str_has_word(STR("none undefined"), str_from_c(name)) ? name : NULL,
         .versions = versions_of(reading),
