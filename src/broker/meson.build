@@ -150,6 +150,7 @@ sources += files(
   'session/broadcast.c',
   'session/client_ack.c',
   'session/commit_waits.c',
+  'session/confirm_spans.c',
   'session/confirms.c',
   'session/deliver.c',
   'session/far.c',

@@ -115,6 +115,17 @@ uint64_t confirms_count(const struct confirms *confirms)
     return count;
 }
 
+uint64_t confirms_answered(const struct confirms *confirms, uint64_t first, uint64_t end)
+{
+    uint64_t count = end - first;
+
+    for (uint64_t seq = MAX(first, confirms->low); seq < end; seq++) {
+        uint32_t waiting = *SEQ_RING_AT(confirms->waiting, confirms->capacity, seq);
+        count -= waiting != 0 && waiting != TOLD;
+    }
+    return count;
+}
+
 void confirms_flush(struct confirms *confirms,
                     void (*tell)(void *context, uint64_t tag, enum confirm_answer answer),
                     void *context)

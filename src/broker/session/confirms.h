@@ -61,6 +61,9 @@ static inline uint64_t confirms_done(const struct confirms *confirms)
 /* How many publishes the client has no answer for. */
 uint64_t confirms_count(const struct confirms *confirms);
 
+/* Returns how many publishes of [first, end) are safe, or refused with the client knowing it. */
+uint64_t confirms_answered(const struct confirms *confirms, uint64_t first, uint64_t end);
+
 enum confirm_answer {
     CONFIRM_ALL_UP_TO, /* every publish up to this tag that was not named before */
     CONFIRM_ONE,

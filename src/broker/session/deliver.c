@@ -333,6 +333,8 @@ bool broker_has_dispatch_work(const struct broker_shard *broker)
 static void tell_session(void *context, uint64_t tag, enum confirm_answer answer)
 {
     struct session *session = context;
+    if (UNLIKELY(answer == CONFIRM_REFUSED))
+        confirm_spans_refuse(session, tag);
     session->events->confirm(session, tag, answer);
 }
 

@@ -14,6 +14,7 @@ static struct published *new_published(const struct session *session)
     char *at = published->text;
 
     published->incarnation = session->route->incarnation;
+    published->holders = 1;
     published->pace = pace_from(session->broker->shard->now_ms);
     published->exchange = str_place(exchange, &at);
     return published;
@@ -41,7 +42,7 @@ void published_add(struct session *session, uint64_t count)
     struct published *published = take(session);
 
     if (!published || published->incarnation != session->route->incarnation) {
-        mem_free(published);
+        published_release(published);
         published = new_published(session);
     }
     published->count += count;
@@ -58,11 +59,17 @@ uint64_t published_count(const struct session *session, const struct published *
                                    : 0);
 }
 
+void published_release(struct published *published)
+{
+    if (published && --published->holders == 0)
+        mem_free(published);
+}
+
 void published_forget(struct session *session)
 {
     while (session->published) {
         struct published *next = session->published->next;
-        mem_free(session->published);
+        published_release(session->published);
         session->published = next;
     }
 }

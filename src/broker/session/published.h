@@ -14,6 +14,7 @@ struct published {
     struct published *next;
     uint64_t incarnation; /* the exchange's */
     uint64_t count;
+    uint32_t holders; /* The list is one, and so is each closed span of confirms. */
     struct pace pace;
     struct str exchange; /* in `text` */
     char text[];
@@ -23,6 +24,8 @@ struct published {
 void published_add(struct session *session, uint64_t count);
 /* How many there are in all: also what is not here yet. */
 uint64_t published_count(const struct session *session, const struct published *published);
+/* The last holder frees it. `published` may be NULL. */
+void published_release(struct published *published);
 /* The session ends. */
 void published_forget(struct session *session);
 

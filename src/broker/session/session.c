@@ -151,6 +151,7 @@ void session_end(struct session *session)
     confirms_fini(&session->confirms);
     published_forget(session);
     if (session->route) {
+        confirm_spans_free(&session->route->spans);
         if (session->route->targets != &session->route->single)
             mem_free(session->route->targets);
         mem_free(session->route);

@@ -5,6 +5,7 @@
 
 #include "auth/login/identity.h"
 #include "broker/session/ack_watch.h"
+#include "broker/session/confirm_spans.h"
 #include "broker/session/confirms.h"
 #include "broker/session/ledger.h"
 #include "broker/session/pair_counts.h"
@@ -192,6 +193,7 @@ struct route_cache {
     uint64_t sized;                     /* publishes of the session whose size was counted */
     uint64_t memories;                  /* bit i: a route led to an exchange's memory on shard i */
     struct publish_outcomes attributed; /* of the session: so many are in the sums of exchanges */
+    struct confirm_spans spans;
 };
 
 static inline struct str route_exchange(const struct route_cache *route)

@@ -106,11 +106,16 @@ static void add_to_kind(struct sampler *sampler, struct queue *queue, const stru
         sum->values[counter] += now->values[counter] - history_last(queue->history, counter);
 }
 
+static struct tally *node_tally(struct sampler *sampler)
+{
+    if (!sampler->of_node)
+        sampler->of_node = tally_of(&sampler->tallies, &(struct tally_key){.name = STR("")});
+    return sampler->of_node;
+}
+
 void sampler_count(struct broker_shard *here, enum counter counter)
 {
-    struct tally_table *table = &sampler_of(here)->tallies;
-
-    tally_add(table, tally_of(table, &(struct tally_key){.name = STR("")}), counter, 1);
+    tally_add(&sampler_of(here)->tallies, node_tally(sampler_of(here)), counter, 1);
 }
 
 static struct counters *protocol_sum(const struct session *session)
@@ -135,15 +140,14 @@ static void attribute(struct session *session, enum counter counter, uint64_t *s
 }
 
 /* All that the session has counted since the last call belongs to the exchange of its route. */
-static void add_publishes(struct session *session, uint64_t confirmed)
+static void add_publishes(struct session *session)
 {
     struct tally_table *table = &sampler_of(session->broker)->tallies;
     struct route_cache *route = session->route;
     const struct session_counts *counts = &session->counts;
     struct tally *tally;
 
-    if (!route ||
-        (route->exchange_in + route->published == 0 && confirmed <= route->attributed.confirmed))
+    if (!route || route->exchange_in + route->published == 0)
         return;
     session_count_route(session);
     tally = tally_of(table, &(struct tally_key){.kind = TALLY_OF_EXCHANGE,
@@ -154,13 +158,11 @@ static void add_publishes(struct session *session, uint64_t confirmed)
     count_for_exchange(session, COUNTER_PUBLISH, route->exchange_in);
     tally_add(table, tally, COUNTER_PUBLISH_IN, route->exchange_in);
     tally_add(table, tally, COUNTER_PUBLISH_OUT, route->exchange_out);
-    tally_add(table, tally_of(table, &(struct tally_key){.name = STR("")}), COUNTER_PUBLISH_OUT,
+    tally_add(table, node_tally(sampler_of(session->broker)), COUNTER_PUBLISH_OUT,
               route->exchange_out);
     protocol_sum(session)->values[COUNTER_PUBLISH_OUT] += route->exchange_out;
     route->exchange_in = 0;
     route->exchange_out = 0;
-    attribute(session, COUNTER_CONFIRM, &tally->outcomes.confirmed, &route->attributed.confirmed,
-              confirmed);
     if (LIKELY(counts->unrouted == 0))
         return;
     attribute(session, COUNTER_RETURN_UNROUTABLE, &tally->outcomes.returned,
@@ -170,11 +172,22 @@ static void add_publishes(struct session *session, uint64_t confirmed)
               counts->unrouted - MIN(counts->unrouted, counts->returned));
 }
 
-/* A confirm does not know its exchange. So those that are still open count now, and a refusal among them is taken off the
- * next exchange. */
+static void add_confirms(struct session *session, const struct published *exchange, uint64_t count)
+{
+    const struct tally_key key = {TALLY_OF_EXCHANGE, exchange->exchange, exchange->incarnation,
+                                  session->vhost};
+
+    tally_of(&sampler_of(session->broker)->tallies, &key)->outcomes.confirmed += count;
+    if (UNLIKELY(session->counts.pairs != NULL))
+        pair_counts_add(session, (struct pair_key){.exchange = exchange->incarnation},
+                        COUNTER_CONFIRM, count);
+}
+
 void sampler_add_publishes(struct session *session)
 {
-    add_publishes(session, confirms_done(&session->confirms) + session->confirms.pending);
+    add_publishes(session);
+    if (session->route && session->confirms.next > 1)
+        confirm_spans_close(session, add_confirms);
 }
 
 /* ---- one object ---- */
@@ -263,7 +276,9 @@ static void add_session(struct session *session, struct counters *now)
 {
     struct belonging of = belonging_of(session->connection);
 
-    add_publishes(session, confirms_done(&session->confirms));
+    add_publishes(session);
+    if (session->route)
+        confirm_spans_count(session, add_confirms);
     message_sizes_count(session);
     session_read_counters(session, now);
     add_deliveries(session, now);
@@ -340,7 +355,7 @@ static void measure_node(struct broker_shard *here)
 {
     struct sampler *sampler = sampler_of(here);
     struct tally_table *table = &sampler->tallies;
-    struct tally *tally = tally_of(table, &(struct tally_key){.name = STR("")});
+    struct tally *tally = node_tally(sampler);
     uint64_t busy_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
     struct log_write_counts written = {0};
 

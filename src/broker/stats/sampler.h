@@ -34,6 +34,7 @@ struct sampler {
     struct list changed_connections; /* since they were sampled last; queues are in their host */
     struct history_store histories;
     struct tally_table tallies;
+    struct tally *of_node; /* It is NULL until it is needed, and then stays in `tallies`. */
     struct pattern not_in_totals;
     struct counters of_kinds[QUEUE_KINDS]; /* of all queues that there were, but for levels */
     struct counters of_protocols[PROTOCOL_LABELS];                        /* likewise of sessions */
