@@ -167,6 +167,7 @@ sources += files(
   'totals/sums_json.c',
   'views/advice.c',
   'views/binding_rates.c',
+  'views/channel_pairs.c',
   'views/copies.c',
   'views/declared_queues.c',
   'views/delayed_counts.c',

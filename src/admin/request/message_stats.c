@@ -427,6 +427,11 @@ json_t *delivery_stats(const struct statistics *statistics)
     return pair_stats(deliveries, ARRAY_LEN(deliveries), statistics);
 }
 
+json_t *publish_outcome_stats(const struct statistics *statistics)
+{
+    return pair_stats(publishes, ARRAY_LEN(publishes), statistics);
+}
+
 json_t *publish_stats(const struct statistics *statistics)
 {
     return pair_stats(publishes, 1, statistics);

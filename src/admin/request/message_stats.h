@@ -46,5 +46,7 @@ void row_add_node_stats(const struct request *request, json_t *row,
  * caller's. */
 json_t *delivery_stats(const struct statistics *statistics);
 json_t *publish_stats(const struct statistics *statistics);
+/* This one also has confirms and unroutable messages. */
+json_t *publish_outcome_stats(const struct statistics *statistics);
 
 #endif

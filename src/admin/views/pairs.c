@@ -4,6 +4,7 @@
 
 #include "admin/request/message_stats.h"
 #include "admin/request/reach.h"
+#include "admin/views/channel_pairs.h"
 #include "base/mem.h"
 #include "broker/session/published.h"
 #include "core/queue/model/consumed.h"
@@ -242,9 +243,8 @@ static json_t *describe_publishes(const struct request *request, const struct pu
                      json_of_text(row->exchange), "vhost", json_of_text(row->vhost));
 }
 
-bool row_add_publishes(struct request *request, json_t *row, const char *member,
-                       const struct connection_filter *filter, uint32_t channel,
-                       uint64_t incarnation)
+static json_t *list_publishes(struct request *request, const struct connection_filter *filter,
+                              uint32_t channel, uint64_t incarnation)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct publish_row),
                                                .session = add_publishes};
@@ -253,13 +253,28 @@ bool row_add_publishes(struct request *request, json_t *row, const char *member,
     json_t *pairs;
 
     if (!listing)
-        return false;
+        return NULL;
     rows = listing->rows;
     pairs = json_array();
     for (size_t i = 0; i < listing->count; i++)
         if (incarnation ? rows[i].incarnation == incarnation : rows[i].channel == channel)
             json_array_append_new(pairs, describe_publishes(request, &rows[i], incarnation != 0));
     listing_free(listing);
+    return pairs;
+}
+
+bool row_add_publishes(struct request *request, json_t *row, const char *member,
+                       const struct connection_filter *filter, uint32_t channel,
+                       uint64_t incarnation)
+{
+    const struct pair_search search = {
+        .object = incarnation, .connection = filter->id, .channel = channel};
+    json_t *pairs = channel_pairs_are_sampled(request)
+                        ? channel_pairs_describe(request, search)
+                        : list_publishes(request, filter, channel, incarnation);
+
+    if (!pairs)
+        return false;
     if (incarnation)
         reach_extend(request, "/api/cluster/incoming?exchange", incarnation, pairs);
     json_object_set_new(row, member, pairs);

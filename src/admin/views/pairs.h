@@ -5,7 +5,8 @@
 
 #include "admin/views/consumers.h"
 
-/* RabbitMQ has them only with management.rates_mode = detailed. Messages taken by basic.get belong to no pair. */
+/* RabbitMQ has them only with management.rates_mode = detailed. In that mode channel_pairs.h replaces these.
+ * Here, messages taken by basic.get belong to no pair. */
 
 /* Sets `consumed` of the rows whose queue is on this node. The rows must be in the order of their keys. False: the request
  * is refused. */

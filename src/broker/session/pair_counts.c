@@ -47,8 +47,10 @@ static bool keep_if_named(void *names, struct id_slot slot)
     bool exists = (pair->key.exchange == 0 || id_map_find(names, pair->key.exchange)) &&
                   (pair->key.queue == 0 || id_map_find(names, pair->key.queue));
 
-    if (!exists)
+    if (!exists) {
+        history_free(pair->history);
         mem_free(pair);
+    }
     return exists;
 }
 
@@ -84,8 +86,13 @@ static struct pair_count *pair_of(struct pair_counts *counts, const struct sessi
 void pair_counts_add(struct session *session, struct pair_key key, enum counter counter,
                      uint64_t count)
 {
-    if (key.exchange != 0 || key.queue != 0)
-        pair_of(session->counts.pairs, session, key)->values[counter] += count;
+    struct pair_count *pair;
+
+    if (key.exchange == 0 && key.queue == 0)
+        return;
+    pair = pair_of(session->counts.pairs, session, key);
+    pair->values[counter] += count;
+    pair->has_changed = true;
 }
 
 void pair_counts_add_route(struct session *session)
@@ -114,6 +121,23 @@ const struct pair_counts *pair_counts_of(const struct broker_shard *here)
     return here->services[SERVICE_PAIR_COUNTS];
 }
 
+void pair_count_read(const struct pair_count *pair, struct counters *out)
+{
+    *out = (struct counters){0};
+    memcpy(out->values, pair->values, sizeof pair->values);
+}
+
+void pair_counts_move(const struct pair_counts *counts, struct history_store *store)
+{
+    for (uint32_t i = 0; counts && i < counts->all.capacity; i++) {
+        const struct pair_count *pair = counts->all.slots[i].value;
+        if (pair && store)
+            history_enter(pair->history, store);
+        else if (pair)
+            history_leave(pair->history);
+    }
+}
+
 void pair_counts_attach_session(struct session *session)
 {
     if (session->broker->node->settings.counts_pairs && session->connection &&
@@ -123,9 +147,17 @@ void pair_counts_attach_session(struct session *session)
 
 void pair_counts_end_session(struct session *session)
 {
-    if (session->counts.pairs)
-        id_map_free_values(&session->counts.pairs->all);
-    mem_free(session->counts.pairs);
+    struct pair_counts *counts = session->counts.pairs;
+
+    if (!counts)
+        return;
+    for (uint32_t i = 0; i < counts->all.capacity; i++) {
+        const struct pair_count *pair = counts->all.slots[i].value;
+        if (pair)
+            history_free(pair->history);
+    }
+    id_map_free_values(&counts->all);
+    mem_free(counts);
     session->counts.pairs = NULL;
 }
 

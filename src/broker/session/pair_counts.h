@@ -9,6 +9,8 @@
 #include "core/pace.h"
 
 struct broker_shard;
+struct history;
+struct history_store;
 struct node;
 struct session;
 struct vhost;
@@ -23,7 +25,9 @@ struct pair_count {
     struct pair_key key;
     const struct vhost *vhost;
     uint64_t values[COUNTER_ACK + 1];
-    struct pace pace; /* of COUNTER_PUBLISH */
+    struct pace pace;        /* of COUNTER_PUBLISH */
+    struct history *history; /* Only a session's pair has samples, and only with RATES_DETAILED. */
+    bool has_changed;        /* It has counted something since its last sample. */
 };
 
 /* Each session of a client has a table. A shard has one for exchanges and queues, which outlives the sessions.
@@ -44,6 +48,10 @@ void pair_counts_add_route(struct session *session);
 /* Returns the names of all exchanges and queues, as `const struct str *` by incarnation. The caller frees the slots.
  * Thread: a shard, or any other under a pin of the catalog. */
 struct id_map pair_counts_names(const struct node *node);
+
+void pair_count_read(const struct pair_count *pair, struct counters *out);
+/* The samples of a session's pairs enter `store`, or leave theirs if it is NULL. `counts` may be NULL. */
+void pair_counts_move(const struct pair_counts *counts, struct history_store *store);
 
 void pair_counts_attach_session(struct session *session);
 void pair_counts_end_session(struct session *session);

@@ -36,6 +36,7 @@ void session_detach(struct session *session)
     list_remove(&session->link);
     list_remove(&session->active);
     history_leave(session->history);
+    pair_counts_move(session->counts.pairs, NULL);
     slot_table_remove(&broker->session_slots, session->ref.slot);
     if (session->connection) {
         broker->channel_count--;

@@ -289,12 +289,29 @@ static void add_session(struct session *session, struct counters *now)
                 counters_in_use(now) & ~COUNTER_LEVELS);
 }
 
+/* The API shows a channel with an exchange or with a queue, but not with both. */
+static void sample_pairs(struct sampler *sampler, const struct pair_counts *counts)
+{
+    for (uint32_t i = 0; counts && i < counts->all.capacity; i++) {
+        struct pair_count *pair = counts->all.slots[i].value;
+        struct counters now;
+
+        if (!pair || !pair->has_changed || (pair->key.exchange != 0 && pair->key.queue != 0))
+            continue;
+        pair->has_changed = false;
+        pair_count_read(pair, &now);
+        take_sample(sampler, &pair->history, HISTORY_MINUTES, &now);
+    }
+}
+
 static void sample_session(struct session *session)
 {
     struct counters now;
 
     add_session(session, &now);
     take_sample(sampler_of(session->broker), &session->history, HISTORY_MINUTES, &now);
+    if (session->broker->node->settings.rates_mode == RATES_DETAILED)
+        sample_pairs(sampler_of(session->broker), session->counts.pairs);
 }
 
 static void sample_traffic(struct broker_shard *here, struct connection *connection)
@@ -526,6 +543,7 @@ void sampler_end_queue(struct broker_shard *here, struct queue *queue)
 void sampler_attach_session(struct session *session)
 {
     history_enter(session->history, &sampler_of(session->broker)->histories);
+    pair_counts_move(session->counts.pairs, &sampler_of(session->broker)->histories);
 }
 
 void sampler_open_session(const struct session *session)

@@ -145,6 +145,15 @@ const struct reading *session_reading(struct listing *listing, const struct sess
     return reading;
 }
 
+const struct reading *pair_reading(struct listing *listing, const struct session *session,
+                                   const struct pair_count *pair)
+{
+    struct counters now;
+
+    pair_count_read(pair, &now);
+    return read_object(listing, session->broker, pair->history, &now);
+}
+
 const struct reading *connection_reading(struct listing *listing,
                                          const struct connection *connection)
 {

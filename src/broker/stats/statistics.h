@@ -8,6 +8,7 @@
 
 struct connection;
 struct listing;
+struct pair_count;
 struct queue;
 struct session;
 
@@ -64,6 +65,8 @@ struct reading *reading_new(struct listing *listing, counter_set columns);
 /* These return NULL for an object that never did anything. With the listing's `ranges` they take samples, too. */
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue);
 const struct reading *session_reading(struct listing *listing, const struct session *session);
+const struct reading *pair_reading(struct listing *listing, const struct session *session,
+                                   const struct pair_count *pair);
 const struct reading *connection_reading(struct listing *listing,
                                          const struct connection *connection);
 const struct reading *tally_reading(struct listing *listing, const struct broker_shard *here,

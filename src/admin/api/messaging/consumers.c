@@ -2,6 +2,7 @@
 /* Consumers. A queue and the session that consumes from it may be on two shards, and each knows half: both give a row,
  * and rows with the same key are one consumer. */
 #include "admin/api/routes.h"
+#include "admin/views/channel_pairs.h"
 #include "admin/views/consumers.h"
 
 #include "admin/request/live.h"
@@ -264,6 +265,15 @@ static json_t *describe_all(const struct request *request, const struct listing 
     return array;
 }
 
+static json_t *list_deliveries(struct request *request, struct listing *consumers,
+                               struct pair_search search)
+{
+    search.wants_queues = true;
+    return channel_pairs_are_sampled(request)
+               ? channel_pairs_describe(request, search)
+               : deliveries_describe(request, consumers, search.object != 0);
+}
+
 bool row_add_consumers(struct request *request, json_t *row, const struct connection_filter *filter,
                        uint64_t incarnation, uint32_t channel)
 {
@@ -277,10 +287,13 @@ bool row_add_consumers(struct request *request, json_t *row, const struct connec
         return false;
     whole.columns = columns_of(NULL);
     details = describe_all(&whole, listing);
-    deliveries = deliveries_describe(request, listing, incarnation != 0);
+    deliveries = list_deliveries(
+        request, listing,
+        (struct pair_search){.object = incarnation, .connection = filter->id, .channel = channel});
     if (incarnation)
         reach_extend(request, "/api/cluster/consumers?queue", incarnation, details);
-    if (deliveries && json_array_size(details) > listing->count)
+    if (deliveries && incarnation &&
+        (channel_pairs_are_sampled(request) || json_array_size(details) > listing->count))
         reach_extend(request, "/api/cluster/deliveries?queue", incarnation, deliveries);
     listing_free(listing);
     if (!deliveries) {
@@ -335,7 +348,8 @@ static void get_own_deliveries_of_queue(struct request *request)
 {
     struct listing *listing = list_of_clients(request, &(struct connection_filter){0},
                                               reach_number(request, "queue"), NULL, true);
-    json_t *deliveries = listing ? deliveries_describe(request, listing, true) : NULL;
+    const struct pair_search search = {.object = reach_number(request, "queue")};
+    json_t *deliveries = listing ? list_deliveries(request, listing, search) : NULL;
 
     if (deliveries)
         request_answer(request, deliveries);

@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
 #include "admin/request/reach.h"
+#include "admin/views/channel_pairs.h"
 #include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "core/catalog/catalog.h"
@@ -94,9 +95,12 @@ static void get_own_publishers(struct request *request)
 /* Another node adds these rows to the "incoming" of an exchange. */
 static void get_own_incoming(struct request *request)
 {
-    json_t *rows = publishers_find(
-        request,
-        &(struct publisher_search){.count = 1, .exchanges = {reach_number(request, "exchange")}});
+    uint64_t exchange = reach_number(request, "exchange");
+    json_t *rows =
+        channel_pairs_are_sampled(request)
+            ? channel_pairs_describe(request, (struct pair_search){.object = exchange})
+            : publishers_find(request,
+                              &(struct publisher_search){.count = 1, .exchanges = {exchange}});
 
     for (size_t i = 0; i < json_array_size(rows); i++)
         json_object_del(json_array_get(rows, i), "exchange");
