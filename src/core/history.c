@@ -67,13 +67,19 @@ static void keep_rows_from(struct history *history, uint32_t first)
 
 /* ---- thinning out ---- */
 
+/* A configured retention leaves only the first of the usual grains, which rates and findings need. */
+static uint32_t usual_grains(const struct history_store *store, uint32_t reach)
+{
+    return store->retention[reach].count > 0 ? 1 : grain_counts[reach];
+}
+
 /* 0: it is too old to be kept. */
 static uint32_t step_at(const struct history *history, uint64_t age)
 {
     const struct sample_retention *more = &history->store->retention[history->reach];
     uint32_t step = 0;
 
-    for (uint32_t i = 0; step == 0 && i < grain_counts[history->reach]; i++)
+    for (uint32_t i = 0; step == 0 && i < usual_grains(history->store, history->reach); i++)
         if (age <= grains[i].reach)
             step = grains[i].step;
     for (uint32_t i = 0; i < more->count; i++)
@@ -84,7 +90,7 @@ static uint32_t step_at(const struct history *history, uint64_t age)
 
 static uint32_t longest_age(const struct history_store *store, uint32_t reach)
 {
-    uint32_t age = grains[grain_counts[reach] - 1].reach;
+    uint32_t age = grains[usual_grains(store, reach) - 1].reach;
 
     for (uint32_t i = 0; i < store->retention[reach].count; i++)
         age = MAX(age, store->retention[reach].grains[i].reach);

@@ -29,7 +29,7 @@ struct grain {
 
 #define RETENTION_GRAINS_MAX 8U
 
-/* What the configuration wants kept beside the usual samples. */
+/* What the configuration wants kept in place of the usual samples. */
 struct sample_retention {
     struct grain grains[RETENTION_GRAINS_MAX];
     uint32_t count;

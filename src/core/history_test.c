@@ -201,6 +201,15 @@ static void the_configuration_keeps_more(void **state)
     assert_false(history_store_expire(&f->store, BEGIN + 7000));
 }
 
+static void the_configuration_keeps_less(void **state)
+{
+    struct fixture *f = *state;
+
+    f->store.retention[HISTORY_HOUR] = (struct sample_retention){{{.step = 1, .reach = 12}}, 1};
+    run(f, HISTORY_HOUR, 500);
+    assert_true(history_store_expire(&f->store, BEGIN + 700));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +218,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_new_column_was_0_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_samples_are_thinned_out, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_configuration_keeps_more, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_configuration_keeps_less, set_up, tear_down),
         cmocka_unit_test_setup_teardown(samples_have_an_end, set_up, tear_down),
         cmocka_unit_test_setup_teardown(with_too_little_memory_the_newest_stay, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_object_idle_for_long_keeps_its_last_sample, set_up,

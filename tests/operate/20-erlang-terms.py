@@ -98,9 +98,9 @@ def an_unknown_option_of_tls_stops_the_start():
 
 @check
 def a_key_whose_absence_shows_is_a_warning():
-    said = checked("[{rabbit, [{collect_statistics_interval, 9}]}].")
-    assert "'rabbit.collect_statistics_interval' has no effect: " in said
-    assert "Warning" not in checked("[{rabbit, [{collect_statistics_interval, 5000}]}].")
+    said = checked("[{rabbit, [{vm_memory_calculation_strategy, allocated}]}].")
+    assert "'rabbit.vm_memory_calculation_strategy' has no effect: " in said
+    assert "Warning" not in checked("[{rabbit, [{vm_memory_calculation_strategy, rss}]}].")
 
 
 main()

@@ -84,7 +84,6 @@ def a_mistake_that_is_hard_to_see_is_named():
 def a_key_warns_only_if_its_value_asks_for_something_else():
     rows = [
         ("vm_memory_calculation_strategy", "rss", "allocated"),
-        ("collect_statistics_interval", "5000", "60000"),
         ("ssl_options.client_renegotiation", "false", "true"),
         ("ssl_options.honor_ecc_order", "false", "true"),
         ("deprecated_features.permit.ram_node_type", "true", "false"),

@@ -439,10 +439,13 @@ static void begin(struct http_port *port, struct arrival *arrival, const char *m
     char methods[OPERATION_METHODS_MAX];
     char metrics_path[METRICS_PATH_MAX];
     const char *path = arrival->path;
+    size_t line_bytes = strlen(method) + str_from_c(arrival->prefix).len +
+                        strlen(request->address) + strlen("  HTTP/1.1");
 
     arrival->has_begun = true;
     request->policy = port->policy;
-    if (!take_slots(port, arrival))
+    if (!take_slots(port, arrival) ||
+        !request_head_fits(request, state_of(request->connection)->keep_alive, line_bytes))
         return;
     if (port->role == HTTP_MANAGEMENT && port->policy->path_prefix && !arrival->prefix) {
         answer_outside_prefix(request, path, port->policy->path_prefix);

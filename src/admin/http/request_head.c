@@ -84,6 +84,49 @@ void request_read_head(struct request *request)
     request->reason = str_from_c(reason ? reason : "");
 }
 
+struct longest_header {
+    size_t name;
+    size_t value;
+};
+
+static enum MHD_Result measure_header(void *context, enum MHD_ValueKind kind, const char *name,
+                                      const char *value)
+{
+    struct longest_header *longest = context;
+
+    (void)kind;
+    longest->name = MAX(longest->name, strlen(name));
+    longest->value = MAX(longest->value, str_from_c(value).len);
+    return MHD_YES;
+}
+
+static bool is_within(struct request *request, size_t size, uint32_t limit, const char *key,
+                      unsigned status)
+{
+    if (limit == 0 || size <= limit)
+        return true;
+    request_refuse(request, REQUEST_BAD, "The request exceeds %s, which is %u", key, limit);
+    request->status = status;
+    return false;
+}
+
+bool request_head_fits(struct request *request, const struct keep_alive_rules *rules,
+                       size_t line_bytes)
+{
+    const unsigned too_large = MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE;
+    struct longest_header longest = {0};
+    int count =
+        MHD_get_connection_values(request->connection, MHD_HEADER_KIND, measure_header, &longest);
+
+    return is_within(request, line_bytes, rules->head.line, "max_request_line_length",
+                     MHD_HTTP_URI_TOO_LONG) &&
+           is_within(request, (size_t)count, rules->head.headers, "max_headers", too_large) &&
+           is_within(request, longest.name, rules->head.name, "max_header_name_length",
+                     too_large) &&
+           is_within(request, longest.value, rules->head.value, "max_header_value_length",
+                     too_large);
+}
+
 /* ---- the client ---- */
 
 /* Connections with TLS come from their door by a socket pair. */

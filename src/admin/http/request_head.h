@@ -3,6 +3,7 @@
 #ifndef TOKKI_ADMIN_REQUEST_HEAD_H
 #define TOKKI_ADMIN_REQUEST_HEAD_H
 
+#include "admin/http/keep_alive.h"
 #include "admin/request/request.h"
 
 #include <sys/socket.h>
@@ -11,6 +12,10 @@ struct MHD_Connection;
 
 /* Fills the members of the request that come from arguments and headers which all routes share. */
 void request_read_head(struct request *request);
+
+/* Refuses the request and returns false if its head exceeds a configured limit. */
+bool request_head_fits(struct request *request, const struct keep_alive_rules *rules,
+                       size_t line_bytes);
 
 /* The family is AF_UNSPEC for a tool on the local socket. */
 void http_connection_peer(struct MHD_Connection *connection, struct sockaddr_storage *out);

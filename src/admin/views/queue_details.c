@@ -2,6 +2,7 @@
 /* Members that clients of the HTTP API read, made of what a listing has anyhow. */
 #include "admin/views/queue_details.h"
 
+#include "admin/request/reverse_dns.h"
 #include "admin/request/row.h"
 #include "core/queue/paging/measure.h"
 
@@ -49,7 +50,8 @@ struct listing *queue_owners_list(struct request *request)
     return owners;
 }
 
-json_t *queue_owner(const struct listing *owners, uint64_t connection)
+json_t *queue_owner(const struct request *request, const struct listing *owners,
+                    uint64_t connection)
 {
     const struct owner_row key = {.connection = connection};
     const struct owner_row *owner = NULL;
@@ -60,8 +62,8 @@ json_t *queue_owner(const struct listing *owners, uint64_t connection)
     if (!owner)
         return json_null();
     connection_names_fill(&owner->ends, &names);
-    return json_pack("{s:s, s:s, s:i}", "name", names.name, "peer_host", names.client, "peer_port",
-                     (int)names.client_port);
+    return json_pack("{s:s, s:o, s:i}", "name", names.name, "peer_host",
+                     reverse_dns_name(request, names.client), "peer_port", (int)names.client_port);
 }
 
 /* ---- pace ---- */

@@ -8,7 +8,8 @@
 /* The connections that have exclusive queues, as a listing for queue_owner. NULL: the request is refused. The caller's. */
 struct listing *queue_owners_list(struct request *request);
 /* "owner_pid_details": name, peer_host and peer_port; null when the connection has just ended. The caller's. */
-json_t *queue_owner(const struct listing *owners, uint64_t connection);
+json_t *queue_owner(const struct request *request, const struct listing *owners,
+                    uint64_t connection);
 
 /* How full and how busy it is, as a row needs it. */
 struct queue_pace {

@@ -56,9 +56,11 @@ struct node_settings {
         uint32_t routing_node;
         bool sent_time;
     } interceptors;
-    uint32_t rates_mode; /* enum rates_mode */
-    bool counts_pairs;   /* session/pair_counts.h */
+    uint32_t rates_mode;     /* enum rates_mode */
+    bool counts_pairs;       /* session/pair_counts.h */
+    uint32_t rate_window_ms; /* Rates are averages over this time, and over one tick at least. */
     struct sample_retention retention[HISTORY_REACHES];
+    struct sample_retention detailed_retention; /* HISTORY_MINUTES has this section and "basic". */
     /* These are patterns of the queues that the API's totals, and those of Prometheus, leave out; or NULL. */
     const char *not_in_totals;
     const char *not_in_metrics;

@@ -597,14 +597,34 @@ void sampler_lend_connection(struct broker_shard *here, struct connection *conne
 
 /* ---- rates ---- */
 
+static double average_rate(const struct sampler *sampler, const struct history *history,
+                           counter_set counter, uint64_t ticks)
+{
+    uint64_t end = timer_is_running(&sampler->timer)
+                       ? MAX(sampler->done, history_last_tick(history))
+                       : tick_now(sampler->here);
+    uint64_t begin = MAX(end - MIN(end, ticks), history_first_tick(history));
+    uint64_t before = history_value(history, counter, begin);
+    uint64_t now = history_last(history, counter);
+
+    if (begin >= end)
+        return 0;
+    if (now < before && !(COUNTER_LEVELS & COUNTER_BIT(counter)))
+        before = 0;
+    return (double)(int64_t)(now - before) * 1000 / (double)((end - begin) * TICK_MS);
+}
+
 double sampler_rate(const struct sampler *sampler, const struct history *history,
                     counter_set counter)
 {
+    uint64_t window = (sampler->here->node->settings.rate_window_ms + TICK_MS - 1) / TICK_MS;
     uint64_t tick;
     uint64_t span;
 
     if (!history || !(history->columns & COUNTER_BIT(counter)))
         return 0;
+    if (window > 1)
+        return average_rate(sampler, history, counter, window);
     tick = history_last_tick(history);
     if (tick < sampler->done) /* nothing has changed since */
         return 0;

@@ -94,7 +94,7 @@ void sampler_count(struct broker_shard *here, enum counter counter);
 /* The session turns to another exchange: the sum for the last one gets what was published to it. */
 void sampler_add_publishes(struct session *session);
 
-/* How fast a counter of this history changes, per second: over the last 5 s. */
+/* How fast a counter of this history changes, per second: over the last 5 s, or node_settings.rate_window_ms. */
 double sampler_rate(const struct sampler *sampler, const struct history *history,
                     counter_set counter);
 

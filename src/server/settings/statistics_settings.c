@@ -24,8 +24,9 @@ static void add_grain(struct sample_retention *retention, struct grain grain)
         retention->grains[retention->count++] = grain;
 }
 
-static void take_policy(struct sample_retention *all, struct str name, struct str value)
+static void take_policy(struct node_settings *node, struct str name, struct str value)
 {
+    struct sample_retention *all = node->retention;
     struct str section = text_cut(&name, '.');
     struct str age =
         value.len > 0 && memchr(value.data, ':', value.len) ? text_cut(&value, ':') : name;
@@ -35,6 +36,8 @@ static void take_policy(struct sample_retention *all, struct str name, struct st
         add_grain(&all[HISTORY_DAY], grain);
     if (str_equals(section, STR("basic")))
         add_grain(&all[HISTORY_HOUR], grain);
+    if (str_equals(section, STR("detailed")))
+        add_grain(&node->detailed_retention, grain);
     if (str_has_word(STR("basic detailed"), section))
         add_grain(&all[HISTORY_MINUTES], grain);
 }
@@ -53,6 +56,6 @@ void statistics_settings_take(struct settings *settings)
 
         if (text_skip(&name, STR("management.sample_retention_policies.")) &&
             config_items_find(&settings->items, item->key) == item)
-            take_policy(node->retention, name, item->value);
+            take_policy(node, name, item->value);
     }
 }

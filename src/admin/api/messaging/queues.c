@@ -372,7 +372,8 @@ static void describe_details(const struct request *request, json_t *json,
     row_add_flag(request, json, "internal", false);
     row_add_flag(request, json, "internal_owner", false);
     if (row->owner && all->owners && request_wants(request, "owner_pid_details"))
-        json_object_set_new(json, "owner_pid_details", queue_owner(all->owners, row->owner));
+        json_object_set_new(json, "owner_pid_details",
+                            queue_owner(request, all->owners, row->owner));
 }
 
 /* A queue that was deleted meanwhile is left out. */

@@ -2,6 +2,7 @@
 /* Publishers and consumers of the stream protocol. */
 #include "admin/api/routes.h"
 #include "admin/request/live.h"
+#include "admin/request/reverse_dns.h"
 #include "admin/request/row.h"
 #include "admin/views/stream_copies.h"
 #include "proto/stream/rsp.h"
@@ -92,9 +93,9 @@ static json_t *describe_client(const struct request *request, const struct clien
             json_pack("{s:o, s:o}", "name", json_of_text(row->stream), "vhost",
                       json_of_text(row->vhost)));
     row_add(request, json, "connection_details",
-            json_pack("{s:s, s:o, s:s, s:i, s:o}", "name", names.name, "node", json_of_text(node),
-                      "peer_host", names.client, "peer_port", (int)names.client_port, "user",
-                      json_of_text(row->user)));
+            json_pack("{s:s, s:o, s:o, s:i, s:o}", "name", names.name, "node", json_of_text(node),
+                      "peer_host", reverse_dns_name(request, names.client), "peer_port",
+                      (int)names.client_port, "user", json_of_text(row->user)));
     return json;
 }
 

@@ -80,26 +80,39 @@ static void add_listeners(const struct request *request, json_t *overview)
     row_add(request, overview, "contexts", contexts);
 }
 
-/* Adds the configured ages, in seconds, to the sorted array `ages`. */
+/* RabbitMQ names an age by the range of its charts that is within a tenth of it, and any other age as 0. */
+static json_int_t chart_range(json_int_t age_s)
+{
+    static const json_int_t ranges[] = {60, 600, 3600, 28800, 86400};
+
+    for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
+        if (age_s * 10 <= ranges[i] * 11 && (i == 0 || age_s * 10 >= ranges[i] * 9))
+            return ranges[i];
+    return 0;
+}
+
+/* The configured ages, in seconds, replace those of the sorted array `ages`. */
 static json_t *with_ages(json_t *ages, const struct sample_retention *retention)
 {
+    if (retention->count > 0)
+        json_array_clear(ages);
     for (uint32_t i = 0; i < retention->count; i++) {
-        json_int_t age = (json_int_t)retention->grains[i].reach * TICK_MS / 1000;
+        json_int_t age = chart_range((json_int_t)retention->grains[i].reach * TICK_MS / 1000);
         size_t at = 0;
 
         while (at < json_array_size(ages) && json_integer_value(json_array_get(ages, at)) < age)
             at++;
-        if (json_integer_value(json_array_get(ages, at)) != age)
-            json_array_insert_new(ages, at, json_integer(age));
+        json_array_insert_new(ages, at, json_integer(age));
     }
     return ages;
 }
 
-static json_t *describe_retention(const struct sample_retention *more)
+static json_t *describe_retention(const struct node_settings *settings)
 {
+    const struct sample_retention *more = settings->retention;
     json_t *global = with_ages(json_pack("[iiii]", 600, 3600, 28800, 86400), &more[HISTORY_DAY]);
     json_t *basic = with_ages(json_pack("[ii]", 600, 3600), &more[HISTORY_HOUR]);
-    json_t *detailed = with_ages(json_pack("[i]", 600), &more[HISTORY_MINUTES]);
+    json_t *detailed = with_ages(json_pack("[i]", 600), &settings->detailed_retention);
 
     return json_pack("{s:o, s:o, s:o}", "global", global, "basic", basic, "detailed", detailed);
 }
@@ -133,7 +146,7 @@ static void add_facts(const struct request *request, json_t *overview)
                    0); /* nothing waits to be counted */
     row_add(request, overview, "exchange_types", fact_exchange_types());
     row_add(request, overview, "sample_retention_policies",
-            describe_retention(request->node->settings.retention));
+            describe_retention(&request->node->settings));
 }
 
 /* False: the request is refused. */
