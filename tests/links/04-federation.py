@@ -95,10 +95,13 @@ def what_changed_during_a_cut_is_caught_up():
     eq(down.bodies("out", 1), ["meanwhile"])
     up.await_bindings("x", ["kept", "new"])
     counts = {"publish": 1, "confirm": 1, "return_unroutable": 0}
-    until(lambda: down.links(1)[0]["local_channel"]["message_stats"] == counts, "the counts that collectors read")
+    until(lambda: down.links(1)[0]["local_channel"]["message_stats"].items() >= counts.items(),
+          "the counts that collectors read")
     (running,) = down.links(1)
     channel = down.api.get(f"/channels/{quote(running['local_channel']['name'])}")
     eq(channel["connection_details"]["name"], running["local_connection"])
+    eq(set(channel) - set(running["local_channel"]) - {"idle_since"}, {"consumer_details", "deliveries", "publishes"})
+    assert "publish_details" in running["local_channel"]["message_stats"]
     assert running["local_connection"] in ctl(ours, "federation_status", "--formatter", "json")
     down.api.delete(f"/federation-links/vhost/{down.vhost}/{link['id']}/{link['node']}/restart")
 

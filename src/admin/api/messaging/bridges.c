@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shovels and federation links: their status, restart and delete. */
+#include "admin/api/messaging/channels.h"
 #include "admin/api/routes.h"
 #include "base/err.h"
 #include "links/run/bridges.h"
@@ -56,7 +57,9 @@ static void answer(struct request *request, struct choice choice)
 {
     json_t *rows = list(request, &choice);
 
-    if (rows && choice.name)
+    if (rows && choice.group == BRIDGES_FEDERATION && !channels_complete_links(request, rows))
+        json_decref(rows);
+    else if (rows && choice.name)
         request_answer_first(request, rows);
     else if (rows)
         request_answer(request, rows);

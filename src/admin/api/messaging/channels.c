@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Channels, and what waits on them. */
+#include "admin/api/messaging/channels.h"
+
 #include "admin/api/routes.h"
 #include "admin/request/live.h"
 #include "admin/request/message_stats.h"
@@ -108,9 +110,22 @@ static json_t *describe(const struct request *request, const struct channel_row 
     return json;
 }
 
-/* `number`: only the channel that has it; 0: all. NULL: the request is refused. */
+static bool is_named_in(const json_t *by_name, const struct channel_row *row)
+{
+    struct connection_names names;
+    json_t *name;
+    bool is_found;
+
+    connection_names_fill(&row->ends, &names);
+    name = channel_name(&names, row->about.number);
+    is_found = json_object_get(by_name, json_string_value(name)) != NULL;
+    json_decref(name);
+    return is_found;
+}
+
+/* `number`: only the channel that has it; 0: all, or those that are keys of `by_name`. NULL: the request is refused. */
 static json_t *describe_all(struct request *request, const struct connection_filter *filter,
-                            uint32_t number)
+                            uint32_t number, const json_t *by_name)
 {
     struct listing *listing = live_list(request, &channels, filter);
     const struct channel_row *rows;
@@ -123,8 +138,10 @@ static json_t *describe_all(struct request *request, const struct connection_fil
     array = json_array();
     statistics_init(&statistics, &listing->ranges);
     for (size_t i = 0; i < listing->count; i++) {
+        bool is_listed =
+            by_name ? is_named_in(by_name, &rows[i]) : rows[i].is_listed || filter->id != 0;
         json_t *json;
-        if (number != 0 ? rows[i].about.number != number : !rows[i].is_listed && filter->id == 0)
+        if (number != 0 ? rows[i].about.number != number : !is_listed)
             continue;
         json = describe(request, &rows[i]);
         statistics_clear(&statistics);
@@ -137,9 +154,38 @@ static json_t *describe_all(struct request *request, const struct connection_fil
     return array;
 }
 
+bool channels_complete_links(struct request *request, json_t *links)
+{
+    struct columns wanted = request->columns;
+    json_t *by_name = json_object();
+    json_t *all;
+    bool is_listed;
+
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        json_t *channel = json_object_get(json_array_get(links, i), "local_channel");
+        const char *name = json_string_value(json_object_get(channel, "name"));
+        if (name)
+            json_object_set(by_name, name, channel);
+    }
+    request->columns = columns_of(NULL); /* The request names columns of links. */
+    all = json_object_size(by_name) > 0
+              ? describe_all(request, &(struct connection_filter){0}, 0, by_name)
+              : json_array();
+    request->columns = wanted;
+    is_listed = all != NULL;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *channel = json_array_get(all, i);
+        json_object_update_recursive(json_object_get(by_name, json_string_in(channel, "name")),
+                                     channel);
+    }
+    json_decref(all);
+    json_decref(by_name);
+    return is_listed;
+}
+
 static void answer_channels(struct request *request, const struct connection_filter *filter)
 {
-    json_t *array = describe_all(request, filter, 0);
+    json_t *array = describe_all(request, filter, 0, NULL);
 
     if (array)
         request_answer(request, array);
@@ -188,7 +234,7 @@ static void get_channel(struct request *request)
     }
     if (!live_finds_connection(request, &filter.id))
         return;
-    array = describe_all(request, &filter, number);
+    array = describe_all(request, &filter, number, NULL);
     if (json_array_size(array) > 0)
         answer_channel(request, json_array_get(array, 0), &filter, number);
     else if (array)
