@@ -16,6 +16,10 @@ TOOLS = ([["/usr/bin/python3", DEBIANS]] if DEBIANS else []) + ([[OURS]] if TARG
 if not TOOLS:
     skip("there is no rabbitmqadmin")
 api = Api()
+if TARGET == "tokkimq":
+    download = tempfile.NamedTemporaryFile(buffering=0)
+    download.write(Api(api.port, prefix="").send("GET", "/cli/rabbitmqadmin")[2])
+    TOOLS.append(["env", "PATH=/usr/bin:/bin", "sh", download.name])  # It must work without tokkictl.
 vhost = unique("v")
 tool = TOOLS[0]
 steps = []
@@ -138,8 +142,6 @@ export
 @only("tokkimq")
 def both_print_the_same():
     """Output, errors and exit codes, of one broker; asked by a user who sees nothing of other tests, which go on meanwhile."""
-    if not DEBIANS:
-        skip("RabbitMQ's own rabbitmqadmin is not installed")
     user = unique("u")
     api.put(f"/users/{user}", {"password": "p", "tags": "policymaker"})
     api.put(f"/vhosts/{vhost}")
@@ -157,7 +159,7 @@ def both_print_the_same():
             command = [*words, "--host=127.0.0.1", f"--port={api.port}", f"--vhost={vhost}", f"--username={user}", "--password=p", *line.split()]
             done = subprocess.run(command, capture_output=True, text=True, timeout=60)
             printed.append((done.returncode, done.stdout, done.stderr))
-        eq(printed[1], printed[0], line)
+        eq(printed[1:], printed[:-1], line)
     api.delete(f"/vhosts/{vhost}")
     api.delete(f"/users/{user}")
 

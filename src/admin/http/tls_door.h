@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_TLS_DOOR_H
 
 #include "base/attr.h"
+#include "io/socket_place.h"
 
 #include <stdint.h>
 #include <sys/socket.h>

@@ -51,8 +51,11 @@ const struct admin_operation *operation_find(const struct route_table *const *ro
             memset(names, 0, REQUEST_NAMES_MAX * sizeof *names);
             if (!path_matches(row->path, path, text, names))
                 continue;
-            if (strcmp(row->method, method) == 0)
+            if (strcmp(row->method, method) == 0 ||
+                (row->is_redirect && strcmp(method, "OPTIONS") != 0))
                 return row;
+            if (strstr(methods, row->method))
+                continue;
             (void)snprintf(methods + len, OPERATION_METHODS_MAX - len, "%s%s", len ? ", " : "",
                            row->method);
         }

@@ -77,6 +77,7 @@ struct admin_operation {
     bool is_shared;      /* a long list, which may be a second old (shared_answers.h) */
     bool only_reads;     /* it changes nothing, although it is not a GET (answer_budget.h) */
     bool is_for_portals; /* a page from any other site may send it */
+    bool is_redirect;    /* It also answers the methods that no earlier row has, except OPTIONS. */
     bool takes_any;      /* its body need not be a JSON object */
     bool
         is_of_node; /* the first '*' is a node, which must be this one; the handler gets the names behind it */

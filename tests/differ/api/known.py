@@ -16,7 +16,6 @@ KNOWN = [
     rf" status 405 against 40[014]{USER} by a wrong method",
     r"^(DELETE /federation-links(/:vhost)?(/state/down/?)?|GET /\S+/(restart|deletion/protection))"
     r" status 40[14] against 405\b",
-    r"^(PUT|POST|DELETE) page /(api|cli|mgmt|stats|doc/stats\.html) status 200 text/html against 405 ",
     r"^POST /login status 401 against 400\b.*The body needs",
     # The request has two mistakes, or the brokers have two statuses for an object that is absent.
     rf" status 400 against 404{USER} without its (vhost|node)",

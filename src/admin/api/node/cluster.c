@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What management tools ask of a cluster, answered by one node. */
 #include "admin/api/routes.h"
+#include "base/mem.h"
 #include "broker/policy/policy.h"
 #include "core/catalog/catalog.h"
 
@@ -21,30 +22,47 @@ static void get_extensions(struct request *request)
     request_answer(request, json_array());
 }
 
-/* Installers download RabbitMQ's program from here, often to a place where it hides ours. That program is written in Python,
- * so some of them run it with an interpreter: this script is valid both as shell and as Python. */
+/* The build makes this of tools/rabbitmqadmin/download.py. */
+extern const char rabbitmqadmin_script[];
+
+/* The head is valid both as shell and as Python, so a machine needs only one of TokkiMQ and Python. */
 static void get_rabbitmqadmin(struct request *request)
 {
-    static const char script[] =
+    static const char head[] =
         "#!/bin/sh\n"
-        "# This script runs the rabbitmqadmin that is part of TokkiMQ's program tokkictl.\n"
         "''':'\n"
         "PATH=$PATH:/usr/local/bin:/usr/local/sbin:/usr/bin:/usr/sbin\n"
         "command -v tokkictl >/dev/null && exec tokkictl rabbitmqadmin \"$@\"\n"
-        "echo \"rabbitmqadmin: tokkictl is not in PATH; install TokkiMQ on this machine\" >&2\n"
-        "exit 127\n"
-        "'''\n"
-        "import os, sys\n"
-        "os.execv('/bin/sh', ['sh'] + sys.argv)\n";
+        "exec python3 \"$0\" \"$@\"\n"
+        "'''\n";
+    size_t bytes = sizeof head + strlen(rabbitmqadmin_script);
+    char *text = mem_alloc(bytes);
 
-    request_answer_bytes(request, "text/plain", script, sizeof script - 1);
+    (void)snprintf(text, bytes, "%s%s", head, rabbitmqadmin_script);
+    request_answer_text(request, "text/plain", text);
+}
+
+static void get_download_page(struct request *request)
+{
+    static const char page[] =
+        "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\">"
+        "<title>TokkiMQ: rabbitmqadmin</title><h1>rabbitmqadmin</h1>"
+        "<p>This tool lists, declares and deletes objects, publishes and gets messages, "
+        "and exports and imports definitions. It uses the "
+        "<a href=\"../api/index.html\">HTTP API</a>.</p>"
+        "<p><a href=\"rabbitmqadmin\" download>Download it</a>, make it executable, and run "
+        "<code>./rabbitmqadmin --help</code>. It needs Python 3 or an installed "
+        "TokkiMQ.</p></html>";
+
+    request_answer_bytes(request, "text/html; charset=utf-8", page, sizeof page - 1);
 }
 
 /* ---- routes ---- */
 
 static const struct admin_operation download_operations[] = {
     ROUTE("GET", "/cli/rabbitmqadmin", get_rabbitmqadmin, FOR_EVERYBODY,
-          .help = "a script that runs the rabbitmqadmin of TokkiMQ", .need = NEEDS_NOTHING),
+          .help = "the command-line tool rabbitmqadmin", .need = NEEDS_NOTHING),
+    ROUTE("GET", "/cli/index.html", get_download_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
 };
 const struct route_table download_routes = ROUTE_TABLE(download_operations);
 

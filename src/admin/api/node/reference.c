@@ -96,7 +96,5 @@ void get_reference(struct request *request)
 static const struct admin_operation reference_operations[] = {
     ROUTE("GET", "/api/index.html", get_reference, FOR_EVERYBODY, .restriction = RESTRICT_REFERENCE,
           .need = NEEDS_NOTHING, .help = "this page"),
-    ROUTE("GET", "/api", get_reference, FOR_EVERYBODY, .restriction = RESTRICT_REFERENCE,
-          .need = NEEDS_NOTHING),
 };
 const struct route_table reference_routes = ROUTE_TABLE(reference_operations);

@@ -109,6 +109,11 @@ static void move_to_reference(struct request *request)
     move_to(request, "api/index.html");
 }
 
+static void move_to_download_page(struct request *request)
+{
+    move_to(request, "cli/index.html");
+}
+
 static void move_up_to_reference(struct request *request)
 {
     move_to(request, "../api/index.html");
@@ -120,9 +125,17 @@ static const struct admin_operation web_page_operations[] = {
     ROUTE("GET", "/", get_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
     ROUTE("GET", "/index.html", get_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
     ROUTE("GET", "/assets/*", get_web_file, FOR_EVERYBODY, .need = NEEDS_NOTHING),
-    ROUTE("GET", "/mgmt", move_to_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
-    ROUTE("GET", "/cli", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
-    ROUTE("GET", "/stats", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
-    ROUTE("GET", "/doc/stats.html", move_up_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/api", get_reference, FOR_EVERYBODY, .restriction = RESTRICT_REFERENCE,
+          .need = NEEDS_NOTHING),
+    ROUTE("GET", "/api", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING,
+          .is_redirect = true),
+    ROUTE("GET", "/mgmt", move_to_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING,
+          .is_redirect = true),
+    ROUTE("GET", "/cli", move_to_download_page, FOR_EVERYBODY, .need = NEEDS_NOTHING,
+          .is_redirect = true),
+    ROUTE("GET", "/stats", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING,
+          .is_redirect = true),
+    ROUTE("GET", "/doc/stats.html", move_up_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING,
+          .is_redirect = true),
 };
 const struct route_table web_page_routes = ROUTE_TABLE(web_page_operations);
