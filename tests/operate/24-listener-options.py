@@ -8,8 +8,8 @@ import subprocess
 
 from broker import free_port
 from certificates import Authority
-from configured import Configured
-from harness import PATIENCE, TOKKI, check, eq, main, skip, until
+from configured import Configured, assert_refused
+from harness import PATIENCE, TOKKI, check, eq, lacks, main, skip, until
 from websocket_client import WebSocket
 from wire import connect
 
@@ -85,16 +85,12 @@ def the_handshake_of_tls_has_its_own_time():
 
 
 @check
-def no_list_of_options_passes_over_a_restriction():
+def options_that_cannot_be_applied_stop_the_start():
+    for option in '{bind_to_device, <<"absent">>}', '{netns, "/absent"}', '{netns, "/dev/null"}':
+        assert_refused("cannot listen", terms="[{rabbit, [{tcp_listen_options, [%s]}]}]." % option)
     places = {"ifaddr": "{127,0,0,1}", "bind_to_device": '<<"lo">>', "netns": '"/run/netns/a"'}
-    lists = {f"rabbitmq_{name}.{kind}_config": places for kind in ("tcp", "ssl")
-             for name in ("web_mqtt", "web_stomp", "web_amqp", "management", "prometheus")}
-    lists["rabbitmq_management.tcp_config"] = places | {"ssl": "true"}
-    for name in "rabbit", "rabbitmq_mqtt", "rabbitmq_stomp", "rabbitmq_stream":
-        lists[f"{name}.tcp_listen_options"] = places | {"ip": "{127,0,0,1}"}
-    for name in ("rabbit.ssl_options", "rabbitmq_management.listener", "kernel.inet_dist_listen_options",
-                 "kernel.inet_default_listen_options"):
-        lists[name] = places
+    lists = {"rabbitmq_management.tcp_config": {"ssl": "true"}, "kernel.inet_dist_listen_options": places,
+             "kernel.inet_default_listen_options": places}
     terms = ", ".join("{%s, [{%s, [{%s, %s}]}]}" % (*name.split("."), *option)
                       for name, options in lists.items() for option in options.items())
     with Configured(terms=f"[{terms}].", options=["--lenient"], starts=False) as broker:
@@ -130,6 +126,52 @@ def each_websocket_listener_has_its_own_limit():
 
     with Configured(conf, terms, plugins="[rabbitmq_web_mqtt]."):
         eq([is_admitted(port) for port in (plain, plain, tls, tls, tls)], [True, False, True, True, False])
+
+
+def places_of(ports):
+    if not shutil.which("ss"):
+        skip("needs ss")
+    return [sockets("listening", port).split()[2].rpartition(":")[0] for port in ports]
+
+
+@check
+def no_list_of_options_passes_over_a_restriction():
+    authority, place = Authority(), '{ifaddr, {127,0,0,2}}, {bind_to_device, <<"lo">>}'
+    tls, ports = place + ', {certfile, "%s"}, {keyfile, "%s"}' % authority.sign("server"), []
+
+    def port():
+        ports.append(free_port())
+        return ports[-1]
+
+    terms = {"rabbit": "{ssl_listeners, [%d]}, {ssl_options, [%s]}" % (port(), tls)}
+    for name, address in ("mqtt", "ip, {127,0,0,2}"), ("stomp", "ifaddr, {127,0,0,2}"), (
+            "stream", "ifaddr, #{family => inet, addr => {127,0,0,2}, port => 0}"):
+        terms[f"rabbitmq_{name}"] = (
+            '{tcp_listeners, [%d]}, {tcp_listen_options, [{%s}, {bind_to_device, <<"lo">>}]}' % (port(), address))
+    for name in "web_mqtt", "web_stomp", "web_amqp", "management", "prometheus":
+        plain = "{port, %d}, %s" % (port(), place) if "web" in name else place
+        terms[f"rabbitmq_{name}"] = "{tcp_config, [%s]}, {ssl_config, [{port, %d}, %s]}" % (plain, port(), tls)
+    with Configured(terms="[%s]." % ", ".join("{%s, [%s]}" % each for each in terms.items()),
+                    plugins=f"[{','.join(list(terms)[1:])}].") as broker:
+        ports += broker.http_port(), broker.http_port("metrics")
+        broker.ctl("suspend_listeners")
+        broker.ctl("resume_listeners")
+        eq(places_of(ports), ["127.0.0.2%lo"] * len(ports))
+    for legacy in place, "{ssl, true}, {port, %d}, {ssl_opts, [%s]}" % (port(), tls):
+        with Configured(terms="[{rabbitmq_management, [{listener, [%s]}]}]." % legacy) as broker:
+            eq(places_of([broker.http_port() if legacy == place else ports[-1]]), ["127.0.0.2%lo"])
+
+
+@check
+def a_listener_opens_in_another_namespace():
+    command, port = ["unshare", "--net", "sh", "-c", "ip link set lo up && echo && cat"], free_port()
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        if not other.stdout.readline():
+            lacks("needs network namespaces")
+        terms = '[{rabbitmq_mqtt, [{tcp_listeners, [%d]}, {tcp_listen_options, [{netns, "/proc/%d/ns/net"}]}]}].'
+        with Configured(terms=terms % (port, other.pid), plugins="[rabbitmq_mqtt]."):
+            eq(sockets("listening", port), "")
+            assert f":{port} " in subprocess.getoutput(f"nsenter -n -t {other.pid} ss -Htln")
 
 
 main()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # With management.rates_mode = detailed, metrics and the API count each pair of channel, exchange and queue.
 import re
+from urllib.parse import quote
 
 import metrics
 from configured import Configured
@@ -57,6 +58,32 @@ def per_object_metrics_by_default_have_pairs():
         ch = connect(port=broker.port).channel()
         ch.publish("amq.direct", "nowhere")
         until(lambda: series(broker, "channel_messages_published") == [("amq.direct", 1)])
+
+
+@check
+def confirms_and_gets_belong_to_their_pairs():
+    with Configured(CONF, plugins="[rabbitmq_management,rabbitmq_prometheus].") as broker:
+        api, ch = Api(broker.http_port()), connect(port=broker.port).channel()
+        full = {"x-max-length": 2, "x-overflow": "reject-publish"}
+        ch.bind(ch.queue("full", durable=True, exclusive=False, arguments=full), "amq.fanout")
+        ch.bind(ch.queue("q", durable=True, exclusive=False), "amq.fanout")
+        others = [f"x{number:02}" for number in range(20)]  # A channel remembers fewer exchanges than these.
+        for name in others:
+            ch.rpc("exchange.declare", exchange=name, type="fanout")
+            ch.bind("q", name)
+        ch.rpc("confirm.select")
+        for name in others * 3:
+            for exchange in "amq.fanout", name:
+                ch.publish(exchange, "", props={"delivery_mode": 2})
+        until(lambda: ch.get("q"))
+        confirmed = [("amq.fanout", 2), *((name, 3) for name in others)]
+        until(lambda: [row for row in series(broker, "exchange_messages_confirmed") if row[1]] == confirmed)
+        channel = api.get(f"/channels/{quote(api.get('/channels')[0]['name'])}?msg_rates_age=10&msg_rates_incr=5")
+        eq(sorted((row["exchange"]["name"], row["stats"]["confirm"]) for row in channel["publishes"]), confirmed)
+        eq(len(channel["publishes"][0]["stats"]["confirm_details"]["samples"]), 3)
+        eq([row["stats"]["confirm"] for row in api.get("/exchanges/%2F/amq.fanout")["incoming"]], [2])
+        for shown in channel, api.get("/queues/%2F/q"):
+            eq([row["stats"]["deliver_get"] for row in shown["deliveries"]], [1])
 
 
 main()

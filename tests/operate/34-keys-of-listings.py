@@ -39,15 +39,17 @@ def names_of_the_product_and_of_hosts():
             until(lambda: b"Ask the platform team." in broker.log())
             name = socket.getnameinfo(("127.0.0.1", 0), 0)[0]
             until(lambda: [row["peer_host"] for row in api.get("/connections")] == [name])
+            queue = client.channel().queue(exclusive=True)
+            eq(api.get(f"/queues/%2F/{queue}")["owner_pid_details"]["peer_host"], name)
             client.close()
 
 
 @only("tokkimq")
-def samples_are_kept_longer():
-    terms = "[{rabbitmq_management, [{sample_retention_policies, [{basic, [{600, 5}, {86400, 60}]}]}]}]."
+def a_retention_policy_replaces_the_default():
+    terms = "[{rabbitmq_management, [{sample_retention_policies, [{basic, [{86460, 60}]}]}]}]."
     for files in ["management.sample_retention_policies.basic.day = 60"], ["", terms]:
         with Configured(*files, plugins=PLUGINS) as broker:
-            eq(Api(broker.http_port()).get("/overview")["sample_retention_policies"]["basic"], [600, 3600, 86400])
+            eq(Api(broker.http_port()).get("/overview")["sample_retention_policies"]["basic"], [86400])
 
 
 @only("tokkimq")
@@ -60,6 +62,16 @@ def long_headers_and_forbidden_features():
         eq(api.send("GET", "/whoami", headers={"X-Long": "x" * 100000})[0], 200)
         api.put("/policies/%2F/p", {"pattern": "", "definition": {"ha-mode": "all"}}, 400)
         eq(api.get("/overview")["disable_stats"], True)
+
+
+@only("tokkimq")
+def limits_of_a_head_can_be_low():
+    limits = {"headers": 10, "header_name_length": 20, "header_value_length": 50, "request_line_length": 60}
+    with Configured("".join(f"management.tcp.max_{key} = {value}\n" for key, value in limits.items())) as broker:
+        api = Api(broker.http_port())
+        heads = {"n" * 20: "v" * 50}, {"n" * 21: "v"}, {"n": "v" * 51}, dict.fromkeys("abcdefghij", "v")
+        eq([api.send("GET", "/whoami", headers=head)[0] for head in heads], [200, 431, 431, 431])
+        eq([api.send("GET", "/whoami?" + "x" * count)[0] for count in (35, 36)], [200, 414])
 
 
 main()

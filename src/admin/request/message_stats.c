@@ -380,7 +380,7 @@ void row_add_overview_stats(const struct request *request, json_t *row,
     row_add_all_messages(request, row, statistics);
     if (!json_object_get(row, "message_stats"))
         row_add(request, row, "message_stats", json_object());
-    if (json_object_size(json_object_get(row, "message_stats")) > 0)
+    if (wants_message_stats(request))
         add_stats(json_object_get(row, "message_stats"), disk, ARRAY_LEN(disk), statistics);
     row_add_object(request, row, "queue_totals", lengths, ARRAY_LEN(lengths), statistics);
     row_add_object(request, row, "churn_rates", churn, ARRAY_LEN(churn), statistics);

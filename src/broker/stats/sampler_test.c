@@ -93,6 +93,21 @@ static void a_rate_is_that_of_the_last_5_s(void **state)
     assert_rate(f, 0);
 }
 
+static void a_rate_covers_the_configured_window(void **state)
+{
+    struct fixture *f = *state;
+
+    f->node->settings.rate_window_ms = 10 * TICK_MS;
+    publish(f, 100);
+    pass(f, TICK_MS);
+    assert_rate(f, 20);
+    for (uint32_t i = 1; i < 10; i++)
+        pass(f, TICK_MS);
+    assert_rate(f, 2);
+    pass(f, TICK_MS);
+    assert_rate(f, 0);
+}
+
 static void nothing_is_looked_at_while_nobody_works(void **state)
 {
     struct fixture *f = *state;
@@ -294,7 +309,7 @@ int main(void)
         CASE(samples_may_be_further_apart),           CASE(ranges_are_checked),
         CASE(a_level_is_0_before_its_first_sample),   CASE(sums_outlive_what_is_in_them),
         CASE(lengths_leave_the_sum_with_their_queue), CASE(sums_of_what_was_deleted_are_forgotten),
-        CASE(a_listing_takes_so_many_samples),
+        CASE(a_listing_takes_so_many_samples),        CASE(a_rate_covers_the_configured_window),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -191,7 +191,9 @@ def print_rows(options: Values, text: str, columns: List[str]) -> str:
     """Like the commands below, this returns the message that --quiet leaves out."""
     text = text if text.startswith("[") else f"[{text}]"
     if options["format"].endswith("_json"):
-        print(text if options["format"] == "raw_json" else json.dumps(json.loads(text), indent=2, sort_keys=True))
+        if options["format"] == "pretty_json":
+            text = json.dumps(json.loads(text), indent=2, sort_keys=True, ensure_ascii=False)
+        print(re.sub(r"[\x7f-\x9f]", lambda found: f"\\u{ord(found.group()):04x}", text))
         return ""
     rows = [cells_of(row, sys.maxsize if columns else int(options["depth"])) for row in json.loads(text)]
     if not rows:

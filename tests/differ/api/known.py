@@ -87,9 +87,6 @@ KNOWN = [
     r"^GET /deprecated-features\S* : other order",
     r"^GET /global-parameters \[\]\.value: other value \| in \[internal_cluster_id\] ",
     r"\.ets_tables_memory\.",
-    # The brokers take their samples at different times, and keep the counts of deleted objects for different times.
-    r"^GET /(overview|vhosts|exchanges|queues|channels)\S* \S*\.message_stats(\.\w+)?: missing",
-    r"\.message_stats\.confirm: other value",
 ]
 # Faults that no pattern may hide.
 FAULTS = [
