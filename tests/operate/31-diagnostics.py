@@ -70,7 +70,7 @@ def what_the_comparison_with_rabbitmq_4_has_found():
                 eq(page.headers.get_content_type(), "text/html")
         pages = Api(api.port, prefix="")
         for path in "/api", "/cli", "/mgmt", "/stats":
-            eq([pages.send(method, path, b"")[0] for method in ("PUT", "POST", "DELETE")], [301] * 3, path)
+            eq([pages.send(method, path, b"a=b")[0] for method in ("PUT", "POST", "DELETE")], [301] * 3, path)
         assert b'href="rabbitmqadmin"' in pages.send("GET", "/cli/index.html")[2]
 
 

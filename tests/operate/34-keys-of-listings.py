@@ -74,4 +74,19 @@ def limits_of_a_head_can_be_low():
         eq([api.send("GET", "/whoami?" + "x" * count)[0] for count in (35, 36)], [200, 414])
 
 
+@only("tokkimq")
+def what_the_api_publishes_and_gets_is_counted():
+    with Configured() as broker:
+        api = Api(broker.http_port())
+        eq(api.get("/overview")["message_stats"]["disk_writes"], 0)
+        api.put("/queues/%2F/q", {})
+        for key in "q", "nowhere":
+            message = {"routing_key": key, "payload": "", "payload_encoding": "string", "properties": {}}
+            api.post("/exchanges/%2F/amq.default/publish", message)
+        api.post("/queues/%2F/q/get", {"count": 2, "ackmode": "ack_requeue_false", "encoding": "auto"})
+        sums = {"publish": 2, "return_unroutable": 1, "drop_unroutable": 0, "get_no_ack": 1, "get_empty": 1}
+        for path, counts in ("/overview", sums), ("/vhosts/%2F", sums), ("/exchanges/%2F/amq.default", {"publish_in": 2}):
+            until(lambda: api.get(path).get("message_stats", {}).items() >= counts.items(), path)
+
+
 main()

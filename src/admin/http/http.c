@@ -569,7 +569,7 @@ static void serve(struct http_port *port, struct arrival *arrival)
     request->raw = str_of(arrival->body, arrival->len);
     if (!body_claim_values(&port->bodies, &arrival->claim, request->raw, is_file, request))
         return;
-    if (is_file || (arrival->len > 0 && !operation->takes_any)) {
+    if (is_file || (arrival->len > 0 && !operation->takes_any && !operation->is_redirect)) {
         body = is_file ? json_document_parse(request->raw, &error)
                        : json_loadb(arrival->body, arrival->len, 0, &error);
         if (!body)

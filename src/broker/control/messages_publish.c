@@ -6,6 +6,7 @@
 #include "broker/control/stream_declaration.h"
 #include "broker/exchange/intake.h"
 #include "broker/limits/share.h"
+#include "broker/stats/sampler.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -43,9 +44,24 @@ static void on_given_up(struct call *call)
 
 /* ---- the end ---- */
 
+static void count_publish(struct publish_call *ask)
+{
+    struct session *session = &ask->session;
+
+    session->vhost = catalog_find_vhost(session->broker->node->catalog, ask->vhost);
+    if (!session->vhost || !session->route || ask->stream.len > 0)
+        return;
+    session_count_route(session);
+    session->counts.returned =
+        session->counts.unrouted; /* The answer says that it was not routed. */
+    sampler_add_request_session(session,
+                                ask->is_broker ? str_of(NULL, 0) : identity_name(&ask->identity));
+}
+
 static void end(struct publish_call *ask, int status)
 {
     timer_stop(&ask->session.broker->shard->timers, &ask->watch);
+    count_publish(ask);
     session_end(&ask->session);
     call_end(&ask->call, status);
 }

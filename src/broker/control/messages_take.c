@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/session/deliver.h"
+#include "broker/stats/sampler.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -108,6 +109,17 @@ static void give_back(struct take_call *ask, struct broker_shard *here)
     }
 }
 
+static void count_get(const struct take_call *ask, const struct get *get, struct broker_shard *here)
+{
+    enum counter taken = get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET;
+    struct counters counted = {0};
+
+    counted.values[get->found ? taken : COUNTER_GET_EMPTY] = 1;
+    counted.values[COUNTER_REDELIVER] = get->found && (get->message.flags & MESSAGE_REDELIVERED);
+    sampler_add_request(here, ask->vhost,
+                        ask->is_broker ? str_of(NULL, 0) : identity_name(&ask->identity), &counted);
+}
+
 static void on_got(struct operation *operation, struct broker_shard *here)
 {
     struct take_call *ask = operation->context;
@@ -115,6 +127,8 @@ static void on_got(struct operation *operation, struct broker_shard *here)
 
     ask->is_waiting = false;
     ask->refusal = operation->refusal;
+    if (operation->refusal.code == 0)
+        count_get(ask, get, here);
     /* At another leader the earlier positions would name other messages. */
     if (!queue_ref_equals(ask->queue, get->queue))
         give_back(ask, here);

@@ -190,6 +190,23 @@ void sampler_add_publishes(struct session *session)
         confirm_spans_close(session, add_confirms);
 }
 
+void sampler_add_request(struct broker_shard *here, struct str vhost, struct str user,
+                         const struct counters *counted)
+{
+    add_changes(here, &(struct belonging){vhost, user}, NULL, counted, counters_in_use(counted));
+}
+
+void sampler_add_request_session(struct session *session, struct str user)
+{
+    struct counters counted;
+
+    sampler_add_publishes(session);
+    session_read_counters(session, &counted);
+    COUNTERS_FOR_EACH (counter, counters_in_use(&counted))
+        protocol_sum(session)->values[counter] += counted.values[counter];
+    sampler_add_request(session->broker, session->vhost->name, user, &counted);
+}
+
 /* ---- one object ---- */
 
 static void take_sample(struct sampler *sampler, struct history **history, enum history_reach reach,

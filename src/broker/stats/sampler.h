@@ -91,6 +91,12 @@ void sampler_lend_connection(struct broker_shard *here, struct connection *conne
 /* One more of the node's: an object came or went. */
 void sampler_count(struct broker_shard *here, enum counter counter);
 
+/* The HTTP API publishes and gets without a connection, so no sample would find what it has counted. The session is
+ * about to end. `user` has no data if a tool has asked. */
+void sampler_add_request(struct broker_shard *here, struct str vhost, struct str user,
+                         const struct counters *counted);
+void sampler_add_request_session(struct session *session, struct str user);
+
 /* The session turns to another exchange: the sum for the last one gets what was published to it. */
 void sampler_add_publishes(struct session *session);
 

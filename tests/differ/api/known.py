@@ -87,6 +87,8 @@ KNOWN = [
     r"^GET /deprecated-features\S* : other order",
     r"^GET /global-parameters \[\]\.value: other value \| in \[internal_cluster_id\] ",
     r"\.ets_tables_memory\.",
+    # RabbitMQ's totals lose the counts of a deleted vhost.
+    r"^GET /overview \.message_stats\.confirm: other value",
 ]
 # Faults that no pattern may hide.
 FAULTS = [
