@@ -72,6 +72,8 @@ KNOWN = [
     r"^list_policies_that_match: (lacks|adds) /\tp\t\^down\$\tall\t\{.*\}\t0$",
     r"^list_stomp_connections: (lacks|adds) .*STOMP_PORT\t\"?1\.2\"?$",
     r"^list_stream_group_consumers: (lacks|adds) .*STREAM_PORT\tactive( \(connected\))?$",
+    # A stored offset uses up an offset in RabbitMQ, which shows as lag. Its properties are an Erlang term.
+    r"^list_stream_consumers: (lacks 0\tstream\t1\t0\t[01]|adds 0\tstream\t1\t0\t0)\t10\ttrue\tsingle_active\t#?\{",
 ]
 # Faults that no pattern may hide.
 FAULTS = [

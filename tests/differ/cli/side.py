@@ -32,7 +32,7 @@ class Side:
 
     def without_names(self, text):
         for word, name in self.names.items():
-            text = re.sub(rf"(?<!\d){re.escape(name)}(?!\d)", word, text)
+            text = re.sub(rf"(?<!\d)(?<!\d\.){re.escape(name)}(?!\d|\.\d+[,}}])", word, text)
         return text
 
     def play(self, scene):
