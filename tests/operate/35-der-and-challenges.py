@@ -33,7 +33,8 @@ def a_listener_and_a_shovel_use_der():
     openssl("genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048", "-out", authority.path("dh"))
     options = "{verify, verify_peer}, {cert, %s}, {key, {'PrivateKeyInfo', %s}}, {cacerts, [%s, %s]}, {dh, %s}" % (
         *map(binary, (certificate, key, other.file, authority.file, authority.path("dh"))),)
-    terms = f"""[{{rabbit, [{{ssl_listeners, [{port}]}}, {{ssl_options, [{{fail_if_no_peer_cert, true}}, {options}]}}]}},
+    terms = f"""[{{rabbit, [{{ssl_listeners, [{port}]}},
+        {{ssl_options, [{{fail_if_no_peer_cert, true}}, {options}]}}]}},
         {{amqp_client, [{{ssl_options, [{options}]}}]}}]."""
     with Configured(terms=terms, plugins="[rabbitmq_management,rabbitmq_shovel].") as broker:
         connect(port=port, tls=authority.client(*other.sign("client"))).end()
@@ -56,7 +57,7 @@ def a_listener_and_a_shovel_use_der():
 def each_protocol_with_sasl_sends_the_challenge():
     port = free_port()
     conf = f"auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = {DEMO}\nstream.listeners.tcp.1 = {port}"
-    with Configured(conf, plugins="[rabbitmq_stream].") as broker:
+    with Configured(conf, plugins="[rabbitmq_management,rabbitmq_stream].") as broker:
         for answer, outcome, code in (ANSWER, "tune", 1), (ANSWER + b"x", "close", 8), (b"guest", None, 9):
             client = Connection(port=broker.port)
             client.start()
@@ -76,6 +77,8 @@ def each_protocol_with_sasl_sends_the_challenge():
             stream = stream_client.Client(dial(port)).greet()
             eq(stream.ask("sasl_authenticate", DEMO, pack(">I", 5), b"guest", code=10).string(), CHALLENGE.decode())
             stream.ask("sasl_authenticate", DEMO, pack(">I", len(answer)), answer, code=code)
+        api = Api(broker.http_port())
+        assert "stream" in [row["protocol"] for row in api.get(f"/auth/attempts/{api.get('/overview')['node']}")]
 
 
 main()

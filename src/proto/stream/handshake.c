@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerProperties, SASL, Tune and Open, in this order; command versions and Close. */
+#include "proto/module.h"
 #include "proto/stream/conn.h"
 
 #include "base/text.h"
@@ -68,6 +69,7 @@ void rsp_on_sasl_handshake(struct rsp_conn *conn, const struct rsp_request *requ
 
 void rsp_on_sasl_authenticate(struct rsp_conn *conn, const struct rsp_request *request)
 {
+    conn->client.base.label = protocol_label_find(conn->client.broker->node, rsp_module.labels[0]);
     client_authenticate(&conn->client, request->name, request->secret);
 }
 
