@@ -131,7 +131,8 @@ def variables_override_the_configuration():
         form([node])
     services = [each["Service"] for each in json.load(ask("GET", "health/service/mq"))]
     eq([service["Tags"] for service in services if service["ID"] == "d"], [["farm", "red", "green"]])
-    eq([(each["Meta"].get("rack"), each["Meta"].get("owner")) for each in services if each["ID"] == "d"], [("7", "a=b")])
+    eq([(each["Meta"].get("rack"), each["Meta"].get("owner")) for each in services if each["ID"] == "d"],
+       [("7", "a=b")])
     assert TOKEN not in node.ctl("environment") + node.log().decode()
     eq(node.halt(), [])
 

@@ -219,7 +219,7 @@ def streams_and_statistics_have_the_new_time():
 
         def newest_sample():
             stats = node.api.get("/overview?msg_rates_age=60&msg_rates_incr=5").get("message_stats")
-            return stats["publish_details"]["samples"][0] if stats else {"sample": 0}
+            return stats["publish_details"]["samples"][0] if "publish" in stats else {"sample": 0}
 
         until(lambda: newest_sample()["sample"] == 3, "a sample of all publishes")
         assert abs(newest_sample()["timestamp"] / 1000 - time.time()) < HOUR / 2

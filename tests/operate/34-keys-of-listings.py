@@ -85,7 +85,8 @@ def what_the_api_publishes_and_gets_is_counted():
             api.post("/exchanges/%2F/amq.default/publish", message)
         api.post("/queues/%2F/q/get", {"count": 2, "ackmode": "ack_requeue_false", "encoding": "auto"})
         sums = {"publish": 2, "return_unroutable": 1, "drop_unroutable": 0, "get_no_ack": 1, "get_empty": 1}
-        for path, counts in ("/overview", sums), ("/vhosts/%2F", sums), ("/exchanges/%2F/amq.default", {"publish_in": 2}):
+        exchange = "/exchanges/%2F/amq.default"
+        for path, counts in ("/overview", sums), ("/vhosts/%2F", sums), (exchange, {"publish_in": 2}):
             until(lambda: api.get(path).get("message_stats", {}).items() >= counts.items(), path)
 
 

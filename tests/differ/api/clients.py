@@ -2,7 +2,7 @@
 """The clients that a broker has while the routes about connections, channels, consumers and publishers are compared."""
 import stream_client
 from harness import until
-from programs import VHOSTS
+from programs import VHOSTS, escape
 from stomp_client import dial
 from wire import connect
 
@@ -49,6 +49,9 @@ class Client:
         self.name = " -> ".join("%s:%d" % end for end in (self.socket.getsockname(), self.socket.getpeername()))
         for path, member in self.sampled.items():
             until(lambda: any(row.get(member) for row in api.get(path)), f"{member} in {path}", 60)
+        if start is amqp:  # Each broker adds to its sums at its own times.
+            vhost = f"/vhosts/{escape(VHOSTS[0])}"
+            until(lambda: all(map(api.get(vhost).get("message_stats", {}).get, ("confirm", "deliver"))), "sums", 60)
 
     def close(self):
         self.socket.close()
