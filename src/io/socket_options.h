@@ -22,7 +22,8 @@ struct socket_options {
     struct socket_place place;
 };
 
-/* Sets all options but the backlog and the place. Returns the name of one that the kernel has refused, with errno set, or NULL. */
+/* Sets all options but the backlog and the place. Returns the name of one that the kernel has refused, with errno
+ * set, or NULL. */
 const char *socket_options_apply(int fd, const struct socket_options *options);
 
 #endif
