@@ -107,6 +107,18 @@ def deletion_ends_publishers_and_consumers():
 
 
 @check
+def deletion_is_told_to_those_who_track_offsets():
+    c, asking, storing = server.client(), server.client(), server.client()
+    asking.stored(stream := c.create(), "reader")
+    storing.store(stream, "reader", 1)
+    storing.metadata(stream)
+    c.ask("delete", stream)
+    for each in asking, storing:
+        each.lost(stream)
+        each.quiet(c.create())
+
+
+@check
 def super_streams():
     c = server.client()
     name = c.create_super_stream("zam", max_age="1h")

@@ -244,6 +244,7 @@ static void on_free(struct client *client)
 
     rsp_forget_batches(conn);
     mem_free(conn->consuming.finished.items);
+    id_map_free_values(&conn->watched);
     str_free(conn->properties);
     mem_free(conn);
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_STREAM_CONN_H
 #define TOKKI_PROTO_STREAM_CONN_H
 
+#include "base/id_map.h"
 #include "base/ring.h"
 #include "broker/state/catalog_watch.h"
 #include "proto/client.h"
@@ -71,6 +72,7 @@ struct rsp_conn {
 
     struct rsp_publishing publishing;
     struct rsp_consuming consuming;
+    struct id_map watched; /* by incarnation: the names of streams (rsp_watch_stream) */
     struct catalog_watch watch;
     struct deferred later;
     bool is_later_due;
@@ -172,6 +174,10 @@ void rsp_forget_batches(struct rsp_conn *conn);
 
 /* ---- metadata.c ---- */
 
+/* As in RabbitMQ, a client that has stored or queried an offset is told when the stream is deleted, unless one of its
+ * publishers or consumers of that stream has ended since. */
+void rsp_watch_stream(struct rsp_conn *conn, struct str name, uint64_t incarnation);
+void rsp_unwatch_stream(struct rsp_conn *conn, uint64_t incarnation);
 /* End publishers and consumers of streams that are gone or have failed them, and tell the client. */
 void rsp_review_streams(struct rsp_conn *conn);
 /* After a new secret, which may allow less than the old one: consumers lose the streams that they may not read. */

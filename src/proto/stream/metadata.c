@@ -3,6 +3,7 @@
 #include "proto/stream/consumer.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "broker/control/stream_declaration.h"
 #include "broker/remote/senders.h"
@@ -171,16 +172,28 @@ void rsp_on_metadata(struct rsp_conn *conn, const struct rsp_request *request)
 
 /* ---- MetadataUpdate ---- */
 
-/* After this frame clients forget all their publishers and consumers of the stream, and so do we. */
-static void lose_stream(struct rsp_conn *conn, struct str borrowed)
+/* Owner: rsp_conn.watched. */
+struct watched_stream {
+    struct str name;
+    char text[];
+};
+
+static void send_update(struct rsp_conn *conn, struct str stream)
 {
-    struct str stream = str_dup(borrowed);
     struct rsp_frame frame;
     struct writer *w = rsp_begin(&frame, RSP_METADATA_UPDATE, 4 + stream.len);
 
     rsp_put_code(conn, w, RSP_STREAM_UNAVAILABLE);
     rsp_put_string(w, stream);
     rsp_send(conn, &frame);
+}
+
+/* After an update clients forget all their publishers and consumers of the stream, and so do we. */
+static void lose_stream(struct rsp_conn *conn, struct str borrowed)
+{
+    struct str stream = str_dup(borrowed);
+
+    send_update(conn, stream);
     for (uint32_t id = 0; id < RSP_IDS; id++) {
         const struct rsp_publisher *publisher = conn->publishing.publishers[id];
         struct rsp_consumer *consumer = conn->consuming.consumers[id];
@@ -209,6 +222,51 @@ static bool reaches_stream(const struct rsp_conn *conn, const struct rsp_publish
             senders_are_in_use(conn->client.broker));
 }
 
+void rsp_watch_stream(struct rsp_conn *conn, struct str name, uint64_t incarnation)
+{
+    struct watched_stream *stream;
+    char *text;
+
+    if (id_map_find(&conn->watched, incarnation))
+        return;
+    stream = mem_alloc(sizeof *stream + name.len);
+    text = stream->text;
+    stream->name = str_place(name, &text);
+    id_map_add(&conn->watched, incarnation, stream);
+}
+
+void rsp_unwatch_stream(struct rsp_conn *conn, uint64_t incarnation)
+{
+    mem_free(id_map_remove(&conn->watched, incarnation));
+}
+
+static bool uses_stream(const struct rsp_conn *conn, struct str name)
+{
+    for (uint32_t id = 0; id < RSP_IDS; id++) {
+        const struct rsp_publisher *publisher = conn->publishing.publishers[id];
+        const struct rsp_consumer *consumer = conn->consuming.consumers[id];
+
+        if ((publisher && str_equals(publisher->facts.stream, name)) ||
+            (consumer && str_equals(consumer->facts.stream, name)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the stream still exists. An update must not end the use of a newer stream with the same name. */
+static bool review_watched(void *context, struct id_slot slot)
+{
+    struct watched_stream *stream = slot.value;
+    struct rsp_conn *conn = context;
+
+    if (leader_of(conn, stream->name).incarnation == slot.id)
+        return true;
+    if (!uses_stream(conn, stream->name))
+        send_update(conn, stream->name);
+    mem_free(stream);
+    return false;
+}
+
 void rsp_review_streams(struct rsp_conn *conn)
 {
     for (uint32_t id = 0; id < RSP_IDS; id++) {
@@ -225,6 +283,8 @@ void rsp_review_streams(struct rsp_conn *conn)
              consumer->facts.incarnation != leader_of(conn, consumer->facts.stream).incarnation))
             lose_stream(conn, consumer->facts.stream);
     }
+    conn->client.broker->work += conn->watched.count;
+    id_map_filter(&conn->watched, review_watched, conn);
 }
 
 /* Publishers need no review: their permission is checked while they publish. */

@@ -50,6 +50,7 @@ void rsp_publisher_end(struct rsp_conn *conn, uint32_t id)
     if (!publisher)
         return;
     conn->publishing.publishers[id] = NULL;
+    rsp_unwatch_stream(conn, publisher->leader.incarnation);
     str_free(publisher->facts.stream);
     str_free(publisher->facts.reference);
     mem_free(publisher);
@@ -190,6 +191,7 @@ void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *reques
     if (rsp_find(conn, rsp_read_or_write(conn, "queue", request->stream), request->stream,
                  &leader) != RSP_OK)
         return;
+    rsp_watch_stream(conn, request->stream, leader.incarnation);
     if (!share_lets_offset_pass(conn->session.vhost, request->stream, request->name))
         return;
     store_u64(offset, request->offset);

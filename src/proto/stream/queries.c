@@ -156,6 +156,8 @@ void rsp_on_query(struct rsp_conn *conn, const struct rsp_request *request)
         answer(conn, code, &query.facts);
         return;
     }
+    if (conn->current.key == RSP_QUERY_OFFSET)
+        rsp_watch_stream(conn, request->stream, query.queue.incarnation);
     if (request->name.len <= RSP_REFERENCE_MAX) /* nothing is stored under a longer one */
         query.name = request->name;
     query.operation = rsp_operation(conn, on_facts);

@@ -214,6 +214,7 @@ static struct rsp_consumer *consumer_new(struct rsp_conn *conn, const struct rsp
 void rsp_consumer_end(struct rsp_consumer *consumer)
 {
     consumer->conn->consuming.consumers[consumer->id] = NULL;
+    rsp_unwatch_stream(consumer->conn, consumer->facts.incarnation);
     rsp_count_consumers(&consumer->conn->consuming, -1);
     rsp_reader_stop(consumer);
     release(&consumer->turn.member);

@@ -38,7 +38,6 @@ KNOWN = [
     Known(r"(^list_consumer_events/answer/\d+|/consumer.created): absent", "RabbitMQ sends no event", "3.13"),
     Known(r"^command/answer: (2|16|17) \| (2|5|16|17)$", "of two reasons to refuse, each broker names another"),
     Known(r"/binding.deleted: absent", "RabbitMQ sends no event for the bindings of a deleted stream"),
-    Known(r" without use: \[6\] \| absent", "RabbitMQ also tells a connection that has only asked about the stream"),
     Known(r"^credit/credit: \[b'\\x00\\x11.*\| absent", "a consumer may give credit before its turn", ends=True),
     Known(r"/committed_offset: absent", "RabbitMQ has this figure from 4.3 on"),
 ]
@@ -95,8 +94,7 @@ class Player(BasePlayer):
         self.connect()
 
     def connect(self):
-        """`used` has the stream of each publisher and subscription, under the request that would end it."""
-        self.client, self.used = stream_connection(self), {}
+        self.client = stream_connection(self)
 
     def describe(self, got):
         command = COMMANDS[(got.key & ~RESPONSE) - 1]
@@ -109,8 +107,7 @@ class Player(BasePlayer):
             return f"subscription {subscription}", {"active": is_active}
         if command == "metadata_update":
             code, stream = got.number("H"), got.string()
-            ended = [self.used.pop(key) for key, name in list(self.used.items()) if name == stream]
-            return f"end of {stream}" + " without use" * (not ended), code
+            return f"end of {stream}", code
         return command, got.read()
 
     def poll(self):
@@ -135,14 +132,7 @@ class Player(BasePlayer):
         self.connect()
 
     def command(self, name, *fields):
-        code = self.client.ask(name, *fields, code=None).number("H")
-        if code == OK and name == "declare_publisher":
-            self.used["delete_publisher", fields[0]] = fields[2]
-        elif code == OK and name == "subscribe":
-            self.used["unsubscribe", fields[0]] = fields[1]
-        else:
-            self.used.pop((name, fields[0]), None)
-        return code
+        return self.client.ask(name, *fields, code=None).number("H")
 
     def delete(self, stream):
         return self.command("delete", stream)
