@@ -63,6 +63,22 @@ def a_remote_consumer_has_its_turns_at_once():
 
 
 @check
+def a_remote_consumer_under_a_global_prefetch_has_its_turns_at_once():
+    """The messages are published on the queue's node, so they race with the consumer's first prefetch credit."""
+    for _ in range(20):
+        home.declare(queue := unique())
+        with home.visit() as first, other.visit() as second:
+            first.consume(queue, no_ack=True)
+            publish = codec.method_frame(first.number, "basic.publish", routing_key=queue)
+            frames = [publish + codec.content_frames(first.number, body, None, first.c.frame_max) for body in BURST[:4]]
+            second.rpc("basic.qos", prefetch_count=10, global_=True)
+            second.consume(queue)
+            first.c.write(b"".join(frames))
+            eq(bodies(first.deliveries(2)), BURST[0:4:2])
+            eq(bodies(second.deliveries(2)), BURST[1:4:2])
+
+
+@check
 def places_come_back_from_an_idle_queue_of_another_node():
     other.declare(idle := unique())
     home.declare(queue := unique())

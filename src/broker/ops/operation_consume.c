@@ -139,6 +139,7 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
         .no_ack = settings->no_ack,
         .exclusive = settings->exclusive,
         .lends_places = consume->lends_places,
+        .keeps_turn = consume->keeps_turn,
         .priority = settings->priority,
         .prefetch = settings->prefetch,
         .tag = consume->tag,
@@ -252,6 +253,7 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     consume->subscription->is_exclusive = consume->exclusive;
     if (consume->needs_credit)
         consume->subscription->credit = 0;
+    consume->keeps_turn = session->places.limit > 0;
     consume->lends_places = places_can_lend_ahead(consume->subscription, consume->queue);
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);

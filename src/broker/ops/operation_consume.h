@@ -27,6 +27,7 @@ struct consume {
     struct queue_ref queue;
     struct consumer_ref consumer;
     bool stores_start; /* offset tracking stores where the consumer begins */
+    bool keeps_turn;   /* the first value of consumer.keeps_turn in a queue of another node */
     bool lends_places; /* a queue of another node may take its first places at once ... */
     uint32_t places;   /* ... and has taken so many */
 };

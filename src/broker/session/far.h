@@ -50,6 +50,7 @@ struct far_question {
     bool if_empty;
     bool is_leaving;
     bool lends_places;     /* FAR_CONSUME: places_can_lend_ahead */
+    bool keeps_turn;       /* FAR_CONSUME: consumer.keeps_turn */
     bool is_for_any_queue; /* FAR_ANNOTATE: as for session_annotate */
     int32_t priority;
     uint32_t prefetch;

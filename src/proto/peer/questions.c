@@ -75,9 +75,10 @@ static uint8_t flags_of(const struct far_question *asked)
 
 static uint8_t places_flag_of(const struct peer_request *question)
 {
-    return question->asked.lends_places && question->client->version >= PEER_VERSION_0_12
-               ? PEER_LENDS_PLACES
-               : 0;
+    if (question->client->version < PEER_VERSION_0_12)
+        return 0;
+    return (uint8_t)((question->asked.lends_places ? PEER_LENDS_PLACES : 0) |
+                     (question->asked.keeps_turn ? PEER_KEEPS_TURN : 0));
 }
 
 static uint8_t claim_flags_of(const struct peer_request *question)

@@ -19,6 +19,7 @@ struct asked {
     uint32_t id;
     uint32_t consumer;
     uint32_t places; /* for a new consumer */
+    bool keeps_turn;
 };
 
 /* ---- answering ---- */
@@ -114,8 +115,8 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
     asked->server->consumers[asked->consumer] = subscription;
     server_tell_activity(subscription);
     /* The mail for the queue leaves before the answer does, and deliveries come behind the answer. */
-    if (asked->places > 0 && link_is_open(&asked->server->wire))
-        places_relay(subscription, asked->places, false);
+    if ((asked->places > 0 || asked->keeps_turn) && link_is_open(&asked->server->wire))
+        places_relay(subscription, asked->places, asked->keeps_turn);
     if (asked->server->wire.version >= PEER_VERSION_0_12)
         peer_standing_write(&w, &subscription->standing);
     answer_with(operation, 0, writer_text(&w));
@@ -257,6 +258,7 @@ static enum link_progress start_consumer(struct peer_server *server, struct vhos
     if (!make_room(server, question->consumer) || server->consumers[question->consumer])
         return LINK_BROKEN;
     consume.operation = operation_for(server, question, on_consuming);
+    ((struct asked *)consume.operation.context)->keeps_turn = has(question, PEER_KEEPS_TURN);
     if (has(question, PEER_LENDS_PLACES))
         ((struct asked *)consume.operation.context)->places = FAR_FIRST_WINDOW;
     consume_start(server->links->here, &consume);
