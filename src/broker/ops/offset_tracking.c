@@ -342,5 +342,6 @@ void offset_tracking_settled(struct session *session, const struct ledger_run *r
 {
     for (struct offset_tracker *tracker = session->trackers; tracker; tracker = tracker->next)
         if (tracker->incarnation == run->queue.incarnation)
-            settle(tracker, run, how != QUEUE_SETTLE_ACK && how != QUEUE_SETTLE_REJECT);
+            settle(tracker, run,
+                   how != QUEUE_SETTLE_ACK && settle_plain_kind(how) != QUEUE_SETTLE_REJECT);
 }

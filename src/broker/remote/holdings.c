@@ -177,7 +177,7 @@ static void batch_add(struct settle_batch *batch, const struct ledger_run *one)
 
 static bool ends_message(enum queue_settle_how how)
 {
-    return how == QUEUE_SETTLE_ACK || how == QUEUE_SETTLE_REJECT;
+    return how == QUEUE_SETTLE_ACK || settle_plain_kind(how) == QUEUE_SETTLE_REJECT;
 }
 
 void holding_forfeit(struct held_delivery *delivery, bool has_failed)

@@ -54,9 +54,10 @@ static enum queue_settle_how how_of(const struct fields *outcome, const struct n
 
     if (outcome->kind == OUTCOME_ACCEPTED)
         return QUEUE_SETTLE_ACK;
-    if (outcome->kind == OUTCOME_REJECTED ||
-        (is_modified && outcome->at[MODIFIED_UNDELIVERABLE].number))
+    if (outcome->kind == OUTCOME_REJECTED)
         return QUEUE_SETTLE_REJECT;
+    if (is_modified && outcome->at[MODIFIED_UNDELIVERABLE].number)
+        return has_failed ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_REJECT_UNTRIED;
     if (!is_modified || !node_compatibility(node)->modified_keeps_place)
         return has_failed ? QUEUE_SETTLE_FAILED_LAST : QUEUE_SETTLE_RELEASE_LAST;
     if (!has_failed)

@@ -14,6 +14,7 @@ struct settling {
     enum queue_settle_how how; /* a plain kind */
     bool counts_returns;
     enum queue_settle_how counted_as; /* QUEUE_SETTLE_FAILED or QUEUE_SETTLE_RELEASE */
+    bool is_untried;
     bool goes_last;
     struct position_run back; /* positions that are ready again; mostly they are one run */
     struct gone_run gone;
@@ -103,6 +104,12 @@ static void plan_return(const struct lane *lane, struct settling *settling,
                           queue->settings.effective.last_value_header.len == 0;
 }
 
+static void count_rejection(struct lane *lane, const struct settling *settling, uint64_t position)
+{
+    if (lane->queue->ref.type == QUEUE_QUORUM && has_dead_letters(lane))
+        lane_keep_failures(lane, position, !settling->is_untried);
+}
+
 static void settle_entry(struct lane *lane, struct settling *settling, uint64_t position)
 {
     struct message *message = entries_at(&lane->entries, position);
@@ -137,6 +144,7 @@ static void settle_entry(struct lane *lane, struct settling *settling, uint64_t 
         lane->queue->stats.acked++;
     }
     if (settling->how == QUEUE_SETTLE_REJECT) {
+        count_rejection(lane, settling, position);
         lane_give_up(lane, &settling->gone, position, message, DEATH_REJECTED);
         return;
     }
@@ -209,6 +217,8 @@ static uint64_t settle_in_page(struct lane *lane, struct settling *settling,
         lane->queue->stats.buried += bits_count(&bits);
         remove_from_page(lane, page, number, &bits, &settling->gone);
     } else if (settling->how == QUEUE_SETTLE_REJECT) {
+        for (uint32_t i = bits_next(&bits, 0); i < ENTRIES_PER_CHUNK; i = bits_next(&bits, i + 1))
+            count_rejection(lane, settling, base + i);
         lane_give_up_in_page(lane, page, number, &bits, &settling->gone, DEATH_REJECTED);
     } else {
         lane->queue->stats.acked += bits_count(&bits);
@@ -236,6 +246,7 @@ static lsn_t settle_alike(struct lane *lane, uint64_t first, uint64_t count,
     if (how != QUEUE_SETTLE_ACK) {
         settling.how = settle_plain_kind(how);
         settling.until_ms = until_ms;
+        settling.is_untried = how == QUEUE_SETTLE_REJECT_UNTRIED;
         lane_write_deferred(lane, end);
         if (was_delivered(settling.how))
             plan_return(lane, &settling, how);

@@ -140,8 +140,8 @@ static void stories_turn_away(struct lane *lane, const struct message *message, 
 /* A reject is told as a death. */
 void stories_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
 {
-    if (!is_traced(lane) || how == QUEUE_SETTLE_REJECT || how == QUEUE_SETTLE_RETURN ||
-        how == QUEUE_SETTLE_OVERTAKEN || how == QUEUE_SETTLE_DEAD)
+    if (!is_traced(lane) || settle_plain_kind(how) == QUEUE_SETTLE_REJECT ||
+        how == QUEUE_SETTLE_RETURN || how == QUEUE_SETTLE_OVERTAKEN || how == QUEUE_SETTLE_DEAD)
         return;
     for (uint64_t position = first; position < first + count; position++)
         if (state_of(lane->queue, position_with_lane(lane, position)) == MESSAGE_UNACKED)

@@ -109,9 +109,6 @@ void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queu
 
     lane->unacked += count;
     lane->dead += count;
-    for (uint64_t i = 0;
-         reason == DEATH_REJECTED && lane->queue->ref.type == QUEUE_QUORUM && i < count; i++)
-        lane_keep_failures(lane, first + i, true);
     if (must_stay_dead(lane, reason))
         mark_dead(lane, first, count, reason);
     for (uint64_t done = 0; done < count;) {

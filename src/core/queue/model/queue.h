@@ -160,6 +160,7 @@ enum queue_settle_how {
     QUEUE_SETTLE_RELEASE_LAST,
     QUEUE_SETTLE_FAILED_COUNTED, /* like FAILED, and a classic queue counts it, too */
     QUEUE_SETTLE_TIMED_OUT,      /* like REQUEUE, and a single active consumer makes way */
+    QUEUE_SETTLE_REJECT_UNTRIED, /* like REJECT, but the dead letter counts no failure for it */
     /* The link to the consumer's node has ended. A quorum queue waits for its disconnected timeout, because the consumer
      * may still be working on the message. This never passes between nodes. */
     QUEUE_SETTLE_UNREACHABLE,
@@ -170,6 +171,8 @@ static inline enum queue_settle_how settle_plain_kind(enum queue_settle_how how)
 {
     if (LIKELY(how <= QUEUE_SETTLE_OVERTAKEN))
         return how;
+    if (how == QUEUE_SETTLE_REJECT_UNTRIED)
+        return QUEUE_SETTLE_REJECT;
     if (how == QUEUE_SETTLE_REQUEUE_LAST || how == QUEUE_SETTLE_TIMED_OUT)
         return QUEUE_SETTLE_REQUEUE;
     return how == QUEUE_SETTLE_RELEASE_LAST ? QUEUE_SETTLE_RELEASE : QUEUE_SETTLE_FAILED;
