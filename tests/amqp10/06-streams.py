@@ -63,6 +63,14 @@ def by_property_and_by_sql():
 
 
 @since(4, 2)
+def sql_counts_characters_and_has_exact_integers():
+    sent = [message(b"%d" % i, application={"n": Typed("ulong", 2**64 - 2 + i), "t": "%a"[i]}) for i in range(2)]
+    s.sender(address := s.queue("stream")).put(*sent)
+    for sql in f"n = {2**64 - 2}", "n * n % 2 = 0", "t LIKE 'ü%' ESCAPE 'ü'", f"t IN ('%', '{'ü' * 4082}')":
+        eq(read({"amqp:sql-filter": sql}, address), [0], sql[:30])
+
+
+@since(4, 2)
 def filters_of_values_of_other_types():
     values = [3, 3.0, Typed("timestamp", 3), "3", b"3", True, None]
     sent = [message(b"%d" % i, application={"v": value, "a.v": 1}) for i, value in enumerate(values)]

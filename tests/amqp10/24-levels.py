@@ -1,21 +1,38 @@
 # SPDX-License-Identifier: Apache-2.0
 # What receivers get at each compatibility level, and a deprecated form of filters.
+import contextlib
+import time
 import uuid
 from unittest import mock
 
 from amqp10_client import Receiver, name_of, session_at
-from amqp10_codec import Described, Fields, message, symbols
+from amqp10_codec import Described, Fields, Raw, message, symbols
+from codec import decode_properties
 from configured import Configured
-from harness import connect, eq, main, only
+from harness import connect, eq, main, only, until
 
 ID = uuid.UUID(int=7)
 OFFSET = "rabbitmq:stream-offset-spec"
 
 
+@contextlib.contextmanager
+def clients_at(level):
+    """Yields a session and a channel. They end first, so that the broker's stop does not wait for them."""
+    with Configured(f"tokkimq.compatibility = {level}") as broker:
+        s, ch = session_at(broker), connect(port=broker.port).channel()
+        yield s, ch
+        s.peer.sock.close()
+        ch.c.end()
+
+
+def read_stream(session, address):
+    source = Fields("source", address=address, filter=symbols({OFFSET: Described(OFFSET, "first")}))
+    return session.receiver(None, source=source).get()
+
+
 @only("tokkimq")
 def at_3_13_the_address_of_the_receiver_chooses_the_form():
-    with Configured("tokkimq.compatibility = 3.13") as broker:
-        s, ch = session_at(broker), connect(port=broker.port).channel()
+    with clients_at("3.13") as (s, ch):
         for prefix, wanted in ("/amq/queue/", (ID.urn, "/queue/a b")), ("/queues/", (ID, "/queues/a%20b")):
             ch.publish("", queue := name_of(s.queue()), "x", {"message_id": ID.urn, "reply_to": "a b"})
             got = s.receiver(prefix + queue).get().properties
@@ -27,8 +44,7 @@ def at_3_13_the_address_of_the_receiver_chooses_the_form():
 
 @only("tokkimq")
 def at_4_2_a_dead_letter_tells_its_failed_deliveries():
-    with Configured("tokkimq.compatibility = 4.2") as broker:
-        s, ch = session_at(broker), connect(port=broker.port).channel()
+    with clients_at("4.2") as (s, ch):
         letters = s.receiver(target := s.queue())
         for strategy in "at-most-once", "at-least-once":
             rules = {"queue-type": "quorum", "delivery-limit": 2, "overflow": "reject-publish"}
@@ -40,6 +56,60 @@ def at_4_2_a_dead_letter_tells_its_failed_deliveries():
                 for outcome in outcomes.split():
                     s.settle(link.get(), outcome, **({"failed": True} if outcome == "modified" else {}))
                 eq(letters.get().header.delivery_count, count, outcomes)
+            for has_failed in False, True:
+                ch.publish("", strategy, "x")
+                s.settle(link.get(), "modified", failed=has_failed, undeliverable=True)
+                eq(letters.get().header.delivery_count or 0, int(has_failed))
+
+
+@only("tokkimq")
+def at_3_13_an_entry_has_its_key_as_the_subject():
+    with clients_at("3.13") as (s, ch):
+        ch.bind(stream := name_of(s.queue("stream")), "amq.topic", "a.b")
+        ch.publish("amq.topic", "a.b", "x", {"message_id": "m", "app_id": "shop"})
+        got = read_stream(s, f"/amq/queue/{stream}").properties
+        eq((got.id, got.subject, got.group), ("m", "a.b", "shop"))
+
+
+@only("tokkimq")
+def deaths_have_milliseconds():
+    def dies_twice():
+        ch.publish("", name_of(queue := s.queue(dead_letter_exchange="")), "x")
+        s.settle((link := s.receiver(queue)).get(), "rejected")
+        [first] = (got := link.get()).annotations["x-opt-deaths"]
+        until(lambda: time.time() * 1000 > first["first-time"] + 5, "a later millisecond")
+        s.settle(got, "rejected")
+        [second] = link.get().annotations["x-opt-deaths"]
+        eq((first["last-time"], second["first-time"]), (first["first-time"],) * 2)
+        return 0 < second["first-time"] % 1000 < second["last-time"] % 1000
+
+    def dies_into_a_stream():
+        stream = s.queue("stream")
+        s.sender(s.queue(message_ttl=0, dead_letter_exchange="", dead_letter_routing_key=name_of(stream))).put(b"x")
+        return read_stream(s, stream).annotations["x-opt-deaths"][0]["first-time"] % 1000 > 0
+
+    for level, shows_milliseconds in ("4.2", dies_twice), ("3.13", dies_into_a_stream):
+        with clients_at(level) as (s, ch):
+            until(shows_milliseconds, "a death that is not at a whole second")
+
+
+@only("tokkimq")
+def at_4_2_conversions_leave_nothing_out():
+    with clients_at("4.2") as (s, ch):
+        body = message(value="v") + message(footer={"x-f": 1})
+        s.sender(stream := s.queue("stream")).put(Raw(sent := message(application={"b": b"ab"}) + body))
+        assert read_stream(s, stream).payload.endswith(sent)
+        headers = {"x-death": [{"queue": "q"}], "x-reply-to-topic": "a.b"}
+        ch.publish("", name_of(stream), "x", {"headers": {"x-basic-type": "order"}})
+        ch.rpc("basic.qos", prefetch_count=2)
+        ch.consume(name_of(stream), arguments={"x-stream-offset": "first"})
+        first, second = ch.deliveries(2)
+        tag = decode_properties(first.raw_props, typed=True)["headers"]["b"].tag
+        eq((first.body, tag, second.props.get("type")), (body, "S", "order"))
+        ch.bind(name_of(queue := s.queue()), "amq.topic", "k")
+        ch.publish("amq.topic", "k", body, {"type": "amqp-1.0", "headers": headers})
+        got = s.receiver(queue).get().annotations
+        eq({name: got.get(name) for name in [*headers, "x-basic-type"]}, headers | {"x-basic-type": "amqp-1.0"})
 
 
 @only("tokkimq")

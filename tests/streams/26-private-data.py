@@ -91,5 +91,17 @@ def a_subscription_is_listed_once_with_its_own_properties():
     ch.refused(406, re.compile(".*reserved.*"), "basic.consume", queue=stream, arguments={"x-stream-group": "group"})
 
 
+@check
+def an_entry_without_a_routing_key_takes_its_first_further_key():
+    c, ch = server.client(), server.amqp()
+    sent = amqp10_codec.message(b"x", annotations={"x-cc": ["first", "second"]})
+    stream = c.declare(c.create())
+    c.send_entries([pack("I", len(sent)) + sent])
+    c.confirms(1)
+    ch.rpc("basic.qos", prefetch_count=1)
+    ch.consume(stream, arguments={"x-stream-offset": "first"})
+    eq(ch.delivery().routing_key, "first")
+
+
 with Server("stream.heartbeat = 0") as server:
     main()

@@ -18,7 +18,7 @@
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
 #include "broker/state/service.h"
-#include "core/amqp10/last_deaths.h"
+#include "core/amqp10/death_times.h"
 #include "core/image.h"
 #include "core/image_limits.h"
 #include "core/queue/classic/dead_hand_over.h"
@@ -354,17 +354,24 @@ void dead_letters_free(struct broker_shard *here)
 
 /* ---- publishing ---- */
 
-/* Only AMQP 1.0 tells the time of the last death, so only its messages pay for the hidden header. */
-static void readdress_amqp10(struct broker_shard *here, const struct publication *letter,
-                             struct message *copy, uint64_t time_s)
+/* Only x-opt-deaths has milliseconds. RabbitMQ 3.13 has it only in streams, so most letters of that level
+ * need not pay for the hidden header. */
+static bool keeps_times(struct broker_shard *here, const struct publication *letter)
+{
+    return (letter->props.origin.len > 0 || service_of(here)->letters->form.has_stream ||
+            !node_compatibility(here->node)->has_amqp10_plugin) &&
+           here->queues.events->allow_hidden_headers(&here->queues);
+}
+
+static void readdress_with_times(struct broker_shard *here, const struct publication *letter,
+                                 struct message *copy)
 {
     struct content_props props = letter->props;
-    size_t room = props.hidden.len + LAST_DEATHS_BYTES;
+    size_t room = props.hidden.len + DEATH_TIMES_BYTES;
     struct writer hidden = writer_of(mem_alloc(room), room);
 
-    if (last_deaths_write(&hidden, &props, time_s) &&
-        here->queues.events->allow_hidden_headers(&here->queues))
-        props.hidden = writer_text(&hidden);
+    death_times_write(&hidden, &props, stage_wall_ms(&here->stage, here->shard->now_ms));
+    props.hidden = writer_text(&hidden);
     image_readdress(here->shard, &here->queues.descriptors, copy, letter->exchange,
                     letter->routing_key, &props);
     mem_free(hidden.start);
@@ -378,8 +385,8 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     struct session *session = &letters->session;
     struct message copy = message_reference(here->shard, message);
 
-    if (letter->props.origin.len > 0)
-        readdress_amqp10(here, letter, &copy, letters->form.time_s);
+    if (!is_due && keeps_times(here, letter))
+        readdress_with_times(here, letter, &copy);
     else
         image_readdress(here->shard, &here->queues.descriptors, &copy, letter->exchange,
                         letter->routing_key, &letter->props);

@@ -158,6 +158,7 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
 
     here->route.count = 0;
     itinerary_fini(&form->itinerary);
+    form->has_stream = false;
     form->has_cycle = false;
     form->is_too_costly = false;
     /* A policy may have taken the exchange away since the message died. */
@@ -168,6 +169,8 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
     (void)drop_cycles(form, view, &here->route, NULL);
     if (UNLIKELY(here->route.memories != 0))
         drop_cycles_behind_memories(form, here, view, exchange, letter);
+    for (uint32_t i = 0; i < here->route.count; i++)
+        form->has_stream |= here->route.queues[i].type == QUEUE_STREAM;
 }
 
 /* ---- the same as the last one ---- */

@@ -20,6 +20,7 @@ struct letter_form {
     uint64_t turn;       /* `vhost` was found in this one: until its end it exists */
     struct vhost *vhost; /* or NULL */
     uint32_t target_count;
+    bool has_stream;         /* among the targets */
     bool has_cycle;          /* a target was left out, because the letter would go round for ever */
     bool omits_copies;       /* as in struct death */
     bool is_too_costly;      /* routing gave up, so it has no targets */

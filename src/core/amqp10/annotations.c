@@ -4,7 +4,8 @@
 
 #include "base/text.h"
 #include "core/amqp10/annotate.h"
-#include "core/amqp10/last_deaths.h"
+#include "core/amqp10/death_times.h"
+#include "core/amqp10/original.h"
 #include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
 #include "core/long_key.h"
@@ -62,15 +63,15 @@ static void put_routing_keys(struct writer *w, struct str keys)
 
 /* Returns the number of keys and values. */
 static uint32_t put_death_field(struct writer *w, struct str name, const struct table_value *field,
-                                uint64_t last_s)
+                                struct death_time time)
 {
     uint64_t ttl_ms;
 
     if (field->tag == 'T' && str_equals(name, STR("time"))) {
         amqp10_put_symbol(w, STR("first-time"));
-        amqp10_put_field(w, field);
+        amqp10_put_number(w, AMQP10_TIMESTAMP, time.first_ms);
         amqp10_put_symbol(w, STR("last-time"));
-        amqp10_put_number(w, AMQP10_TIMESTAMP, MAX(field->timestamp, last_s) * 1000);
+        amqp10_put_number(w, AMQP10_TIMESTAMP, MAX(time.first_ms, time.last_ms));
         return 4;
     }
     if (field->tag == 'S' && str_equals(name, STR("original-expiration")) &&
@@ -91,7 +92,7 @@ static uint32_t put_death_field(struct writer *w, struct str name, const struct 
     return 2;
 }
 
-static void put_death(struct writer *w, struct str death, uint64_t last_s)
+static void put_death(struct writer *w, struct str death, struct death_time time)
 {
     size_t mark = amqp10_begin_item(w);
     struct table_value field;
@@ -101,20 +102,22 @@ static void put_death(struct writer *w, struct str death, uint64_t last_s)
 
     table_iter_init(&iter, death);
     while (table_next(&iter, &name, &field))
-        count += put_death_field(w, name, &field, last_s);
+        count += put_death_field(w, name, &field, time);
     amqp10_end_item(w, mark, count);
 }
 
-static void put_deaths(struct writer *w, struct str deaths, struct str hidden)
+static void put_deaths(struct writer *w, struct str deaths, const struct content_props *props)
 {
     size_t mark = amqp10_begin_array(w, AMQP10_MAP);
+    struct death_times times;
     struct table_value death;
     struct table_iter iter;
     uint32_t count = 0;
 
+    death_times_read(props, &times);
     table_iter_init(&iter, deaths);
     for (; array_next(&iter, &death) && death.tag == 'F'; count++)
-        put_death(w, death.bytes, last_deaths_find(hidden, death.bytes));
+        put_death(w, death.bytes, death_times_find(&times, death.bytes));
     amqp10_end(w, mark, count);
 }
 
@@ -172,12 +175,22 @@ static bool stands_for_type(const struct content_props *props, struct str name)
     return !(props->flags & CONTENT_HAS_TYPE) && str_equals(name, ANNOTATION_TYPE);
 }
 
-/* The response topic has no address if the message came through the default exchange. */
+/* The response topic has no address if the message came through the default exchange. A header that a publisher
+ * has set itself stays an annotation, too. */
 static bool is_in_properties(const struct amqp10_outgoing *outgoing,
                              const struct content_props *props, struct str name,
                              const struct table_value *field)
 {
-    return outgoing->draft.exchange.len > 0 && header_becomes_property(props, name, field);
+    return outgoing->draft.exchange.len > 0 && header_becomes_property(props, name, field) &&
+           is_mqtt_request(props);
+}
+
+/* A stream stores the offset that such a receiver has published again with its type. */
+static bool has_unsigned_offset(enum amqp10_purpose purpose, struct str origin, struct str name)
+{
+    return is_for_address_v1(purpose) ||
+           (purpose == AMQP10_TO_STORE && origin.len > 0 &&
+            amqp10_original_annotation(origin, name).type == AMQP10_ULONG);
 }
 
 static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outgoing,
@@ -198,9 +211,14 @@ static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outg
             continue;
         if (field.tag == 'A' && str_equals(name, STR("x-death"))) {
             amqp10_put_symbol(w, ANNOTATION_DEATHS);
-            put_deaths(w, field.bytes, props->hidden);
-        } else if (outgoing->purpose == AMQP10_TO_DELIVER_V1 && field.tag == 'l' &&
-                   str_equals(name, STR("x-stream-offset"))) {
+            put_deaths(w, field.bytes, props);
+            if (!has_original && !outgoing->is_dead_letter) { /* The publisher has set it. */
+                amqp10_put_symbol(w, name);
+                amqp10_put_field(w, &field);
+                count += 2;
+            }
+        } else if (field.tag == 'l' && str_equals(name, STR("x-stream-offset")) &&
+                   has_unsigned_offset(outgoing->purpose, props->origin, name)) {
             amqp10_put_symbol(w, name);
             amqp10_put_number(w, AMQP10_ULONG, (uint64_t)field.integer);
         } else {
@@ -212,6 +230,13 @@ static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outg
     return count;
 }
 
+/* A list in x-death stays, because its header becomes x-opt-deaths. */
+static bool is_written_anew(struct str name, const struct amqp10_value *value)
+{
+    return changes_on_the_way(name) &&
+           !(value->type == AMQP10_LIST && str_equals(name, STR("x-death")));
+}
+
 static uint32_t put_original(struct writer *w, struct str annotations, bool has_time)
 {
     struct amqp10_value map = amqp10_decode(annotations);
@@ -221,7 +246,7 @@ static uint32_t put_original(struct writer *w, struct str annotations, bool has_
     uint32_t count = 0;
 
     while (amqp10_next_pair(&items, &key, &value)) {
-        if (is_broker_annotation(amqp10_text(&key)) || changes_on_the_way(amqp10_text(&key)) ||
+        if (is_broker_annotation(amqp10_text(&key)) || is_written_anew(amqp10_text(&key), &value) ||
             amqp10_is_private_annotation(amqp10_text(&key), amqp10_is_text(&value)) ||
             (has_time && str_equals(amqp10_text(&key), ANNOTATION_RECEIVED_TIME)))
             continue;
@@ -243,6 +268,29 @@ static bool is_header_exact(struct str name, const struct table_value *field)
     return !strchr("AFDT", field->tag);
 }
 
+static bool has_binary_value(struct str section)
+{
+    struct amqp10_value value = amqp10_decode(section);
+    struct amqp10_items items = amqp10_items_of(&value);
+    struct amqp10_value key;
+
+    while (amqp10_next_pair(&items, &key, &value))
+        if (value.type == AMQP10_BINARY)
+            return true;
+    return false;
+}
+
+/* A publisher's binary has become a long string, but a stored one is read as a byte array. */
+static bool has_original_binary(struct str origin_bytes)
+{
+    struct origin origin = origin_read(origin_bytes);
+    struct amqp10_sections sections;
+
+    amqp10_sections_parse_head(origin.before_body, &sections);
+    return has_binary_value(origin.annotations) ||
+           has_binary_value(sections.application_properties);
+}
+
 /* Do the sections surely give the same properties back? */
 static bool is_exact(const struct content_props *props)
 {
@@ -255,7 +303,7 @@ static bool is_exact(const struct content_props *props)
     uint64_t ttl_ms;
 
     if ((props->flags & CONTENT_HAS_CLUSTER_ID) || props->timestamp > SECONDS_MAX ||
-        has_binary_correlation(props))
+        is_mqtt_request(props))
         return false;
     if ((props->flags & CONTENT_HAS_DELIVERY_MODE) && props->delivery_mode != CONTENT_TRANSIENT &&
         !content_is_persistent(props))
@@ -272,7 +320,8 @@ static bool is_exact(const struct content_props *props)
         if (!is_header_exact(name, &field) ||
             (props->origin.len == 0 && header_becomes_property(props, name, &field)))
             return false;
-    return !iter.has_skipped;
+    return !iter.has_skipped && (props->origin.len == 0 || props->headers.len == 0 ||
+                                 !has_original_binary(props->origin));
 }
 
 static uint32_t put_text(struct writer *w, struct str name, struct str text)

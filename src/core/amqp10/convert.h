@@ -8,14 +8,16 @@
 
 /* The property `type` of a message whose body is sections. */
 #define AMQP10_TYPE_ENCODED STR("amqp-1.0")
+#define ANNOTATION_TYPE STR("x-basic-type")
 /* Headers for what AMQP 1.0 and MQTT can say, and the properties of 0-9-1 cannot. */
 #define HEADER_CORRELATION_ID STR("x-correlation-id") /* binary, or long */
 #define HEADER_RECEIVED_TIME STR("timestamp_in_ms")   /* these three come from interceptors */
 #define HEADER_ROUTED_BY STR("x-routed-by")
 #define HEADER_SENT_TIME STR("x-opt-rabbitmq-sent-time")
 #define HEADER_REPLY_TOPIC STR("x-reply-to-topic") /* a routing key */
-/* This hidden header says that the correlation-id is MQTT's correlation data, which is binary even if it looks like text. */
-#define HIDDEN_BINARY_CORRELATION STR("binary-correlation")
+/* This hidden header marks a message of MQTT that has a response topic or correlation data. That data is binary even if
+ * it looks like text. */
+#define HIDDEN_MQTT_REQUEST STR("binary-correlation")
 
 /* ---- from a message to sections ---- */
 
@@ -27,6 +29,7 @@ enum amqp10_purpose {
     /* The same for a receiver with an address of version 1, whose program was written for that plugin: ids are strings, a
      * stream's offset is unsigned, and reply-to is an address of version 1. */
     AMQP10_TO_DELIVER_V1,
+    AMQP10_TO_DELIVER_V1_ENTRY, /* the same from a stream: each entry without a subject gets one */
     AMQP10_TO_STORE, /* for a stream: amqp10_message_from_stored gives all properties back */
 };
 

@@ -11,7 +11,6 @@
 #define ANNOTATION_ROUTING_KEY STR("x-routing-key")
 #define ANNOTATION_RECEIVED_TIME STR("x-opt-rabbitmq-received-time")
 #define ANNOTATION_DEATHS STR("x-opt-deaths")
-#define ANNOTATION_TYPE STR("x-basic-type")
 /* Only in streams: the 0-9-1 properties as a binary, when the sections cannot say all of them. */
 #define ANNOTATION_EXACT STR("x-opt-basic-properties")
 
@@ -59,7 +58,7 @@ static inline bool is_annotation_header(struct str name)
     return str_starts_with(name, STR("x-")) || str_equals(name, STR("CC"));
 }
 
-/* Does this header hold what MQTT's correlation data or response topic says? Then it becomes a property, and no annotation.
+/* Does this header hold what MQTT's correlation data or response topic says? Then it becomes a property.
  * A short text in x-correlation-id is an application's own header. */
 static inline bool header_becomes_property(const struct content_props *props, struct str name,
                                            const struct table_value *field)
@@ -74,11 +73,16 @@ static inline bool header_becomes_property(const struct content_props *props, st
             memchr(field->bytes.data, 0, field->bytes.len));
 }
 
-static inline bool has_binary_correlation(const struct content_props *props)
+static inline bool is_mqtt_request(const struct content_props *props)
 {
     struct table_value ignored;
 
-    return props->hidden.len > 0 && table_find(props->hidden, HIDDEN_BINARY_CORRELATION, &ignored);
+    return props->hidden.len > 0 && table_find(props->hidden, HIDDEN_MQTT_REQUEST, &ignored);
+}
+
+static inline bool is_for_address_v1(enum amqp10_purpose purpose)
+{
+    return purpose == AMQP10_TO_DELIVER_V1 || purpose == AMQP10_TO_DELIVER_V1_ENTRY;
 }
 
 /* Walks headers, and skips those whose name came before: MQTT may repeat a user property, but a map

@@ -7,9 +7,9 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "core/amqp10/data_sections.h"
+#include "core/amqp10/original.h"
 #include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
-#include "core/amqp10/reply_to.h"
 #include "core/mqtt_names.h"
 
 #include <inttypes.h>
@@ -29,6 +29,8 @@ struct conversion {
     struct content_props props;
     struct writer headers;
     bool has_received_time; /* from an annotation; a property of the same name is left out */
+    bool has_deaths;        /* the header x-death is written */
+    bool has_stored_key;
     char expiration[AMQP10_URN_BYTES];
     char message_id[AMQP10_URN_BYTES];
     char correlation_id[AMQP10_URN_BYTES];
@@ -42,6 +44,13 @@ static bool is_replaced(const struct conversion *c, struct str name)
     struct table_value ignored;
 
     return table_find(c->incoming.more_headers, name, &ignored);
+}
+
+static bool has_header(const struct conversion *c, struct str name)
+{
+    struct table_value ignored;
+
+    return !c->headers.failed && table_find(writer_text(&c->headers), name, &ignored);
 }
 
 static void add_header(struct conversion *c, struct str name, const struct amqp10_value *value)
@@ -82,6 +91,34 @@ static void read_stored_annotation(struct conversion *c, struct str name, struct
         c->incoming.exchange = bytes;
     else if (bytes.len <= UINT8_MAX)
         c->incoming.routing_key = bytes;
+    c->has_stored_key |= str_equals(name, ANNOTATION_ROUTING_KEY);
+}
+
+/* As in RabbitMQ, an entry without a routing key takes the first of its further keys. */
+static void read_further_keys(struct conversion *c, const struct amqp10_value *keys)
+{
+    struct amqp10_value first;
+
+    add_header(c, STR("CC"), keys);
+    amqp10_fields(keys, &first, 1);
+    if (c->is_stored && !c->has_stored_key && keys->type == AMQP10_LIST)
+        (void)set_text(&c->incoming.routing_key, &first, 0);
+}
+
+/* Both x-opt-deaths and x-death become the header x-death. The former counts, because the broker updates it. */
+static void read_deaths(struct conversion *c, const struct amqp10_value *first_found)
+{
+    struct amqp10_value annotations = amqp10_decode(c->sections->annotations);
+    struct amqp10_value deaths;
+
+    if (c->has_deaths)
+        return;
+    c->has_deaths = true;
+    deaths = amqp10_find(&annotations, ANNOTATION_DEATHS);
+    if (deaths.type >= AMQP10_LIST)
+        amqp10_deaths_to_header(&c->headers, &deaths);
+    else
+        add_header(c, STR("x-death"), first_found);
 }
 
 static void read_annotation(struct conversion *c, struct str name, struct amqp10_value *value)
@@ -100,10 +137,12 @@ static void read_annotation(struct conversion *c, struct str name, struct amqp10
     }
     if (str_equals(name, ANNOTATION_TYPE))
         c->props.flags |= (uint16_t)set_text(&c->props.type, value, CONTENT_HAS_TYPE);
-    else if (str_equals(name, ANNOTATION_DEATHS) && value->type >= AMQP10_LIST)
-        amqp10_deaths_to_header(&c->headers, value);
+    else if (value->type >= AMQP10_LIST && str_has_word(STR("x-death x-opt-deaths"), name))
+        read_deaths(c, value);
+    else if (str_equals(name, STR("x-cc")))
+        read_further_keys(c, value);
     else if (str_starts_with(name, STR("x-")))
-        add_header(c, str_equals(name, STR("x-cc")) ? STR("CC") : name, value);
+        add_header(c, name, value);
 }
 
 static void read_annotations(struct conversion *c)
@@ -178,7 +217,7 @@ static struct str read_id(struct conversion *c, const struct amqp10_value *id, s
         return number_text(id->number, text);
     if (amqp10_is_short_text(id))
         return id->bytes;
-    if (id->type != AMQP10_NULL)
+    if (id->type != AMQP10_NULL && !has_header(c, header))
         add_header(c, header, id);
     return (struct str){0};
 }
@@ -201,14 +240,19 @@ static unsigned set_reply_to(struct conversion *c, const struct amqp10_value *ad
     return set_text(&c->props.reply_to, address, CONTENT_HAS_REPLY_TO);
 }
 
-struct str amqp10_original_reply_to(struct str origin)
+struct amqp10_value amqp10_original_property(struct str origin, enum amqp10_property field)
 {
     struct amqp10_sections sections;
-    struct amqp10_value address;
 
     amqp10_sections_parse_head(origin_read(origin).before_body, &sections);
-    address = amqp10_property(&sections, AMQP10_REPLY_TO);
-    return amqp10_text(&address);
+    return amqp10_property(&sections, field);
+}
+
+struct amqp10_value amqp10_original_annotation(struct str origin, struct str name)
+{
+    struct amqp10_value annotations = amqp10_decode(origin_read(origin).annotations);
+
+    return amqp10_find(&annotations, name);
 }
 
 /* Whatever a consumer could read as a user-id must become one, so that it is checked. */
@@ -245,9 +289,25 @@ static void read_properties(struct conversion *c)
     props->flags = (uint16_t)flags;
 }
 
-/* Take the properties of ANNOTATION_EXACT in place of all that was read so far. */
+/* A response topic of MQTT is stored as an address, without an annotation. As in RabbitMQ, readers get that address. */
+static void add_response_address(struct conversion *c)
+{
+    struct amqp10_value address;
+    struct str key;
+
+    if ((c->props.flags & CONTENT_HAS_REPLY_TO) || has_header(c, HEADER_REPLY_TOPIC) ||
+        !table_find_longstr(c->props.headers, HEADER_REPLY_TOPIC, &key))
+        return;
+    address = amqp10_property(c->sections, AMQP10_REPLY_TO);
+    c->props.flags |= (uint16_t)set_reply_to(c, &address);
+}
+
+/* Take the properties of ANNOTATION_EXACT in place of the annotations that were read so far. What RabbitMQ would make
+ * of the sections is added: a type, a reply address, and a header for a binary correlation id. */
 static bool read_exact(struct conversion *c)
 {
+    struct amqp10_value id = amqp10_property(c->sections, AMQP10_CORRELATION_ID);
+    bool adds_id = id.type == AMQP10_BINARY && !has_header(c, HEADER_CORRELATION_ID);
     struct content_props props;
     struct table_value field;
     struct table_iter iter;
@@ -255,13 +315,20 @@ static bool read_exact(struct conversion *c)
 
     if (content_props_parse(c->exact, &props) != 0 || content_has_private_parts(&props))
         return false;
+    if (!(props.flags & CONTENT_HAS_TYPE)) {
+        props.flags |= c->props.flags & CONTENT_HAS_TYPE;
+        props.type = c->props.type;
+    }
     c->props = props;
-    if (c->sections->is_joined && str_equals(props.type, AMQP10_TYPE_ENCODED))
-        c->props.flags &= (uint16_t)~CONTENT_HAS_TYPE;
+    add_response_address(c);
     c->headers.pos = c->headers.start;
+    adds_id &= str_is_utf8(props.correlation_id); /* Other bytes have come over AMQP 0-9-1. */
+    if (adds_id)
+        add_header(c, HEADER_CORRELATION_ID, &id);
     table_iter_init(&iter, props.headers);
     while (table_next(&iter, &name, &field))
-        if (!is_replaced(c, name) && (field.tag == 'S' || !mqtt_names_private_header(name)))
+        if (!is_replaced(c, name) && (field.tag == 'S' || !mqtt_names_private_header(name)) &&
+            !(adds_id && str_equals(name, HEADER_CORRELATION_ID)))
             table_put(&c->headers, name, &field);
     return true;
 }
@@ -316,6 +383,8 @@ static void convert(struct writer *w, struct conversion *c)
 
     c->headers = writer_of(out.end, half);
     read_sections(c);
+    if (UNLIKELY(sections->is_joined) && str_equals(c->props.type, AMQP10_TYPE_ENCODED))
+        c->props.flags &= (uint16_t)~CONTENT_HAS_TYPE;
     writer_str(&c->headers, c->incoming.more_headers);
     c->props.headers = writer_text(&c->headers);
     if (c->props.headers.len > 0)
@@ -339,6 +408,8 @@ static void conversion_init(struct conversion *c, const struct amqp10_sections *
     c->is_stored = is_stored;
     c->has_annotations = sections->is_joined;
     c->has_received_time = false;
+    c->has_deaths = false;
+    c->has_stored_key = false;
     c->exact = (struct str){0};
     c->props = (struct content_props){0};
 }
@@ -381,7 +452,7 @@ static int make_message(struct shard *shard, struct pool *descriptors, struct co
     return w.failed ? ERR_TOO_BIG : 0;
 }
 
-/* The body is not one data section, but it may be several. */
+/* The body is not one data section, but it may be several. Any other body includes the footer, as in RabbitMQ 4. */
 static int make_of_encoded(struct shard *shard, struct pool *descriptors,
                            const struct conversion *given, struct message *out)
 {
@@ -390,6 +461,10 @@ static int make_of_encoded(struct shard *shard, struct pool *descriptors,
     struct conversion c;
     int rc;
 
+    if (!joined) {
+        sections.body.len += sections.footer.len;
+        sections.footer.len = 0;
+    }
     conversion_init(&c, &sections, &given->incoming, given->is_stored);
     if (joined)
         c.incoming.block = NULL;

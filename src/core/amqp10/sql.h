@@ -6,7 +6,7 @@
 #include "core/amqp10/sections.h"
 
 /* RabbitMQ's limits. They also bound the parser's recursion and the work for one message. */
-#define SQL_TEXT_MAX 4096U
+#define SQL_TEXT_MAX 4096U /* characters */
 #define SQL_TOKENS_MAX 200U
 
 /* Owner: who compiled it. Immutable. Freed by: mem_free. */

@@ -19,7 +19,7 @@ enum sql_kind {
     SQL_KEEP_SIGN,
     SQL_NEGATE,
     SQL_IS,   /* NULL */
-    SQL_LIKE, /* value.bytes: the pattern; value.count: its escape byte, or 0 */
+    SQL_LIKE, /* value.bytes: the pattern; value.count: the bytes of its escape, lowest first, or 0 */
     /* These replace the top two. */
     SQL_OR,
     SQL_AND,

@@ -3,6 +3,7 @@
 #include "core/amqp10/sql_internal.h"
 
 #include "base/text.h"
+#include "core/amqp10/sql_wide.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -85,7 +86,7 @@ static struct amqp10_value read_binary(struct sql_lexer *lexer)
 static struct amqp10_value read_number(struct sql_lexer *lexer)
 {
     struct amqp10_value value = {.type = AMQP10_ULONG};
-    char text[64];
+    char text[SQL_TEXT_MAX + 1];
     char *end;
     double real;
 
@@ -95,6 +96,8 @@ static struct amqp10_value read_number(struct sql_lexer *lexer)
     real = strtod(text, &end);
     if (text_to_number(take(lexer, (size_t)(end - text)), UINT64_MAX, &value.number))
         return value;
+    if (text + strspn(text, "0123456789") == end)
+        return sql_wide_parse(text, &lexer->texts);
     if (!isfinite(real))
         sql_fail(lexer, "a number is too large");
     return (struct amqp10_value){.type = AMQP10_DOUBLE, .real = real};

@@ -99,19 +99,37 @@ static void parse_in(struct parser *p)
     emit(p, step);
 }
 
+/* A byte that is not UTF-8 counts as one character. */
+static size_t count_characters(struct str text)
+{
+    size_t count = 0;
+
+    for (size_t at = 0; at < text.len; count++)
+        at += MAX(str_utf8_first(str_of(text.data + at, text.len - at)), (size_t)1);
+    return count;
+}
+
+static uint32_t parse_escape(struct parser *p)
+{
+    struct amqp10_value value = advance(p).value;
+    struct str escape = amqp10_text(&value);
+    uint32_t bytes = 0;
+
+    if (count_characters(escape) != 1)
+        sql_fail(&p->lexer, "ESCAPE needs one character");
+    for (size_t i = escape.len; i > 0; i--)
+        bytes = bytes << 8 | (uint8_t)escape.data[i - 1];
+    return bytes;
+}
+
 static void parse_like(struct parser *p)
 {
     struct sql_token step = {SQL_LIKE, advance(p).value};
 
     if (step.value.type != AMQP10_STRING)
         sql_fail(&p->lexer, "LIKE needs a string");
-    if (skip(p, SQL_ESCAPE)) {
-        struct amqp10_value escape = advance(p).value;
-        if (amqp10_text(&escape).len == 1)
-            step.value.count = (uint8_t)escape.bytes.data[0];
-        else
-            sql_fail(&p->lexer, "ESCAPE needs one ASCII character");
-    }
+    if (skip(p, SQL_ESCAPE))
+        step.value.count = parse_escape(p);
     emit(p, step);
 }
 
@@ -161,8 +179,8 @@ struct sql_program *sql_compile(struct str text, const char **error)
 {
     struct parser p = {.lexer.rest = text};
 
-    if (text.len > SQL_TEXT_MAX) {
-        *error = "it is longer than 4096 bytes";
+    if (count_characters(text) > SQL_TEXT_MAX) {
+        *error = "it is longer than 4096 characters";
         return NULL;
     }
     /* Each step stands for a token of its own, so there is room for all. */

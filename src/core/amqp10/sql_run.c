@@ -3,6 +3,7 @@
 #include "core/amqp10/sql_internal.h"
 
 #include "core/amqp10/key_set.h"
+#include "core/amqp10/sql_wide.h"
 #include "core/table.h"
 
 #include <math.h>
@@ -12,6 +13,14 @@
 /* Checking that the text is UTF-8 counts, too. */
 #define UTF8_BYTES_PER_STEP 8U
 #define DEFAULT_PRIORITY 4
+/* A calculation with wide integers allocates memory, so it counts as many steps. */
+#define WIDE_STEPS 64U
+
+/* Owner: one run of a program. */
+struct wide_work {
+    struct arena results;
+    uint64_t steps;
+};
 
 static const struct amqp10_value unknown;
 
@@ -36,11 +45,11 @@ static bool is(const struct amqp10_value *value, bool wanted)
     return value->type == AMQP10_BOOLEAN && value->number == wanted;
 }
 
-/* Numbers become longs or doubles; all that is compared by its bytes becomes a string. */
+/* Numbers become longs, wide integers or doubles; all that is compared by its bytes becomes a string. */
 static struct amqp10_value simplify(struct amqp10_value value)
 {
-    if (value.type == AMQP10_ULONG && value.integer < 0)
-        return real((double)value.number);
+    if (value.type == AMQP10_ULONG && (value.integer < 0 || value.bytes.len > 0))
+        return value;
     if (amqp10_is_integer(&value) || value.type == AMQP10_TIMESTAMP || value.type == AMQP10_CHAR)
         return integer(value.integer);
     if (value.type == AMQP10_FLOAT || value.type == AMQP10_DOUBLE)
@@ -50,12 +59,19 @@ static struct amqp10_value simplify(struct amqp10_value value)
     return value;
 }
 
-/* NaN: it is no number. */
-static double as_real(const struct amqp10_value *value)
+static bool is_integer(const struct amqp10_value *value)
+{
+    return value->type == AMQP10_LONG || value->type == AMQP10_ULONG;
+}
+
+/* NaN: it is no number. A long double holds every integer of 64 bits exactly. */
+static long double as_real(const struct amqp10_value *value)
 {
     if (value->type == AMQP10_LONG)
-        return (double)value->integer;
-    return value->type == AMQP10_DOUBLE ? value->real : (double)NAN;
+        return (long double)value->integer;
+    if (value->type == AMQP10_ULONG)
+        return sql_wide_to_real(value);
+    return value->type == AMQP10_DOUBLE ? (long double)value->real : (long double)NAN;
 }
 
 /* ---- operators ---- */
@@ -66,6 +82,8 @@ static bool find_order(const struct amqp10_value *a, const struct amqp10_value *
         *order = str_compare(a->bytes, b->bytes);
     else if (a->type == b->type && a->type == AMQP10_LONG)
         *order = (a->integer > b->integer) - (a->integer < b->integer);
+    else if (is_integer(a) && is_integer(b))
+        *order = sql_wide_compare(a, b);
     else if (!isunordered(as_real(a), as_real(b)))
         *order = (as_real(a) > as_real(b)) - (as_real(a) < as_real(b));
     else
@@ -107,42 +125,59 @@ static struct amqp10_value compare(enum sql_kind how, const struct amqp10_value 
     return truth((order < 0) == (how == SQL_LESS || how == SQL_LESS_EQUAL));
 }
 
-/* Integers that overflow go on as doubles. */
-static struct amqp10_value calculate(enum sql_kind how, const struct amqp10_value *a,
-                                     const struct amqp10_value *b)
+/* Returns false if the result does not fit a long. */
+static bool calculate_long(enum sql_kind how, int64_t a, int64_t b, int64_t *out)
 {
-    bool are_integers = a->type == AMQP10_LONG && b->type == AMQP10_LONG;
-    int64_t n;
-
     switch (how) {
     case SQL_PLUS:
-        return are_integers && !__builtin_add_overflow(a->integer, b->integer, &n)
-                   ? integer(n)
-                   : real(as_real(a) + as_real(b));
+        return !__builtin_add_overflow(a, b, out);
     case SQL_MINUS:
-        return are_integers && !__builtin_sub_overflow(a->integer, b->integer, &n)
-                   ? integer(n)
-                   : real(as_real(a) - as_real(b));
+        return !__builtin_sub_overflow(a, b, out);
     case SQL_TIMES:
-        return are_integers && !__builtin_mul_overflow(a->integer, b->integer, &n)
-                   ? integer(n)
-                   : real(as_real(a) * as_real(b));
-    case SQL_DIVIDE:
-        return as_real(b) != 0 ? real(as_real(a) / as_real(b)) : unknown;
+        return !__builtin_mul_overflow(a, b, out);
     default:
-        if (!are_integers || b->integer == 0)
-            return unknown;
-        return integer(b->integer == -1 ? 0 : a->integer % b->integer);
+        *out = b == -1 ? 0 : a % b;
+        return true;
     }
 }
 
+static struct amqp10_value calculate_real(enum sql_kind how, double a, double b)
+{
+    switch (how) {
+    case SQL_PLUS:
+        return real(a + b);
+    case SQL_MINUS:
+        return real(a - b);
+    case SQL_TIMES:
+        return real(a * b);
+    default:
+        return how == SQL_DIVIDE && b != 0 ? real(a / b) : unknown;
+    }
+}
+
+static struct amqp10_value calculate(enum sql_kind how, const struct amqp10_value *a,
+                                     const struct amqp10_value *b, struct wide_work *wide)
+{
+    int64_t n;
+
+    if (how == SQL_DIVIDE || !is_integer(a) || !is_integer(b))
+        return calculate_real(how, (double)as_real(a), (double)as_real(b));
+    if (how == SQL_MODULO && b->type == AMQP10_LONG && b->integer == 0)
+        return unknown;
+    if (a->type == AMQP10_LONG && b->type == AMQP10_LONG &&
+        calculate_long(how, a->integer, b->integer, &n))
+        return integer(n);
+    wide->steps += WIDE_STEPS + a->bytes.len + b->bytes.len;
+    return sql_wide_calculate(how, a, b, &wide->results);
+}
+
 static struct amqp10_value combine(enum sql_kind how, const struct amqp10_value *a,
-                                   const struct amqp10_value *b)
+                                   const struct amqp10_value *b, struct wide_work *wide)
 {
     bool decisive = how == SQL_OR;
 
     if (how >= SQL_PLUS)
-        return calculate(how, a, b);
+        return calculate(how, a, b, wide);
     if (how >= SQL_EQUAL)
         return compare(how, a, b);
     if (is(a, decisive) || is(b, decisive))
@@ -168,6 +203,20 @@ static void skip_character(struct cursor *text)
     while (cursor_left(text) > 0 && (*text->pos & 0xC0) == 0x80);
 }
 
+/* The first byte of `escape` has been read. Skips its other bytes, if they and a further character follow. */
+static bool skip_escape(struct cursor *pattern, uint32_t escape)
+{
+    struct cursor rest = *pattern;
+
+    for (escape >>= 8; escape != 0; escape >>= 8)
+        if (cursor_u8(&rest) != (uint8_t)escape)
+            return false;
+    if (cursor_left(&rest) == 0)
+        return false;
+    *pattern = rest;
+    return true;
+}
+
 /* After a mismatch only the last % needs to take one more character. */
 static struct amqp10_value like(struct str value, const struct amqp10_value *how,
                                 uint32_t *steps_left)
@@ -179,7 +228,8 @@ static struct amqp10_value like(struct str value, const struct amqp10_value *how
 
     for (; *steps_left > 0; --*steps_left) {
         uint8_t wanted = cursor_u8(&pattern);
-        bool is_escaped = wanted != 0 && wanted == how->count && cursor_left(&pattern) > 0;
+        bool is_escaped =
+            wanted != 0 && wanted == (uint8_t)how->count && skip_escape(&pattern, how->count);
         if (pattern.failed && cursor_left(&text) == 0)
             return truth(true);
         if (!is_escaped && wanted == '%') {
@@ -227,7 +277,7 @@ static struct amqp10_value load(const struct sql_token *step, const struct amqp1
 }
 
 static struct amqp10_value apply(const struct sql_token *step, const struct amqp10_value *value,
-                                 uint32_t *like_steps)
+                                 uint32_t *like_steps, struct wide_work *wide)
 {
     const struct amqp10_value zero = integer(0);
 
@@ -235,9 +285,9 @@ static struct amqp10_value apply(const struct sql_token *step, const struct amqp
     case SQL_NOT:
         return value->type == AMQP10_BOOLEAN ? truth(!value->number) : unknown;
     case SQL_KEEP_SIGN:
-        return calculate(SQL_PLUS, &zero, value);
+        return calculate(SQL_PLUS, &zero, value, wide);
     case SQL_NEGATE:
-        return calculate(SQL_MINUS, &zero, value);
+        return calculate(SQL_MINUS, &zero, value, wide);
     case SQL_IS:
         return truth(value->type == AMQP10_NULL);
     default:
@@ -263,6 +313,7 @@ static bool run(const struct sql_program *program, const struct key_set *set,
     struct amqp10_value stack[SQL_TOKENS_MAX + 1];
     struct amqp10_value *top = stack;
     uint32_t like_steps = LIKE_STEPS_MAX;
+    struct wide_work wide = {0};
 
     *top = unknown;
     for (const struct sql_token *step = program->steps; step < program->steps + program->count;
@@ -272,16 +323,17 @@ static bool run(const struct sql_program *program, const struct key_set *set,
         } else if (step->kind <= SQL_UTC) {
             *++top = simplify(load(step, message, now_ms));
         } else if (step->kind <= SQL_LIKE) {
-            *top = apply(step, top, &like_steps);
+            *top = apply(step, top, &like_steps, &wide);
         } else if (step->kind == SQL_IN) {
             top -= step->value.count;
             *top = is_in(top, step->value.count);
         } else {
             top--;
-            *top = combine(step->kind, top, top + 1);
+            *top = combine(step->kind, top, top + 1, &wide);
         }
     }
-    *steps += program->count + (LIKE_STEPS_MAX - like_steps);
+    *steps += program->count + (LIKE_STEPS_MAX - like_steps) + wide.steps;
+    arena_fini(&wide.results);
     return is(top, true);
 }
 

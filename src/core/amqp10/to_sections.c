@@ -11,9 +11,9 @@
 
 /* Descriptors, sizes, null fields and the keys of the broker's annotations. */
 #define HEAD_FIXED_MAX 256U
-/* Three times for a percent-encoded name or the times of a death, once more each for an annotation and
- * for ANNOTATION_EXACT. */
-#define HEAD_GROWTH 5U
+/* Three times for a percent-encoded name or the times of a death, once more each for an annotation,
+ * for a publisher's x-death and for ANNOTATION_EXACT. */
+#define HEAD_GROWTH 6U
 
 /* A list that ends with its last field that is set. */
 struct field_list {
@@ -98,9 +98,9 @@ static void put_id(struct writer *w, struct str id, enum amqp10_purpose purpose,
 {
     uint8_t uuid[AMQP10_UUID_BYTES];
 
-    if (purpose != AMQP10_TO_DELIVER_V1 && amqp10_uuid_from_urn(id, uuid))
+    if (!is_for_address_v1(purpose) && amqp10_uuid_from_urn(id, uuid))
         amqp10_put_uuid(w, uuid);
-    else if (purpose != AMQP10_TO_DELIVER_V1 && is_binary)
+    else if (!is_for_address_v1(purpose) && is_binary)
         amqp10_put_binary(w, id);
     else
         amqp10_put_text(w, id);
@@ -115,7 +115,7 @@ static bool has_address_v1(struct str queue)
 
 static void put_queue_address(struct writer *w, struct str queue, enum amqp10_purpose purpose)
 {
-    if (purpose == AMQP10_TO_DELIVER_V1 && has_address_v1(queue)) {
+    if (is_for_address_v1(purpose) && has_address_v1(queue)) {
         amqp10_put_length(w, AMQP10_STRING, QUEUE_ADDRESS_V1.len + queue.len);
         writer_str(w, QUEUE_ADDRESS_V1);
         writer_str(w, queue);
@@ -145,6 +145,14 @@ static void put_reply_topic(struct field_list *list, struct str exchange, struct
     percent_encode(list->w, key);
 }
 
+static bool takes_key_as_subject(const struct amqp10_outgoing *outgoing)
+{
+    if (outgoing->purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN ||
+        outgoing->purpose == AMQP10_TO_DELIVER_V1)
+        return outgoing->draft.exchange.len > 0;
+    return outgoing->purpose == AMQP10_TO_DELIVER_V1_ENTRY;
+}
+
 static void write_properties(struct writer *w, const struct amqp10_outgoing *outgoing,
                              const struct content_props *props, const struct header_facts *facts)
 {
@@ -157,8 +165,7 @@ static void write_properties(struct writer *w, const struct amqp10_outgoing *out
         put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id, purpose, false);
     if (props->flags & CONTENT_HAS_USER_ID)
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
-    if ((purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN || purpose == AMQP10_TO_DELIVER_V1) &&
-        exchange.len > 0 && str_is_utf8(outgoing->draft.routing_key))
+    if (takes_key_as_subject(outgoing) && str_is_utf8(outgoing->draft.routing_key))
         amqp10_put_string(at_field(&list, AMQP10_SUBJECT), outgoing->draft.routing_key);
     if (props->flags & CONTENT_HAS_REPLY_TO)
         put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to, purpose);
@@ -166,7 +173,7 @@ static void write_properties(struct writer *w, const struct amqp10_outgoing *out
         put_reply_topic(&list, exchange, props->headers);
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
         put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id, purpose,
-               has_binary_correlation(props));
+               is_mqtt_request(props));
     else if (facts->correlation_id.len > 0)
         amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), facts->correlation_id);
     if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))
@@ -228,7 +235,7 @@ static struct str write_converted(struct writer *w, const struct amqp10_outgoing
                                   const struct header_facts *facts)
 {
     bool is_data = !is_body_encoded(outgoing, props, !facts->has_plugin_sections);
-    bool has_type = is_data && (props->flags & CONTENT_HAS_TYPE);
+    bool has_type = props->flags & CONTENT_HAS_TYPE;
     struct plugin_sections kept = {0};
 
     if (UNLIKELY(facts->has_plugin_sections))
@@ -250,6 +257,33 @@ static struct str write_converted(struct writer *w, const struct amqp10_outgoing
     return kept.footer.len > 0 ? kept.footer : STR("");
 }
 
+/* Writes the start of a bare message. It gets this subject unless it has one. */
+static void write_with_subject(struct writer *w, struct str before_body, struct str subject)
+{
+    struct amqp10_value fields[AMQP10_PROPERTY_FIELDS];
+    struct amqp10_sections sections;
+    struct amqp10_value properties;
+    struct field_list list;
+
+    amqp10_sections_parse_head(before_body, &sections);
+    properties = amqp10_decode(sections.properties);
+    amqp10_fields(&properties, fields, ARRAY_LEN(fields));
+    if (fields[AMQP10_SUBJECT].type != AMQP10_NULL || !str_is_utf8(subject)) {
+        writer_str(w, before_body);
+        return;
+    }
+    list = list_begin(w, AMQP10_PROPERTIES);
+    for (unsigned i = 0; i < ARRAY_LEN(fields); i++) {
+        if (i == AMQP10_SUBJECT)
+            amqp10_put_string(at_field(&list, i), subject);
+        else if (fields[i].type != AMQP10_NULL)
+            writer_str(at_field(&list, i), fields[i].encoded);
+    }
+    amqp10_end(w, list.mark, list.count);
+    writer_bytes(w, before_body.data + sections.properties.len,
+                 before_body.len - sections.properties.len);
+}
+
 /* Returns the message's origin. For a converted message only the footer may be set. */
 static struct origin write_head(struct writer *w, const struct amqp10_outgoing *outgoing)
 {
@@ -269,7 +303,10 @@ static struct origin write_head(struct writer *w, const struct amqp10_outgoing *
         return (struct origin){.footer = write_converted(w, outgoing, &props, &facts)};
     origin = origin_read(props.origin);
     amqp10_write_annotations(w, outgoing, &props, false, origin.annotations);
-    writer_str(w, origin.before_body);
+    if (UNLIKELY(outgoing->purpose == AMQP10_TO_DELIVER_V1_ENTRY))
+        write_with_subject(w, origin.before_body, outgoing->draft.routing_key);
+    else
+        writer_str(w, origin.before_body);
     return origin;
 }
 

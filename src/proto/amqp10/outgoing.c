@@ -117,7 +117,9 @@ static enum amqp10_purpose purpose_of(const struct amqp10_link *link)
 {
     if (!link->converts_like_plugin)
         return AMQP10_TO_DELIVER;
-    return link->address.is_v1 ? AMQP10_TO_DELIVER_V1 : AMQP10_TO_DELIVER_LIKE_PLUGIN;
+    if (!link->address.is_v1)
+        return AMQP10_TO_DELIVER_LIKE_PLUGIN;
+    return link->out.is_stream ? AMQP10_TO_DELIVER_V1_ENTRY : AMQP10_TO_DELIVER_V1;
 }
 
 static bool may_send(const struct amqp10_link *link)

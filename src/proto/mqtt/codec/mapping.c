@@ -7,7 +7,7 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "core/amqp10/convert.h"
-#include "core/amqp10/reply_to.h"
+#include "core/amqp10/original.h"
 #include "core/table.h"
 #include "proto/mqtt/codec/long_topic.h"
 
@@ -147,12 +147,15 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
     struct cursor in = cursor_of_str(message->properties);
     struct mqtt_property property;
     bool is_complete = true;
+    bool is_request = false;
 
     *out = (struct content_props){.flags = CONTENT_HAS_DELIVERY_MODE,
                                   .delivery_mode =
                                       message->qos > 0 ? CONTENT_PERSISTENT : CONTENT_TRANSIENT};
-    while (mqtt_property_next(&in, &property))
+    while (mqtt_property_next(&in, &property)) {
         is_complete &= !forges_client_id(&property, marks) && map_property(&property, w, out);
+        is_request |= property.id == MQTT_CORRELATION_DATA || property.id == MQTT_RESPONSE_TOPIC;
+    }
     if (marks->client_id.len > 0)
         table_put_longstr(w, CLIENT_ID, marks->client_id);
     out->headers = str_of(w->start, writer_len(w));
@@ -163,8 +166,8 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
         put_bytes(w, ORIGINAL, message->properties);
     else if (mqtt_property_find(message->properties, MQTT_PAYLOAD_FORMAT, &property))
         table_put_bool(w, IS_UTF8, property.number);
-    if (out->flags & CONTENT_HAS_CORRELATION_ID)
-        table_put_bool(w, HIDDEN_BINARY_CORRELATION, true);
+    if (is_request)
+        table_put_bool(w, HIDDEN_MQTT_REQUEST, true);
     out->hidden = str_of(w->start + out->headers.len, writer_len(w) - out->headers.len);
     map_expiry(message->properties, w, out);
     BUG_ON(w->failed, "no room for %zu bytes of MQTT properties", message->properties.len);
@@ -173,8 +176,8 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
 /* mqtt_map_to_amqp has written the hidden headers right behind the others. The last may be one that these nodes do not know. */
 void mqtt_map_for_older_nodes(struct content_props *props)
 {
-    if (props->flags & CONTENT_HAS_CORRELATION_ID)
-        props->hidden.len -= BOOL_ENTRY_BYTES + HIDDEN_BINARY_CORRELATION.len;
+    if (table_is_true(props->hidden, HIDDEN_MQTT_REQUEST))
+        props->hidden.len -= BOOL_ENTRY_BYTES + HIDDEN_MQTT_REQUEST.len;
     props->headers.len += props->hidden.len;
     if (props->headers.len > 0)
         props->flags |= CONTENT_HAS_HEADERS;
@@ -230,7 +233,8 @@ static bool write_original(struct str headers, struct writer *w)
     return true;
 }
 
-static void write_user_properties(const struct content_props *props, struct writer *w)
+static void write_user_properties(const struct content_props *props, struct str correlation,
+                                  struct writer *w)
 {
     struct mqtt_property property = {.id = MQTT_USER_PROPERTY};
     char text[NUMBER_TEXT_MAX];
@@ -239,8 +243,9 @@ static void write_user_properties(const struct content_props *props, struct writ
 
     table_iter_init(&iter, props->headers);
     while (table_next(&iter, &property.name, &value)) {
-        if (!(props->flags & CONTENT_HAS_CORRELATION_ID) &&
-            str_equals(property.name, HEADER_CORRELATION_ID))
+        if (correlation.data && value.tag == 'S' &&
+            str_equals(property.name, HEADER_CORRELATION_ID) &&
+            str_equals(value.bytes, correlation))
             continue; /* It has become the Correlation Data. */
         if (value.tag == 'S')
             property.bytes = value.bytes;
@@ -256,15 +261,33 @@ static void write_user_properties(const struct content_props *props, struct writ
     }
 }
 
-static void write_correlation(const struct content_props *props, struct writer *w)
+/* Returns the data if the property correlation-id had no room for it. */
+static struct str write_correlation(const struct content_props *props, struct writer *w)
 {
+    struct str data = {0};
     struct table_value id;
 
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
         mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, props->correlation_id);
     else if (table_find(props->headers, HEADER_CORRELATION_ID, &id) &&
-             (id.tag == 'S' || id.tag == 'x') && id.bytes.len <= UINT16_MAX)
-        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, id.bytes);
+             (id.tag == 'S' || id.tag == 'x'))
+        data = props->origin.len > 0
+                   ? amqp10_original_property(props->origin, AMQP10_CORRELATION_ID).bytes
+                   : id.bytes;
+    if (data.data && data.len <= UINT16_MAX)
+        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, data);
+    return data;
+}
+
+/* This annotation has become a property of AMQP 0-9-1, which MQTT lacks. */
+static void write_type(struct str origin, struct writer *w)
+{
+    struct amqp10_value type = amqp10_original_annotation(origin, ANNOTATION_TYPE);
+
+    if (amqp10_is_text(&type) && type.bytes.len <= UINT8_MAX && mqtt_is_text(type.bytes))
+        mqtt_property_put(w, &(struct mqtt_property){.id = MQTT_USER_PROPERTY,
+                                                     .name = ANNOTATION_TYPE,
+                                                     .bytes = type.bytes});
 }
 
 /* The key of the AMQP 1.0 address "/exchanges/`exchange`/key", decoded into `w`. Empty: it is another. */
@@ -296,7 +319,7 @@ static void write_response_topic(const struct content_props *props, const char *
     struct str key;
 
     if (address.len == 0 && props->origin.len > UINT8_MAX)
-        address = amqp10_original_reply_to(props->origin);
+        address = amqp10_original_property(props->origin, AMQP10_REPLY_TO).bytes;
     if (table_find_longstr(props->headers, HEADER_REPLY_TOPIC, &key)) {
         write_response_key(key, w);
     } else if (address.len > 0) {
@@ -316,6 +339,7 @@ size_t mqtt_map_from_amqp_room(const struct content_props *props)
 void mqtt_map_from_amqp(const struct content_props *props, const char *exchange, struct writer *w)
 {
     struct table_value value;
+    struct str correlation;
 
     if (write_original(private_headers(props), w))
         return;
@@ -325,7 +349,9 @@ void mqtt_map_from_amqp(const struct content_props *props, const char *exchange,
         mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, ENCODED_SECTIONS);
     else if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && mqtt_is_text(props->content_type))
         mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, props->content_type);
-    write_correlation(props, w);
+    correlation = write_correlation(props, w);
     write_response_topic(props, exchange, w);
-    write_user_properties(props, w);
+    if ((props->flags & CONTENT_HAS_TYPE) && props->origin.len > 0)
+        write_type(props->origin, w);
+    write_user_properties(props, correlation, w);
 }

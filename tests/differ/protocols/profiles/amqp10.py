@@ -52,7 +52,6 @@ REQUESTS = [
 PERMISSIONS = [{}, {}, {}, {"read": "dead"}, {"write": "amq.topic"}, {"configure": ""}]
 LISTINGS = ["list_queues", "list_bindings", "list_events"]
 
-ONE_MORE = "|".join(rf"'uint {count}' \| 'uint {count + 1}'" for count in range(20))
 KNOWN = [
     Known(r"/(annotations/x-[\w-]+|max_size): absent", "the plugin tells less", "3.13"),
     Known(r"/answer: 'refused with .* \| 'refused with", "the plugin names other conditions", "3.13"),
@@ -61,7 +60,6 @@ KNOWN = [
     Known(r"^sender/.*} \| 'refused with amqp:unauth", "the plugin refuses only the first message", "3.13", ends=True),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
     Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
-    Known(rf"/dead quorum again/\d+/header/delivery_count: ({ONE_MORE})", "undeliverable-here is a failure", "4.2"),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
     Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
     Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
@@ -108,7 +106,7 @@ def program(random, level, length):
         (1, lambda: [Step("detach", pick(["s1", "r1", "r2"])), Step("list_counts")]),
         (4 * is_native, lambda: [Step("request", *pick(REQUESTS))]),
         (0.5, lambda: [Step("reconnect", pick(PERMISSIONS)), Step("list_counts")]),
-        (0.5, lambda: [Step("policy", pick(POLICIES))]),
+        (0.5, lambda: [Step("policy", pick(POLICIES)), Step("list_counts")]),
         (0.3, lambda: [Step("limit", *pick(LIMITS))]),
         (1, lambda: [Step(pick(LISTINGS))]),
     ]

@@ -74,42 +74,43 @@ STOMP_HEADERS = {
     "x-own": TEXTS,
 }
 
+# Each entry has its reason in ../../differences.md or in the manual.
 KNOWN = [
-    # TokkiMQ keeps more of a message.
+    # A stream gives a message back as it was published, or as a queue would.
     Known(r"by stream to \w+/headers/(nested|x-death): absent", "a stream keeps tables and arrays"),
-    Known(r"by stream to amqp091/headers/[\w-]+: \W*S:.* \| .x:", "a stream keeps byte arrays"),
-    Known(r"by stream to stomp/[\w-]+: '\ufffd' \| absent", "a header of STOMP must be text"),
-    Known(r"mqtt by stream to (amqp091|stomp)/(headers/)?(x-)?(correlation|reply)", "a queue gives the same"),
+    Known(r"(amqp091|repeated stream) by stream to amqp091/headers/[\w-]+: \W*S:.* \| .x:", "a byte array stays one"),
+    Known(r"amqp091 by stream to stomp/[\w-]+: '\ufffd.*' \| absent", "a header of STOMP must be text"),
+    Known(r"mqtt by stream to (amqp091|stomp)/(headers/)?(x-)?(correlation|reply)[\w-]+: absent", "as from a queue"),
+    Known(r"repeated .* by stream .*/x-(basic-type|exchange|routing-key): absent", "a stream keeps such a header"),
+    Known(r"by stream .*/body: b'\\x00S[uvw][^|]*\| b'\\x00S[uvw]\\x[bd]", "RabbitMQ encodes a value anew"),
+    Known(r"to stream/header/first_acquirer: True", "nobody acquires an entry of a stream"),
+    # TokkiMQ converts more.
     Known(r"mqtt by .*/(expiration|header/ttl): absent|to mqtt/expiry: False", "the expiry is converted"),
+    Known(r"mqtt by .*/(timestamp|created): absent", "a message with an expiry has the time of its arrival"),
     Known(r"to mqtt/user/(x-(first|last)-death-\w+|x-message-id): absent", "MQTT gets these headers, too"),
-    Known(r"amqp10 by queue to mqtt/user/[\w-]+: absent \| \['ab'\]", "a binary that is text reaches MQTT"),
+    Known(r"amqp10 by queue to mqtt/user/[\w-]+: absent \| \['(ab|c|other)'\]", "a binary that is text reaches MQTT"),
     Known(r"to mqtt/content_type: .* \| 'message/vnd", "MQTT is told that a body is encoded"),
     Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000|ab)'", "STOMP gets more types"),
-    Known(r"repeated (dead )?\w+ .*/(x-)?(reply.to|correlation)[\w-]*: ", "a request of MQTT stays one"),
+    Known(r"repeated .*/(x-)?(reply.to|correlation.id): absent", "a request of MQTT stays one"),
     Known(r"repeated .* to mqtt/response_topic: absent", "a reply address of AMQP 1.0 counts in every protocol"),
-    Known(r"repeated .*/annotations/x-(death|opt-deaths): ", "x-death always becomes x-opt-deaths"),
-    Known(r"repeated .* by stream .*/x-(basic-type|exchange|routing-key): absent", "a stream keeps such a header"),
-    Known(r"repeated (dead )?mqtt by stream .*/type: '[\w.-]+' \| absent", "the header x-basic-type stays a header"),
-    # RabbitMQ's conversions leave traces.
+    Known(r"repeated .*/annotations/x-opt-deaths: absent", "x-death always becomes x-opt-deaths"),
+    # TokkiMQ leaves out what would mislead.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
-    Known(r"mqtt by .*/(timestamp|created): .* \| .*\d", "a message with an expiry has the time of its arrival"),
-    Known(r"/body: b'\\x00S[uvw].* \| b'\\x00S[uvw]", "RabbitMQ encodes a value anew, or appends the footer"),
-    Known(r"stream by stream .*: '(/queue/)?nowhere' \|", "RabbitMQ takes an entry's x-cc for its routing key"),
-    Known(r"to mqtt/user/x-(basic-type|exchange|routing-key): .* \| absent", "these annotations are no headers"),
-    Known(r"/x-basic-type: 'amqp-1.0' \| absent", "the sections of the body say so"),
+    Known(r"repeated dead .*/annotations/x-death: .* \| absent", "a new death outdates the publisher's x-death"),
+    Known(r"to mqtt/user/x-(exchange|routing-key): .* \| absent", "only the broker sets these annotations"),
+    Known(r"to stomp/x-correlation-id: '\ufffd\\x00'", "a NUL would end the frame"),
     Known(r"^publish_again/failure: .RabbitMQ", "RabbitMQ crashes on some of its own headers", ends=True),
     # The meaning is the same.
+    Known(r"mqtt by queue .*/timestamp: '?\d{10}'? \| '?\d{10}'?$", "the message reaches one broker after the other"),
     Known(r"/delivery_mode: (1 \| absent|absent \| 1)|/persistent: '1' \| absent", "both mean transient"),
-    Known(r"to stream/header/first_acquirer: True", "nobody acquires an entry of a stream"),
-    Known(r"to mqtt/user/.*: '[\d.]+e\+00' \|", "a float has fewer digits"),
-    Known(r"to stomp/x-correlation-id: '\ufffd\\x00'", "a NUL would end the frame"),
+    Known(r"to mqtt/user/.*: '[\d.]+e\+00' \|", "Erlang prints a float with 20 decimals"),
     # TokkiMQ converts as RabbitMQ 4 does, and not as the plugin of 3.13 (docs/differences.md).
     Known(r"(amqp10 by|to amqp10/).*: absent \|", "the plugin converts less", "3.13"),
     Known(r"/x-amqp-1.0-[\w-]+: .* \| absent|type: 'binary' \|", "the plugin marks its messages", "3.13"),
+    Known(r"amqp10 by .*/x-basic-type: 'amqp-1.0' \| absent", "the plugin marks an encoded body", "3.13"),
     Known(r"amqp10 by .*/timestamp: |/properties/created: ", "the plugin takes seconds for ms", "3.13"),
     Known(r"by stream to (amqp10|stream)/properties/\w*id: ", "an entry's id keeps its type", "3.13"),
-    Known(r"repeated .* to stream/annotations/x-stream-offset: 'ulong", "an old offset is kept as a header", "3.13"),
-    Known(r"by stream to amqp10/properties/subject: ", "an entry keeps its own subject", "3.13"),
+    Known(r"by stream to amqp10/properties/subject: '.*' \| '", "an entry keeps its own subject", "3.13"),
     Known(r"(by stream|(amqp10|stomp) by) .*/reply.to: .*/(queue|exchange)", "version 2 works, too", "3.13"),
 ]
 
