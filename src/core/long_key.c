@@ -27,21 +27,11 @@ struct str name_shorten(struct str name, size_t max, char mark, char *room)
     return str_of(room, (size_t)(end - room));
 }
 
-bool long_key_has_too_many_words(struct str key)
-{
-    size_t words = 1;
-
-    for (size_t i = 0; i < key.len; i++)
-        words += key.data[i] == '.';
-    return words > LONG_KEY_WORDS_MAX;
-}
-
 bool long_key_has_short_form(struct str whole, struct str key)
 {
     char room[UINT8_MAX];
 
-    return whole.len > UINT8_MAX && !long_key_has_too_many_words(whole) &&
-           str_equals(long_key_shorten(whole, room), key);
+    return whole.len > UINT8_MAX && str_equals(long_key_shorten(whole, room), key);
 }
 
 struct str long_key_find(struct str key, struct str table)

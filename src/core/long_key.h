@@ -13,8 +13,8 @@
 #define LONG_KEY_FIELD STR("x-whole-key")
 /* What that field takes in a table, without the key. */
 #define LONG_KEY_FIELD_BYTES 17U
-/* A key of 255 bytes can have as many words. The limit bounds recursion, and the time for a match. */
-#define LONG_KEY_WORDS_MAX 256U
+/* A key of 255 bytes can have as many words. Recursive searches go no deeper. */
+#define SHORT_KEY_WORDS_MAX 256U
 /* The start ends before a character of UTF-8 that does not fit. */
 #define SHORT_FORM_MIN (UINT8_MAX - 3U)
 
@@ -27,7 +27,6 @@ static inline struct str long_key_shorten(struct str key, char room[UINT8_MAX])
     return name_shorten(key, UINT8_MAX, '/', room);
 }
 
-bool long_key_has_too_many_words(struct str key);
 /* Is `whole` a long key with this short form? */
 bool long_key_has_short_form(struct str whole, struct str key);
 

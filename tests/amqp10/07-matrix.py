@@ -178,12 +178,13 @@ def limits_and_permissions_of_long_keys():
     eq([client.message().body for _ in range(2)], [b"1", b"2"])
     client.send("SEND", destination=f"{root}.other")
     client.error("access_refused")
-    for destination in root + "." * 256, "/queue/" + "q" * 256:
-        (client := server.client()).send("SEND", destination=destination)
-        client.error("Invalid destination")
-    for subject in "s" * 65536, "." * 256:
-        sender = session_at(server.broker).sender("/exchange/amq.topic")
-        assert "at most 65535" in str(sender.outcome(message(b"x", properties={"subject": subject})))
+    (client := server.client()).subscribe("/topic/" + "*." * 300 + "deep")
+    sender = session_at(server.broker).sender("/exchange/amq.topic")
+    sender.put(message(b"3", properties={"subject": "a." * 300 + "deep"}))
+    eq(client.message().body, b"3")
+    client.send("SEND", destination="/queue/" + "q" * 256)
+    client.error("Invalid destination")
+    assert "at most 65535" in str(sender.outcome(message(b"x", properties={"subject": "s" * 65536})))
 
 
 @check

@@ -32,7 +32,6 @@ def bad_packets():
         (p("a/#"), 0x90),
         (p(""), 0x90),
         (p(b"\xff"), 0x90),
-        (p("/" * 256), 0x90),
         (p("", alias=1), 0x82),
         (p("a", ids=[1]), 0x82),
         (p("a", correlation=bytes(40000)), 0x95),
@@ -60,10 +59,8 @@ def bad_beginnings():
 def bad_filters_are_refused_one_by_one():
     for version, code in (4, 0x80), (5, 0x8F):
         c = b.client(version=version)
-        c.write(
-            c.subscribe_packet(dict.fromkeys(["", "$share/+/a", "$share/g", "$share//a", "/" * 256, "good"], 1))
-        )
-        eq(list(c.wait(SUBACK).payload), [code] * 5 + [1])
+        c.write(c.subscribe_packet(dict.fromkeys(["", "$share/+/a", "$share/g", "$share//a", "good"], 1)))
+        eq(list(c.wait(SUBACK).payload), [code] * 4 + [1])
     c.write(c.subscribe_packet({f"inner/#/{i}": 0 for i in range(101)}))
     eq(list(c.wait(SUBACK).payload), [0] * 100 + [0x97])
 

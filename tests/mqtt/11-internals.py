@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # MQTT's private headers, queues and channels stay away from other clients, and from the policies and limits of users.
 from amqp10_client import session_at
+from amqp10_codec import message
 from harness import Tagged, check, eq, unique, until
 from mqtt_brokers import MqttNode, run
 from mqtt_wire import AS_PUBLISHED, NO_LOCAL, PUBREC
@@ -80,6 +81,51 @@ def the_buffer_of_a_clean_session_meets_no_policy():
     eq(late.publish("t", "m"), 0)
     early.gets("m")
     late.gets("m")
+
+
+@check
+def bindings_have_the_arguments_of_rabbitmq():
+    options = {"no-local": False, "qos": 1, "retain-as-published": False, "retain-handling": 2}
+    for version, flags, wanted in (4, 1, {}), (5, 0x21, {"x-binding-key": "a.*", "x-mqtt-subscription-opts": options}):
+        c = b.lasting(version=version).subscribe("a/+").subscribe("a/+", flags)
+        path = f"/bindings/%2F/e/amq.topic/q/mqtt-subscription-{c.id}qos1"
+        eq([binding["arguments"] for binding in b.api.get(path)], [wanted])
+        eq((b.lasting(c.id).unsubscribe("a/+"), b.api.get(path)), ([0], []))
+
+
+@check
+def filters_with_the_same_routing_key_are_separate_subscriptions():
+    for qos, deliveries in (0, [0, 1]), (1, [1]):
+        c, sender, root = b.client(), b.client(), unique()
+        eq(c.subscribe(f"{root}/b").unsubscribe(f"{root}.b"), [0x11])
+        c.subscribe(f"{root}.b", qos)
+        sender.publish(f"{root}/b")
+        eq(sorted(c.receive().qos for _ in deliveries), deliveries)
+        eq(c.unsubscribe(f"{root}/b"), [0])
+        sender.publish(f"{root}/b")
+        eq(c.receive().qos, qos)
+        eq((c.unsubscribe(f"{root}.b"), sender.publish(f"{root}/b")), ([0], 0x10))
+
+
+@check
+def a_request_keeps_its_address_in_a_stream():
+    ch, root = b.connect().channel(), unique()
+    stream = ch.queue(unique(), exclusive=False, durable=True, arguments={"x-queue-type": "stream"})
+    ch.bind(stream, "amq.topic", root)
+    b.client().publish(root, response_topic="a/b", correlation=b"c")
+    ch.rpc("basic.qos", prefetch_count=1)
+    ch.consume(stream, arguments={"x-stream-offset": "first"})
+    props = ch.delivery().props
+    eq((props.get("reply_to"), props["correlation_id"]), ("/exchanges/amq.topic/a.b", "c"))
+    eq(sorted(props["headers"]), ["x-correlation-id", "x-reply-to-topic", "x-stream-offset"])
+
+
+@check
+def annotations_become_user_properties():
+    c, annotations = b.client().subscribe(root := unique()), {"x-basic-type": "order", "x-correlation-id": "own"}
+    sent = message(b"x", annotations=annotations, properties={"correlation_id": b"c"})
+    session_at(b).sender(f"/exchanges/amq.topic/{root}").put(sent)
+    eq(c.receive().props, {"correlation": b"c", "user": list(annotations.items())})
 
 
 run(b)

@@ -27,6 +27,24 @@ def levels_behind_the_limit_are_matched():
 
 
 @check
+def any_number_of_levels():
+    for levels in 253, 254, 255, 256, 32000:
+        c, sender, first = b.client(), b.client(), unique()
+        root, wild = first + "/a" * levels, first + "/+" * levels
+        for number, wanted in enumerate([f"{root}/x", f"{root}/+", f"{wild}/x/#", f"{first}/#"], 1):
+            c.subscribe(wanted, ids=[number])
+        for end, ids in ("x", [1, 2, 3, 4]), ("y", [2, 4]), ("x/z", [3, 4]):
+            sender.publish(f"{root}/{end}", end, retain=True)
+            got = c.receive()
+            eq((got.topic == f"{root}/{end}", sorted(got.props["ids"])), (True, ids))
+        eq(c.unsubscribe(f"{root}/+", f"{wild}/x/#", f"{first}/#"), [0] * 3)
+        eq(sender.publish(f"{root}/y"), 0x10)
+        c.subscribe(f"{wild}/y").gets("y")
+        c.subscribe(f"{root}/x/+").gets("x/z")
+        c.quiet()
+
+
+@check
 def sessions_wills_and_retained_messages_outlive_a_crash():
     root = root_of(1000)
     device = b.lasting().subscribe(f"{root}/+/state")

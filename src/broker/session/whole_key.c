@@ -11,10 +11,9 @@
 
 int whole_key_check(const struct broker_shard *here, struct str key, struct refusal *refusal)
 {
-    if (key.len > UINT16_MAX || long_key_has_too_many_words(key))
+    if (key.len > UINT16_MAX)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "a routing key can have at most 65535 bytes and %u words",
-                      LONG_KEY_WORDS_MAX);
+                      "a routing key can have at most 65535 bytes");
     if (!hidden_headers_allow(here->node))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "a routing key above 255 bytes needs 0.12.0 or later on all nodes");

@@ -3,6 +3,8 @@
 #include "core/routing/topic.h"
 
 #include "base/bug.h"
+#include "base/mem.h"
+#include "base/ring.h"
 #include "core/long_key.h"
 #include "core/routing/route_internal.h"
 #include "core/routing/topic_internal.h"
@@ -134,17 +136,6 @@ static void step_put(const struct edit *edit, struct topic_node *parent, const s
         place_dispose(edit, old);
 }
 
-/* Take the child out of an owned parent. */
-static void step_remove(const struct edit *edit, struct topic_node *parent, const struct step *step,
-                        struct topic_place *child)
-{
-    if (step->wildcard)
-        *step->wildcard = NULL;
-    else
-        hamt_remove(&parent->words, edit, step->hash, step->key);
-    place_dispose(edit, child);
-}
-
 static struct topic_words leaf_words(const struct topic_leaf *leaf)
 {
     return (struct topic_words){topic_leaf_rest(leaf), !leaf->place.has_rest};
@@ -258,28 +249,87 @@ static bool place_is_empty(struct topic_place *place)
     return node->words.count == 0 && !node->star && !node->hash;
 }
 
-/* Take the pattern's destination away below `node`, which is owned; places left empty go. */
-static void unbind_below(const struct edit *edit, struct topic_node *node, struct topic_words words,
+static void push_children(const struct edit *edit, const struct topic_node *node, struct ring *left)
+{
+    struct hamt words = node->words; /* readers may still see the node's map */
+    struct hamt_item *item;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &words);
+    while ((item = hamt_iter_next(&iter)))
+        *RING_PUSH(left, struct topic_place *) = (struct topic_place *)item;
+    hamt_clear(&words, edit, NULL);
+    if (node->star)
+        *RING_PUSH(left, struct topic_place *) = node->star;
+    if (node->hash)
+        *RING_PUSH(left, struct topic_place *) = node->hash;
+}
+
+/* Disposes of a place and all below it. A pattern may have 65,536 words, which is too deep for recursion. */
+static void place_clear(const struct edit *edit, struct topic_place *place)
+{
+    struct ring left = {0};
+
+    for (;;) {
+        struct dest_set here = *place_here(place); /* readers may still see the place's set */
+        dest_set_clear(&here, edit);
+        if (!place->is_leaf)
+            push_children(edit, topic_node_of(place), &left);
+        place_dispose(edit, place);
+        if (left.count == 0)
+            break;
+        place = *RING_AT(&left, struct topic_place *, 0);
+        ring_pop(&left);
+    }
+    mem_free(left.items);
+}
+
+/* Take the child for this word, and all below it, out of an owned parent. */
+static void remove_branch(const struct edit *edit, struct topic_node *parent,
+                          const struct topic_word *word, uint64_t seed)
+{
+    struct step step = step_of(parent, word, seed);
+    struct topic_place *child = step_child(parent, &step);
+
+    if (step.wildcard)
+        *step.wildcard = NULL;
+    else
+        hamt_remove(&parent->words, edit, step.hash, step.key);
+    place_clear(edit, child);
+}
+
+static bool serves_several_patterns(const struct topic_node *node)
+{
+    return node->here.count > 0 ||
+           node->words.count + (node->star ? 1U : 0U) + (node->hash ? 1U : 0U) > 1;
+}
+
+/* Take the pattern's destination away below `root`, which is owned; places left empty go. */
+static void unbind_below(const struct edit *edit, struct topic_node *root, struct topic_words words,
                          uint64_t seed, uint32_t mark)
 {
+    struct topic_place *place = &root->place;
+    struct topic_node *last_shared = NULL;
+    struct topic_word branch = {0};
     struct topic_word word;
-    if (!topic_word_next(&words, &word)) {
-        dest_set_remove(&node->here, edit, mark);
-        return;
+
+    while (!place->is_leaf && topic_word_next(&words, &word)) {
+        struct topic_node *node = topic_node_of(place);
+        struct step step = step_of(node, &word, seed);
+        struct topic_place *child = step_child(node, &step);
+
+        BUG_ON(!child || (child->is_leaf && !is_leaf_of(child, &words)),
+               "topic: the pattern to unbind is not in the trie");
+        if (node == root || serves_several_patterns(node)) {
+            last_shared = node;
+            branch = word;
+        }
+        place = child->is_leaf ? leaf_own(edit, node, &step, child)
+                               : &step_own(edit, node, &step, seed)->place;
     }
-    struct step step = step_of(node, &word, seed);
-    struct topic_place *child = step_child(node, &step);
-    BUG_ON(!child || (child->is_leaf && !is_leaf_of(child, &words)),
-           "topic: the pattern to unbind is not in the trie");
-    if (child->is_leaf) {
-        child = leaf_own(edit, node, &step, child);
-        dest_set_remove(place_here(child), edit, mark);
-    } else {
-        child = &step_own(edit, node, &step, seed)->place;
-        unbind_below(edit, topic_node_of(child), words, seed, mark);
-    }
-    if (place_is_empty(child))
-        step_remove(edit, node, &step, child);
+    dest_set_remove(place_here(place), edit, mark);
+    if (last_shared && place_is_empty(place))
+        remove_branch(edit, last_shared, &branch, seed);
 }
 
 static void topic_unbind(struct exchange *exchange, const struct edit *edit,
@@ -306,29 +356,6 @@ uint32_t topic_count_bindings(const struct exchange *exchange, struct str patter
     if (!place || (place->is_leaf && !is_leaf_of(place, &words)))
         return 0;
     return dest_set_uses(place_here(place), mark);
-}
-
-static void place_clear(const struct edit *edit, struct topic_place *place);
-
-static void drop_place(const struct edit *edit, struct hamt_item *item)
-{
-    place_clear(edit, (struct topic_place *)item);
-}
-
-static void place_clear(const struct edit *edit, struct topic_place *place)
-{
-    struct dest_set here = *place_here(place); /* readers may still see the place's, and its maps */
-    dest_set_clear(&here, edit);
-    if (!place->is_leaf) {
-        const struct topic_node *node = topic_node_of(place);
-        struct hamt words = node->words;
-        hamt_clear(&words, edit, drop_place);
-        if (node->star)
-            place_clear(edit, node->star);
-        if (node->hash)
-            place_clear(edit, node->hash);
-    }
-    place_dispose(edit, place);
 }
 
 static void topic_clear(struct exchange *exchange, const struct edit *edit)

@@ -73,8 +73,8 @@ static void check_filters(const struct mqtt_subscribe *subscribe, enum mqtt_type
     for (uint32_t i = 0; i < subscribe->count; i++) {
         struct str filter = mqtt_read_filter(&in, type, version, &options);
         (void)mqtt_shared_filter(filter);
-        if (filter.len > 0 && mqtt_topic_to_key(filter, true, &key) &&
-            mqtt_key_to_topic(mqtt_name_str(&key), true, &topic))
+        mqtt_topic_to_key(filter, true, &key);
+        if (filter.len > 0 && mqtt_key_to_topic(mqtt_name_str(&key), true, &topic))
             BUG_ON(!mqtt_key_matches(mqtt_name_str(&key), mqtt_name_str(&key)),
                    "a key does not match itself");
     }

@@ -109,23 +109,22 @@ struct str mqtt_new_topic(struct str key, bool sparkplug)
     return writer_text(&w);
 }
 
-static COLD bool shorten_topic(struct str topic, bool sparkplug, struct mqtt_name *out)
+static COLD void shorten_topic(struct str topic, bool sparkplug, struct mqtt_name *out)
 {
     struct str whole = mqtt_new_key(topic, sparkplug);
-    bool is_usable = !long_key_has_too_many_words(whole);
 
     out->len = (uint8_t)long_key_shorten(whole, out->text).len;
     str_free(whole);
-    return is_usable;
 }
 
-bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out)
+void mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out)
 {
     struct writer w = writer_of(out->text, sizeof out->text);
 
     write_key(&w, topic, sparkplug);
     out->len = (uint8_t)writer_len(&w);
-    return LIKELY(!w.failed) || shorten_topic(topic, sparkplug, out);
+    if (UNLIKELY(w.failed))
+        shorten_topic(topic, sparkplug, out);
 }
 
 /* A stored key may be older than the setting for Sparkplug, so both translations are tried. */
@@ -162,6 +161,9 @@ HOT bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out
 
 /* ---- matching ---- */
 
+/* A valid filter needs one step per level. One with levels behind a '#' could need their square, so it gives up. */
+#define MATCH_STEPS_MAX (2U * UINT16_MAX)
+
 struct str mqtt_key_next_level(struct str *rest)
 {
     size_t len = rest->len;
@@ -172,9 +174,14 @@ struct str mqtt_key_next_level(struct str *rest)
     return level;
 }
 
-bool mqtt_key_has_inner_hash(struct str pattern)
+bool mqtt_key_is_irregular(struct str pattern)
 {
-    return str_starts_with(pattern, STR("#.")) || memmem(pattern.data, pattern.len, ".#.", 3);
+    size_t levels = 1;
+
+    for (size_t i = 0; i < pattern.len; i++)
+        levels += pattern.data[i] == '.';
+    return levels > SHORT_KEY_WORDS_MAX || str_starts_with(pattern, STR("#.")) ||
+           memmem(pattern.data, pattern.len, ".#.", 3);
 }
 
 /* After a mismatch the last '#' takes one more level, and matching starts again behind it. */
@@ -185,7 +192,7 @@ bool mqtt_key_matches(struct str pattern, struct str key)
 
     if (mqtt_is_system(key) && !mqtt_is_system(pattern))
         return false;
-    while (pattern.data || key.data) {
+    for (uint32_t steps = 0; (pattern.data || key.data) && steps < MATCH_STEPS_MAX; steps++) {
         struct str wanted = pattern.data ? mqtt_key_next_level(&pattern) : pattern;
         if (wanted.data && str_equals(wanted, STR("#"))) {
             if (!pattern.data)
@@ -202,5 +209,5 @@ bool mqtt_key_matches(struct str pattern, struct str key)
             key = not_taken;
         }
     }
-    return true;
+    return !pattern.data && !key.data;
 }

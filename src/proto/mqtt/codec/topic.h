@@ -29,8 +29,8 @@ bool mqtt_topic_is_valid(struct str topic);
 /* Of "$share/group/filter" the filter; empty when the group is invalid. */
 struct str mqtt_shared_filter(struct str shared);
 
-/* For topics and filters. A long key comes in its short form (core/long_key.h). False: it has too many levels. */
-MUST_CHECK bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out);
+/* For topics and filters. A long key comes in its short form (core/long_key.h). */
+void mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out);
 /* Is this key of a topic or filter a short form? */
 static inline bool mqtt_key_is_shortened(struct str key)
 {
@@ -57,8 +57,9 @@ static inline bool mqtt_is_system(struct str name)
 
 /* Take the first level of a key. `rest->data` is NULL when it was the last. */
 struct str mqtt_key_next_level(struct str *rest);
-/* Do levels follow a '#'? MQTT forbids that, but a topic exchange allows it. */
-bool mqtt_key_has_inner_hash(struct str pattern);
+/* Does the filter have more levels than a short key can have, or levels behind a '#'? MQTT forbids the latter, but a
+ * topic exchange allows it. */
+bool mqtt_key_is_irregular(struct str pattern);
 /* Does the key of a filter match the key of a topic? */
 bool mqtt_key_matches(struct str pattern, struct str key);
 

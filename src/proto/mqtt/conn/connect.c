@@ -168,8 +168,8 @@ static int check_shares(struct mqtt_conn *conn, const struct mqtt_connect *conne
     while (rc == 0 && table_next(&iter, &filter, &options)) {
         mqtt_share_queue_name(filter, &name);
         rc = mqtt_check_queue(conn, what, mqtt_name_str(&name));
-        if (rc == 0 && resumes_other_user(conn, &record) &&
-            mqtt_topic_to_key(mqtt_shared_filter(filter), conn->shard->settings->sparkplug, &name))
+        mqtt_topic_to_key(mqtt_shared_filter(filter), conn->shard->settings->sparkplug, &name);
+        if (rc == 0 && resumes_other_user(conn, &record))
             rc = mqtt_check_topic(conn, PERMISSION_READ, mqtt_name_str(&name),
                                   &conn->request->refusal);
     }

@@ -89,8 +89,8 @@ static bool is_topic_of(struct str topic, struct str key, bool sparkplug)
 {
     struct mqtt_name own_key;
 
-    return mqtt_topic_is_valid(topic) && mqtt_topic_to_key(topic, sparkplug, &own_key) &&
-           str_equals(mqtt_name_str(&own_key), key);
+    mqtt_topic_to_key(topic, sparkplug, &own_key);
+    return mqtt_topic_is_valid(topic) && str_equals(mqtt_name_str(&own_key), key);
 }
 
 static struct str topic_of(struct mqtt_delivery *delivery, bool sparkplug)

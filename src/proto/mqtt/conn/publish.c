@@ -31,8 +31,7 @@ const struct mqtt_fault *mqtt_check_message(const struct mqtt_conn *conn,
 {
     if (!mqtt_topic_is_valid(message->topic))
         return MQTT_FAULT(MQTT_BAD_TOPIC, "the topic is empty, has a wildcard or is not UTF-8");
-    if (!mqtt_topic_to_key(message->topic, conn->shard->settings->sparkplug, key))
-        return MQTT_FAULT(MQTT_BAD_TOPIC, "the topic has more than 256 levels");
+    mqtt_topic_to_key(message->topic, conn->shard->settings->sparkplug, key);
     if (mqtt_key_is_shortened(mqtt_name_str(key)) &&
         !hidden_headers_allow(conn->client.broker->node))
         return MQTT_FAULT(MQTT_BAD_TOPIC, MQTT_LONG_TOPIC_TOO_EARLY);

@@ -16,6 +16,7 @@
 
 #define VARIANT_MAX 99U
 #define ARGUMENTS_ROOM 64U
+#define BINDING_KEY_ROOM (32U + UINT8_MAX)
 
 /* ---- names ---- */
 
@@ -243,15 +244,22 @@ static int start_bind(struct mqtt_conn *conn, struct bind *request)
     return ERR_AGAIN;
 }
 
-/* The queue tells QoS 0 and 1, so most bindings need no arguments. The caller frees the result. */
-static struct str new_arguments(struct str key, const struct mqtt_options *options)
+static bool has_only_qos(const struct mqtt_options *options)
 {
-    size_t room = MQTT_OPTIONS_ROOM + LONG_KEY_FIELD_BYTES + key.len;
-    struct writer w = writer_of(mem_alloc(room), room);
+    return mqtt_options_equal(*options, (struct mqtt_options){.qos = options->qos});
+}
 
-    if (options->qos == 2 ||
-        !mqtt_options_equal(*options, (struct mqtt_options){.qos = options->qos}))
-        mqtt_options_write(&w, options);
+/* The queue tells QoS 0 and 1, so most bindings of MQTT 3 need no arguments. The caller frees the result. */
+static struct str new_arguments(struct str key, const struct mqtt_options *options, bool is_mqtt_5)
+{
+    size_t room = BINDING_KEY_ROOM + MQTT_OPTIONS_ROOM + LONG_KEY_FIELD_BYTES + key.len;
+    struct writer w = writer_of(mem_alloc(room), room);
+    char short_key[UINT8_MAX];
+
+    if (is_mqtt_5)
+        table_put_longstr(&w, STR("x-binding-key"), long_key_shorten(key, short_key));
+    if (is_mqtt_5 || options->qos == 2 || !has_only_qos(options))
+        mqtt_options_write(&w, options, true);
     if (key.len > UINT8_MAX)
         table_put_longstr(&w, LONG_KEY_FIELD, key);
     return writer_text(&w);
@@ -261,7 +269,7 @@ static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt
 {
     char room[UINT8_MAX];
     struct bind request = {.routing_key = long_key_shorten(key, room),
-                           .arguments = new_arguments(key, options)};
+                           .arguments = new_arguments(key, options, conn->version == MQTT_5)};
     struct mqtt_name name;
     int rc;
 
@@ -278,23 +286,26 @@ struct bound {
     const struct binding *stale; /* one with other options; or NULL */
 };
 
-/* The binding that add_binding makes, or NULL. */
+/* The binding that add_binding makes for any version of MQTT, or NULL. */
 static const struct binding *find_own(const struct mqtt_conn *conn, const struct exchange *exchange,
                                       struct str key, const struct mqtt_options *options)
 {
     const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(options->qos));
-    struct str arguments = new_arguments(key, options);
+    const struct binding *binding = NULL;
     char room[UINT8_MAX];
-    const struct binding *binding =
-        queue ? binding_find(exchange, queue, long_key_shorten(key, room), arguments) : NULL;
 
-    str_free(arguments);
+    for (unsigned is_mqtt_5 = 0; queue && !binding && is_mqtt_5 < 2; is_mqtt_5++) {
+        struct str arguments = new_arguments(key, options, is_mqtt_5 == 1);
+
+        binding = binding_find(exchange, queue, long_key_shorten(key, room), arguments);
+        str_free(arguments);
+    }
     return binding;
 }
 
 /* Finds the bindings that the connection expects. Returns false unless the exchange confirms that there are no others:
  * an AMQP client or an administrator may have bound the session's queues, too. */
-static bool look_up_bound(const struct mqtt_conn *conn, struct str key,
+static bool look_up_bound(const struct mqtt_conn *conn, struct str key, uint64_t spelling,
                           const struct mqtt_options *wanted, struct bound *out)
 {
     const struct mqtt_session *session = conn->session;
@@ -306,7 +317,8 @@ static bool look_up_bound(const struct mqtt_conn *conn, struct str key,
     if (!exchange || exchange->ops != &topic_exchange_ops)
         return false;
     *out = (struct bound){.has_wanted = wanted && find_own(conn, exchange, key, wanted)};
-    if (known && !(wanted && mqtt_options_equal(*wanted, *known)))
+    if (known && !(wanted && mqtt_options_equal(*wanted, *known)) &&
+        !mqtt_filters_others_need(&conn->filters, key, spelling, *known))
         out->stale = find_own(conn, exchange, key, known);
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
         const struct queue_record *queue = mqtt_queue_find(session, kind);
@@ -315,7 +327,7 @@ static bool look_up_bound(const struct mqtt_conn *conn, struct str key,
     return count == (out->has_wanted ? 1U : 0U) + (out->stale ? 1U : 0U);
 }
 
-static struct bound search_bound(const struct mqtt_conn *conn, struct str key,
+static struct bound search_bound(const struct mqtt_conn *conn, struct str key, uint64_t spelling,
                                  const struct mqtt_options *wanted)
 {
     const struct binding *binding;
@@ -328,7 +340,8 @@ static struct bound search_bound(const struct mqtt_conn *conn, struct str key,
                 continue;
             if (wanted && mqtt_options_equal(*wanted, options_of(binding, kind)))
                 bound.has_wanted = true;
-            else
+            else if (!mqtt_filters_others_need(&conn->filters, key, spelling,
+                                               options_of(binding, kind)))
                 bound.stale = binding;
         }
     }
@@ -336,12 +349,13 @@ static struct bound search_bound(const struct mqtt_conn *conn, struct str key,
 }
 
 /* The new binding comes before the old one goes, so no message is lost in between. */
-int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, uint64_t spelling,
+                      const struct mqtt_options *options)
 {
     struct bound bound;
 
-    if (!look_up_bound(conn, key, options, &bound))
-        bound = search_bound(conn, key, options);
+    if (!look_up_bound(conn, key, spelling, options, &bound))
+        bound = search_bound(conn, key, spelling, options);
     if (options && !bound.has_wanted)
         return add_binding(conn, key, options);
     if (!bound.stale)

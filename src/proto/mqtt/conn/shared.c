@@ -35,10 +35,9 @@ static void describe_membership(const struct mqtt_session *session, struct str f
                                 struct membership *out)
 {
     struct writer w = writer_of(out->arguments, sizeof out->arguments);
-    bool fits = mqtt_share_queue_name(filter, &out->queue) &&
-                mqtt_topic_to_key(mqtt_shared_filter(filter), session->shard->settings->sparkplug,
-                                  &out->key);
+    bool fits = mqtt_share_queue_name(filter, &out->queue);
 
+    mqtt_topic_to_key(mqtt_shared_filter(filter), session->shard->settings->sparkplug, &out->key);
     BUG_ON(!fits, "a shared filter of %zu bytes was accepted", filter.len);
     table_put_longstr(&w, STR("x-mqtt-client-id"), session->item.key);
     out->bind = (struct bind){
@@ -68,7 +67,7 @@ static void write_shares(struct writer *w, struct str old, struct str filter,
     if (!options)
         return;
     mark = table_begin_nested(w, filter, 'F');
-    mqtt_options_write(w, options);
+    mqtt_options_write(w, options, false);
     table_end(w, mark);
 }
 

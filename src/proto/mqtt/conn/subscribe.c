@@ -24,6 +24,7 @@
 /* The filter in work. */
 struct wish {
     struct str filter;
+    uint64_t spelling; /* as in struct mqtt_filter */
     struct mqtt_options options;
     struct str key;      /* whole: one of the next two */
     struct str long_key; /* heap; it has no data for a filter of the usual length */
@@ -42,11 +43,16 @@ static int check_filter(struct mqtt_conn *conn, const struct wish *wish)
     if (!request->was_subscribed && conn->filters.count >= MQTT_FILTERS_MAX)
         return refuse(&request->refusal, REFUSAL_RESOURCE_ERROR,
                       "a session may have %u subscriptions", MQTT_FILTERS_MAX);
-    if (!request->was_subscribed && conn->filters.with_inner_hash >= MQTT_INNER_HASHES_MAX &&
-        mqtt_key_has_inner_hash(wish->key))
+    if (!request->was_subscribed && conn->filters.irregular >= MQTT_IRREGULAR_MAX &&
+        mqtt_key_is_irregular(wish->key))
         return refuse(&request->refusal, REFUSAL_RESOURCE_ERROR,
-                      "a session may have %u filters with levels behind a '#'",
-                      MQTT_INNER_HASHES_MAX);
+                      "a session may have %u filters with levels behind a '#' or over 256 levels",
+                      MQTT_IRREGULAR_MAX);
+    if (!request->was_subscribed &&
+        mqtt_filters_count_spellings(&conn->filters, wish->key) >= MQTT_SPELLINGS_MAX)
+        return refuse(&request->refusal, REFUSAL_RESOURCE_ERROR,
+                      "a session may have %u filters with the same routing key",
+                      MQTT_SPELLINGS_MAX);
     return mqtt_check_topic(conn, PERMISSION_READ, wish->key, &request->refusal);
 }
 
@@ -55,26 +61,27 @@ static int consume_queue(struct mqtt_conn *conn, const struct wish *wish)
     return mqtt_queue_consume(conn, mqtt_queue_for(wish->options.qos));
 }
 
-static int set_binding(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+static int set_binding(struct mqtt_conn *conn, const struct wish *wish,
+                       const struct mqtt_options *options)
 {
-    int rc = mqtt_bindings_set(conn, key, options);
+    int rc = mqtt_bindings_set(conn, wish->key, wish->spelling, options);
 
     if (rc != 0)
         return rc;
-    mqtt_filters_remove(&conn->filters, key);
+    mqtt_filters_remove(&conn->filters, wish->key, wish->spelling);
     if (options)
-        mqtt_filters_add(&conn->filters, key, *options);
+        mqtt_filters_add(&conn->filters, wish->key, wish->spelling, *options);
     return 0;
 }
 
 static int bind_queue(struct mqtt_conn *conn, const struct wish *wish)
 {
-    return set_binding(conn, wish->key, &wish->options);
+    return set_binding(conn, wish, &wish->options);
 }
 
 static int unbind_queue(struct mqtt_conn *conn, const struct wish *wish)
 {
-    return set_binding(conn, wish->key, NULL);
+    return set_binding(conn, wish, NULL);
 }
 
 /* ---- retained messages ----
@@ -256,6 +263,7 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
     struct str filter;
 
     out->filter = mqtt_read_filter(in, type, conn->version, &out->options);
+    out->spelling = str_hash(out->filter, 0);
     out->options.id = conn->request->packet.subscription_id;
     out->is_shared = str_starts_with(out->filter, STR(MQTT_SHARE_PREFIX));
     filter = out->is_shared ? mqtt_shared_filter(out->filter) : out->filter;
@@ -264,8 +272,8 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
         out->options.qos = 1;
     if (filter.len == 0)
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "the topic filter is invalid");
-    if (!mqtt_topic_to_key(filter, conn->shard->settings->sparkplug, &out->key_text) ||
-        (out->is_shared && !mqtt_share_queue_name(out->filter, &queue)))
+    mqtt_topic_to_key(filter, conn->shard->settings->sparkplug, &out->key_text);
+    if (out->is_shared && !mqtt_share_queue_name(out->filter, &queue))
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "the topic filter is too long");
     out->long_key = mqtt_long_key(filter, mqtt_name_str(&out->key_text));
     if (out->long_key.data && !hidden_headers_allow(conn->client.broker->node))
@@ -294,8 +302,9 @@ static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct 
     struct mqtt_request *request = conn->request;
 
     if (request->step == 0)
-        request->was_subscribed = wish->is_shared ? mqtt_shares_have(conn->session, wish->filter)
-                                                  : mqtt_filters_have(&conn->filters, wish->key);
+        request->was_subscribed =
+            wish->is_shared ? mqtt_shares_have(conn->session, wish->filter)
+                            : mqtt_filters_have(&conn->filters, wish->key, wish->spelling);
     while (request->refusal.code == 0 && steps[request->step]) {
         int rc = steps[request->step](conn, wish);
         if (rc != 0)

@@ -18,8 +18,7 @@ static const struct mqtt_filter *find_filter(const struct mqtt_conn *conn, struc
 {
     struct mqtt_name key;
 
-    if (!mqtt_topic_to_key(topic, false, &key))
-        return NULL;
+    mqtt_topic_to_key(topic, false, &key);
     for (uint32_t i = 0; i < conn->filters.count; i++)
         if (mqtt_key_matches(conn->filters.all[i].key, mqtt_name_str(&key)))
             return &conn->filters.all[i];

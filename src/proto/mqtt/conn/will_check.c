@@ -37,10 +37,11 @@ static int check(const struct mqtt_session *session, struct refusal *refusal)
     identity_set_name(&user, session->record.user);
     rc = check_permission(by, session->vhost, PERMISSION_WRITE, "exchange", shard->exchange,
                           refusal);
-    if (rc == 0 && exchange && mqtt_message_unpack(session->record.will, &will) &&
-        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key)) {
-        struct str long_key = mqtt_long_key(will.topic, mqtt_name_str(&key));
+    if (rc == 0 && exchange && mqtt_message_unpack(session->record.will, &will)) {
+        struct str long_key;
 
+        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key);
+        long_key = mqtt_long_key(will.topic, mqtt_name_str(&key));
         rc = check_topic(by, session->vhost, PERMISSION_WRITE, exchange,
                          long_key.data ? long_key : mqtt_name_str(&key), refusal);
         str_free(long_key);

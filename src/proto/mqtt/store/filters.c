@@ -32,11 +32,12 @@ static bool has_at(const struct mqtt_filters *filters, uint32_t place, struct st
 
 void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
 {
-    bool has_inner_hash = mqtt_key_has_inner_hash(key);
+    bool is_irregular = mqtt_key_is_irregular(key);
 
     filters->all = mem_resize(filters->all, (filters->count + 1) * sizeof *filters->all);
-    filters->all[filters->count++] = (struct mqtt_filter){str_dup(key), options, has_inner_hash};
-    filters->with_inner_hash += has_inner_hash;
+    filters->all[filters->count++] =
+        (struct mqtt_filter){str_dup(key), MQTT_ANY_SPELLING, options, is_irregular};
+    filters->irregular += is_irregular;
     filters->with_id += options.id != 0;
     filters->with_no_local += options.no_local;
 }
@@ -52,35 +53,68 @@ void mqtt_filters_sort(struct mqtt_filters *filters)
         qsort(filters->all, filters->count, sizeof *filters->all, compare_keys);
 }
 
-void mqtt_filters_add(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
+void mqtt_filters_add(struct mqtt_filters *filters, struct str key, uint64_t spelling,
+                      struct mqtt_options options)
 {
     uint32_t place = find_place(filters, key);
     struct mqtt_filter added;
 
     mqtt_filters_append(filters, key, options);
     added = filters->all[filters->count - 1];
+    added.spelling = spelling;
     memmove(&filters->all[place + 1], &filters->all[place],
             (filters->count - 1 - place) * sizeof added);
     filters->all[place] = added;
 }
 
-void mqtt_filters_remove(struct mqtt_filters *filters, struct str key)
+static bool is_spelled(const struct mqtt_filter *filter, uint64_t spelling)
+{
+    return filter->spelling == spelling || filter->spelling == MQTT_ANY_SPELLING;
+}
+
+void mqtt_filters_remove(struct mqtt_filters *filters, struct str key, uint64_t spelling)
 {
     uint32_t place = find_place(filters, key);
 
     while (has_at(filters, place, key)) {
         struct mqtt_filter *filter = &filters->all[place];
+        if (!is_spelled(filter, spelling)) {
+            place++;
+            continue;
+        }
         filters->with_id -= filter->options.id != 0;
         filters->with_no_local -= filter->options.no_local;
-        filters->with_inner_hash -= filter->has_inner_hash;
+        filters->irregular -= filter->is_irregular;
         str_free(filter->key);
         memmove(filter, filter + 1, (--filters->count - place) * sizeof *filter);
     }
 }
 
-bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key)
+bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key, uint64_t spelling)
 {
-    return mqtt_filters_find(filters, key) != NULL;
+    for (uint32_t place = find_place(filters, key); has_at(filters, place, key); place++)
+        if (is_spelled(&filters->all[place], spelling))
+            return true;
+    return false;
+}
+
+uint32_t mqtt_filters_count_spellings(const struct mqtt_filters *filters, struct str key)
+{
+    uint32_t count = 0;
+
+    for (uint32_t place = find_place(filters, key); has_at(filters, place, key); place++)
+        count++;
+    return count;
+}
+
+bool mqtt_filters_others_need(const struct mqtt_filters *filters, struct str key, uint64_t spelling,
+                              struct mqtt_options options)
+{
+    for (uint32_t place = find_place(filters, key); has_at(filters, place, key); place++)
+        if (!is_spelled(&filters->all[place], spelling) &&
+            mqtt_options_equal(filters->all[place].options, options))
+            return true;
+    return false;
 }
 
 bool mqtt_filters_have_prefix(const struct mqtt_filters *filters, struct str prefix)
@@ -109,13 +143,14 @@ void mqtt_filters_fini(struct mqtt_filters *filters)
  * The search builds the filters that could match, level by level, and leaves a path with which no key begins. */
 
 /* A path is longer than the key by a '*' for each empty level, and by ".#". */
-#define PATH_EXTRA_BYTES (LONG_KEY_WORDS_MAX + 2U)
+#define PATH_EXTRA_BYTES (SHORT_KEY_WORDS_MAX + 2U)
 
 struct search {
     const struct mqtt_filters *filters;
     mqtt_filter_visit *visit;
     void *context;
-    char *path; /* the beginning of a key, a dot, a level */
+    char *path;      /* the beginning of a key, a dot, a level */
+    uint32_t levels; /* of that path */
 };
 
 static void search_from(struct search *search, size_t len, struct str rest);
@@ -131,11 +166,13 @@ static void try_level(struct search *search, size_t len, struct str level, struc
     place = find_place(filters, path);
     for (; !rest.data && has_at(filters, place, path); place++)
         search->visit(search->context, &filters->all[place]);
-    if (place == filters->count || str_equals(level, STR("#")) ||
-        !str_starts_with(filters->all[place].key, path))
+    if (place == filters->count || search->levels == SHORT_KEY_WORDS_MAX ||
+        str_equals(level, STR("#")) || !str_starts_with(filters->all[place].key, path))
         return;
     search->path[path.len] = '.';
+    search->levels++;
     search_from(search, path.len + 1, rest);
+    search->levels--;
 }
 
 static void search_from(struct search *search, size_t len, struct str rest)
@@ -160,25 +197,29 @@ void mqtt_filters_match(const struct mqtt_filters *filters, struct str key,
     char stack[UINT8_MAX + PATH_EXTRA_BYTES];
     char *path = key.len <= UINT8_MAX ? stack : mem_alloc(key.len + PATH_EXTRA_BYTES);
 
-    search_from(&(struct search){filters, visit, context, path}, 0, key);
+    search_from(&(struct search){filters, visit, context, path, 1}, 0, key);
     if (path != stack)
         mem_free(path);
-    for (uint32_t i = 0; filters->with_inner_hash > 0 && i < filters->count; i++)
-        if (filters->all[i].has_inner_hash && mqtt_key_matches(filters->all[i].key, key))
+    for (uint32_t i = 0; filters->irregular > 0 && i < filters->count; i++)
+        if (filters->all[i].is_irregular && mqtt_key_matches(filters->all[i].key, key))
             visit(context, &filters->all[i]);
 }
 
 /* ---- options ---- */
 
-void mqtt_options_write(struct writer *w, const struct mqtt_options *options)
+void mqtt_options_write(struct writer *w, const struct mqtt_options *options,
+                        bool has_retain_handling)
 {
     size_t mark = table_begin_nested(w, OPTIONS, 'F');
 
     if (options->id != 0)
-        table_put_i32(w, STR("id"), (int32_t)options->id);
+        table_put(w, STR("id"), &(struct table_value){.tag = 'i', .integer = options->id});
     table_put_bool(w, STR("no-local"), options->no_local);
-    table_put_i32(w, STR("qos"), options->qos);
+    table_put(w, STR("qos"), &(struct table_value){.tag = 'B', .integer = options->qos});
     table_put_bool(w, STR("retain-as-published"), options->retain_as_published);
+    if (has_retain_handling)
+        table_put(w, STR("retain-handling"),
+                  &(struct table_value){.tag = 'B', .integer = options->retain_handling});
     table_end(w, mark);
 }
 
@@ -194,11 +235,13 @@ struct mqtt_options mqtt_options_read(struct str arguments)
         .qos = (uint8_t)MIN(table_number(table.bytes, STR("qos")), UINT64_C(2)),
         .no_local = table_is_true(table.bytes, STR("no-local")),
         .retain_as_published = table_is_true(table.bytes, STR("retain-as-published")),
+        .retain_handling = (uint8_t)MIN(table_number(table.bytes, STR("retain-handling")),
+                                        (uint64_t)MQTT_RETAINED_NEVER),
     };
 }
 
 bool mqtt_options_equal(struct mqtt_options a, struct mqtt_options b)
 {
     return a.id == b.id && a.qos == b.qos && a.no_local == b.no_local &&
-           a.retain_as_published == b.retain_as_published;
+           a.retain_as_published == b.retain_as_published && a.retain_handling == b.retain_handling;
 }

@@ -37,9 +37,10 @@ static void every_set_of_filters(void **state)
     (void)state;
     for (unsigned present = 0; present < 1U << ARRAY_LEN(patterns); present++) {
         for (unsigned p = 0; p < ARRAY_LEN(patterns); p++) {
-            mqtt_filters_remove(&filters, str_from_c(patterns[p]));
+            mqtt_filters_remove(&filters, str_from_c(patterns[p]), MQTT_ANY_SPELLING);
             if (present >> p & 1)
-                mqtt_filters_add(&filters, str_from_c(patterns[p]), (struct mqtt_options){.id = p});
+                mqtt_filters_add(&filters, str_from_c(patterns[p]), MQTT_ANY_SPELLING,
+                                 (struct mqtt_options){.id = p});
         }
         for (size_t k = 0; k < ARRAY_LEN(keys); k++)
             check_key(&filters, present, str_from_c(keys[k]));

@@ -6,7 +6,10 @@
 #include "core/catalog/catalog.h"
 #include "proto/mqtt/codec/topic.h"
 
-/* A level lives while it has a message, children or pins. Keys have at most 256 levels, which bounds the recursion. */
+/* A level at this depth has all the rest of a key as its name. That bounds the recursion, and the memory for a key. */
+#define DEPTH_MAX (SHORT_KEY_WORDS_MAX + 1U)
+
+/* A level lives while it has a message, children or pins. */
 struct level {
     struct hamt_item item; /* key: `name`; the hash includes the parent */
     const struct vhost *vhost;
@@ -94,13 +97,16 @@ static struct level *ensure_key(struct retained_index *index, const struct vhost
     const struct hamt_item *form = mqtt_key_is_shortened(key)
                                        ? hamt_find(&index->levels, hash_of(index, vhost, key), key)
                                        : NULL;
+    struct str rest = key;
     struct level *level;
 
     if (form)
         return CONTAINER_OF(form, const struct short_form, item)->level;
     level = ensure_level(index, vhost, NULL, STR(""));
-    for (struct str rest = key; rest.data;)
+    for (uint32_t depth = 1; rest.data && depth < DEPTH_MAX; depth++)
         level = ensure_level(index, vhost, level, mqtt_key_next_level(&rest));
+    if (rest.data)
+        level = ensure_level(index, vhost, level, rest);
     if (key.len > UINT8_MAX && !level->short_form)
         add_short_form(index, level, key);
     return level;
@@ -173,9 +179,8 @@ void retained_index_fini(struct retained_index *index)
 
 struct walk {
     const struct retained_index *index;
-    struct str wanted
-        [UINT8_MAX +
-         2]; /* what children must match, by their parent's depth; no data: the pattern has ended */
+    /* What children must match, by their parent's depth. No data: the pattern has ended. */
+    struct str wanted[DEPTH_MAX + 1];
     uint32_t depth; /* 0: the root */
 };
 
@@ -186,6 +191,8 @@ static void split_pattern(struct walk *walk, struct str pattern)
     for (size_t depth = 0; depth < ARRAY_LEN(walk->wanted); depth++) {
         if (!str_equals(wanted, STR("#")))
             wanted = pattern.data ? mqtt_key_next_level(&pattern) : str_of(NULL, 0);
+        if (wanted.data && depth + 1 == DEPTH_MAX)
+            wanted = STR("#"); /* The subscriber compares the rest of the topic. */
         walk->wanted[depth] = wanted;
     }
 }

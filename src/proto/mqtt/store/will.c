@@ -94,11 +94,13 @@ void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str
     timer_init(&will->end, finish);
     session_open(&will->channel, shard->broker, NULL, vhost, NULL, &events);
     will->channel.is_confirming = true;
-    if (!mqtt_message_unpack(will->packed, message) ||
-        !mqtt_topic_to_key(message->topic, shard->settings->sparkplug, &will->key))
+    if (!mqtt_message_unpack(will->packed, message)) {
         finish_soon(will, "its topic is invalid");
-    else if (message->retain && shard->settings->keeps_retained &&
-             retained_has_room(shard, vhost, mqtt_name_str(&will->key), message))
+        return;
+    }
+    mqtt_topic_to_key(message->topic, shard->settings->sparkplug, &will->key);
+    if (message->retain && shard->settings->keeps_retained &&
+        retained_has_room(shard, vhost, mqtt_name_str(&will->key), message))
         retained_put(shard->broker, vhost, mqtt_name_str(&will->key), message,
                      &(struct operation){.done = on_retained, .context = will});
     else

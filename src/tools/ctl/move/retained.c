@@ -45,12 +45,8 @@ struct copy {
 
 static const char *fault_of_topic(const struct move *move, struct str topic)
 {
-    struct mqtt_name key;
-
     if (topic.len == 0 || topic.len > UINT16_MAX || !mqtt_is_text(topic))
         return "is not a topic of at most 65535 bytes";
-    if (!mqtt_topic_to_key(topic, false, &key))
-        return "has a topic with too many levels";
     if (!mqtt_topic_is_valid(topic) && !side_is_tokkimq(&move->source))
         return "has a wildcard, by which RabbitMQ finds no retained messages";
     return NULL;
@@ -192,7 +188,8 @@ static struct mqtt_name key_of(struct str topic)
 {
     struct mqtt_name key;
 
-    return mqtt_topic_to_key(topic, false, &key) ? key : (struct mqtt_name){0};
+    mqtt_topic_to_key(topic, false, &key);
+    return key;
 }
 
 static bool copy_works(const struct copy *copy)

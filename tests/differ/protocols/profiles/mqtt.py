@@ -31,7 +31,6 @@ KNOWN = [
     Known(r"^subscribe/.*/payload: b'\\x00' \| b'\\x80'", "RabbitMQ's SUBACK for MQTT 3.1 cannot say no."),
     Known(r"^connect/old c\d qos", "A will races with the end of its own connection."),
     Known(r"^subscribe/c\d socket: .* \| absent", "A SUBSCRIBE beyond max-queues keeps the connection.", ends=True),
-    Known(r"list_events/answer/binding\.deleted: \d", "RabbitMQ binds anew when only Retain Handling changes."),
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
     Known(r"^connect/.*: absent \|.*'retain': True, 'dup': True", "RabbitMQ resends no retained message.", ends=True),
@@ -45,8 +44,6 @@ KNOWN = [
     Known(r"qos0/0/(type: 'rabbit_mqtt_qos0_queue'|arguments/x-max-length: absent)", "QoS 0 has a real queue."),
     Known(r"list_events/answer/consumer\.deleted: .* \| \d", "RabbitMQ sends no event when the connection ends."),
     Known(r"/mqtt-subscription-\w+/0/durable: True \| False", "An exclusive queue is listed as transient."),
-    Known(r"/(x-binding-key|retain-handling): .* \| absent", "Routing needs neither."),
-    Known(r"-opts: \{'no-local': False, 'qos': \d, 'retain-as-published': False", "Default options are not stored."),
     Known(r"/props/expiry: absent \| 1", "MQTT learns the expiration of an AMQP message."),
 ]
 
