@@ -55,6 +55,9 @@ static enum replica_answer add_member(struct broker_shard *here, struct queue *q
     struct replica *replica =
         peer_find(here->node, node, &facts) ? replicas_found(here, queue) : NULL;
 
+    if (replica && replica->group.count >= GROUP_PLANNED_MAX &&
+        !group_find(&replica->group, node) && peers_have_older(here->node, PEER_VERSION_0_12))
+        return REPLICA_IS_FULL;
     return replica ? replica_add_member(replica, node) : REPLICA_BUSY;
 }
 

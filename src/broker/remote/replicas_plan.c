@@ -170,7 +170,7 @@ static uint32_t wanted_size(const struct node *node, struct str arguments, struc
             : number_or(arguments, STR("x-quorum-initial-group-size"),
                         settings->initial_group_size);
 
-    return MIN(size, GROUP_MEMBERS_MAX);
+    return MIN(size, GROUP_PLANNED_MAX);
 }
 
 static uint32_t find_wanted_size(const struct node *node, struct policy_cache *policies,
@@ -262,7 +262,7 @@ static uint32_t wanted_mirrors(const struct node *node, struct str definition)
     uint32_t listed = 0;
 
     if (says(definition, STR("ha-mode"), STR("all")))
-        return GROUP_MEMBERS_MAX;
+        return GROUP_PLANNED_MAX;
     if (!table_find(definition, STR("ha-params"), &names) || names.tag != 'A')
         return number_or(definition, STR("ha-params"), 1);
     peers_iter_init(&iter, node);
@@ -278,7 +278,7 @@ static uint32_t asked_size(const struct node *node, const struct queue_record *q
     uint32_t initial;
 
     if (queue->is_hidden)
-        return GROUP_MEMBERS_MAX;
+        return GROUP_PLANNED_MAX;
     if (queue->ref.type == QUEUE_CLASSIC)
         return wanted_mirrors(node, definition);
     initial = wanted_size(node, queue->arguments, definition);
@@ -298,7 +298,7 @@ uint32_t replicas_count_missing(const struct node *node, struct policy_cache *po
 
     if (queue->ref.type == QUEUE_CLASSIC && group->revision == 0)
         return 0; /* no policy has mirrored it */
-    size = MIN(count_places(node, grows ? replicas_size_hint(node) : 0), GROUP_MEMBERS_MAX);
+    size = MIN(count_places(node, grows ? replicas_size_hint(node) : 0), GROUP_PLANNED_MAX);
     if (group->count >= size)
         return 0;
     definition = find_definition(policies, view, queue->name, queue->ref.type);
@@ -388,7 +388,7 @@ static void grow_to(struct plan *plan, uint32_t size, enum node_fitness worst, b
 {
     uint32_t node;
 
-    size = MIN(size, MIN(plan->candidates.count + 1, GROUP_MEMBERS_MAX));
+    size = MIN(size, MIN(plan->candidates.count + 1, GROUP_PLANNED_MAX));
     while (plan->next->count < size) {
         bool needs_running = worst == NODE_IS_DOWN && 2 * (count_down(plan) + 1) >= size;
 
@@ -431,6 +431,11 @@ static const struct group_member *choose_spare(const struct plan *plan)
     return spare;
 }
 
+static bool add_mirror(struct plan *plan, uint32_t node)
+{
+    return plan->next->count < GROUP_PLANNED_MAX && group_add(plan->next, node, false);
+}
+
 /* Restarts make mirrors move, so a zone that has lost its mirror in this way must get one again. */
 static void add_in_emptier_zone(struct plan *plan)
 {
@@ -441,7 +446,7 @@ static void add_in_emptier_zone(struct plan *plan)
     if (spare && choose_node(plan, NODE_IS_READY, &node) &&
         zones_count_members(&plan->zones, &lasting, node) + 1 <
             zones_count_members(&plan->zones, &lasting, spare->node))
-        (void)group_add(plan->next, node, false);
+        (void)add_mirror(plan, node);
 }
 
 static uint32_t count_in_state(const struct plan *plan, enum member_state state)
@@ -477,7 +482,7 @@ static void remove_down(struct plan *plan, uint32_t size)
 /* Another node takes the place of one that is down. That one keeps its copy until the new one is in sync. */
 static void plan_exactly(struct plan *plan, uint32_t size)
 {
-    size = MIN(size, GROUP_MEMBERS_MAX);
+    size = MIN(size, GROUP_PLANNED_MAX);
     grow_to(plan, size + count_down(plan), NODE_IS_DRAINED, false);
     if (plan->zones.count > 0 && plan->next->count == size + count_down(plan))
         add_in_emptier_zone(plan);
@@ -502,8 +507,7 @@ static void plan_nodes(struct plan *plan, struct str names)
         uint32_t node = plan->candidates.nodes[i];
         if (!is_listed(plan, names, node))
             group_remove(plan->next, node);
-        else if (fitness(plan, node) != NODE_IS_DOWN && !group_add(plan->next, node, false) &&
-                 must_move)
+        else if (fitness(plan, node) != NODE_IS_DOWN && !add_mirror(plan, node) && must_move)
             must_move = replica_hand_over(plan->replica, node) != REPLICA_BEGUN;
     }
 }
@@ -513,7 +517,7 @@ static void plan_mirrors(struct plan *plan, struct str definition)
     struct table_value names;
 
     if (says(definition, STR("ha-mode"), STR("all")))
-        grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DRAINED, false);
+        grow_to(plan, GROUP_PLANNED_MAX, NODE_IS_DRAINED, false);
     else if (says(definition, STR("ha-mode"), STR("nodes")) &&
              table_find(definition, STR("ha-params"), &names) && names.tag == 'A')
         plan_nodes(plan, names.bytes);
@@ -534,15 +538,15 @@ static void plan_quorum(struct plan *plan, struct str arguments, struct str defi
 static void plan_stream(struct plan *plan, struct str arguments, struct str definition)
 {
     if (plan->next->revision == 0 && replica_is_new(plan->replica))
-        grow_to(plan, stream_size(arguments, definition, GROUP_MEMBERS_MAX), NODE_IS_DOWN, false);
+        grow_to(plan, stream_size(arguments, definition, GROUP_PLANNED_MAX), NODE_IS_DOWN, false);
 }
 
 /* Nobody can choose the members of a hidden queue, so it has one on each node, and serves whenever a majority of them runs. */
 static void plan_hidden(struct plan *plan)
 {
     if (plan->next->revision == 0 && replica_is_new(plan->replica))
-        grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DOWN, false);
-    grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DRAINED, true);
+        grow_to(plan, GROUP_PLANNED_MAX, NODE_IS_DOWN, false);
+    grow_to(plan, GROUP_PLANNED_MAX, NODE_IS_DRAINED, true);
 }
 
 /* It grows only once: a member that is lost later is the operator's to replace. */

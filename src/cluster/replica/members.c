@@ -96,7 +96,7 @@ static void plan_list(struct leader *leader, struct replica_group *next)
         if (!member->is_unchecked || group_find(next, member->node))
             continue;
         leader->keeps_unchecked = true;
-        if (next->count == GROUP_MEMBERS_MAX) {
+        if (next->count >= GROUP_PLANNED_MAX) {
             *next = before;
             return;
         }

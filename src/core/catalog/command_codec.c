@@ -126,7 +126,7 @@ uint8_t catalog_command_format(const struct catalog_command *command)
             return 6;
         return has_priorities(&command->queue_declare) ? 3 : 1;
     case CATALOG_QUEUE_GROUP:
-        return 5;
+        return command->queue_group.group->count > GROUP_PLANNED_MAX ? 9 : 5;
     case CATALOG_QUEUE_ALTER:
         return 9;
     case CATALOG_SETTING_PUT:

@@ -5,7 +5,10 @@
 
 #include "base/cursor.h"
 
-#define GROUP_MEMBERS_MAX 16U
+/* The broker by itself gives a group no more members. Releases before 0.12.0 cannot read a larger group. */
+#define GROUP_PLANNED_MAX 16U
+/* An operator may add more, so that all members can be replaced before the first is deleted. */
+#define GROUP_MEMBERS_MAX (2U * GROUP_PLANNED_MAX)
 
 /* Nodes are named by their numbers (queue_home). */
 struct group_member {
