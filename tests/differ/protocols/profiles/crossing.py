@@ -93,7 +93,7 @@ KNOWN = [
     Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000|ab)'", "STOMP gets more types"),
     Known(r"repeated .*/(x-)?(reply.to|correlation.id): absent", "a request of MQTT stays one"),
     Known(r"repeated .* to mqtt/response_topic: absent", "a reply address of AMQP 1.0 counts in every protocol"),
-    Known(r"repeated .*/annotations/x-opt-deaths: absent", "x-death always becomes x-opt-deaths"),
+    Known(r"repeated .*/(annotations/x-opt-deaths|headers/x-death): absent", "deaths are always converted"),
     # TokkiMQ leaves out what would mislead.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
     Known(r"repeated dead .*/annotations/x-death: .* \| absent", "a new death outdates the publisher's x-death"),
@@ -111,6 +111,7 @@ KNOWN = [
     Known(r"amqp10 by .*/timestamp: |/properties/created: ", "the plugin takes seconds for ms", "3.13"),
     Known(r"by stream to (amqp10|stream)/properties/\w*id: ", "an entry's id keeps its type", "3.13"),
     Known(r"by stream to amqp10/properties/subject: '.*' \| '", "an entry keeps its own subject", "3.13"),
+    Known(r"to amqp10/properties/reply_to: '/queue//.* \| '/queues/%2F", "version 1 cannot name this queue", "3.13"),
     Known(r"(by stream|(amqp10|stomp) by) .*/reply.to: .*/(queue|exchange)", "version 2 works, too", "3.13"),
 ]
 
