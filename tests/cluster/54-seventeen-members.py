@@ -2,7 +2,7 @@
 # A queue gets at most 16 members by itself, and an operator can add more. timeout: 600
 from cluster import Node
 from harness import check, eq, main, until
-from replicated import QUORUM, empty, fill, in_sync, numbers, tool
+from replicated import QUORUM, bodies, empty, fill, in_sync, numbers, tool
 
 LETTERS = "abcdefghijklmnopq"
 first, *others = (Node(letter, options=["--shards=1", "--management-port=0"]) for letter in LETTERS)
@@ -20,7 +20,7 @@ def a_seventeenth_member_gets_the_messages():
     tool(first, "queues", "add_member", "wide", last.name)
     until(lambda: in_sync(first, "wide") == LETTERS, "17 replicas")
     tool(first, "queues", "delete_member", "wide", first.name)
-    eq(empty(last, "wide"), numbers(0, 10))
+    eq(bodies(empty(last, "wide")), numbers(0, 10))
 
 
 main()
