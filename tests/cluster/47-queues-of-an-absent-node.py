@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 400
 # The exclusive and auto-delete queues of a node that a majority has lost end after 15 s, or after 60 s of silence.
+# Its other transient queues end only if its process has.
 # It waits for these times, so it runs only with TOKKI_LONG_WAITS=1, as in `make torture-cluster`.
 import os
 
@@ -39,16 +40,22 @@ def await_end(seconds):
     for node in a, b:
         until(lambda: node.ctl("-s", "list_bindings", "source_name").split() == [], "the end of the queues", seconds)
         eq(answer(node), "basic.ack")
-        eq(node.queues(), ["durable", "transient"])
+        eq(node.queues(), ["durable"])
 
 
 @check
 def those_of_a_crashed_node_end():
     subscribe()
+    with a.visit() as channel:
+        channel.bind("transient", "amq.fanout")
     c.kill()
     await_end(50)
-    c.start()
-    until(lambda: a.queues() == ["durable"], "the end of the transient queue")
+    with a.visit() as channel:
+        channel.queue("transient", exclusive=False)
+        c.start()
+        channel.publish("", "transient", "newer")
+        eq(channel.get("transient").body, b"newer")
+        channel.rpc("queue.delete", queue="transient")
 
 
 @check

@@ -609,16 +609,21 @@ void queues_forget_lost(struct broker_shard *here, uint32_t home)
 struct absent_end {
     struct operation operation;
     uint32_t home;
+    bool has_ended;
 };
 
-static bool ends_with_node(const struct vhost_view *view, const struct queue_record *queue)
+/* A node that is only silent may come back with the messages of its other transient queues. */
+static bool ends_with_node(const struct absent_end *end, const struct vhost_view *view,
+                           const struct queue_record *queue)
 {
-    return !queue->durable && (queue->exclusive || queue->auto_delete) &&
+    return queue_home(queue) == end->home && !queue->durable &&
+           (end->has_ended || queue->exclusive || queue->auto_delete) &&
            !view_find_replicated(view, queue->ref.incarnation);
 }
 
 /* Returns how many queues end. */
-static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost, uint32_t home)
+static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost,
+                                 const struct absent_end *end)
 {
     const struct vhost_view *view = catalog_working_view(vhost);
     struct lost_delete lost = {.vhost = vhost};
@@ -628,7 +633,7 @@ static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost,
 
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter))) {
-        if (queue_home(queue) != home || !ends_with_node(view, queue))
+        if (!ends_with_node(end, view, queue))
             continue;
         add_lost(here, &lost, queue);
         count++;
@@ -641,30 +646,30 @@ static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost,
 /* Without a majority the proposals would wait, and might end the queues of a node that is back by then. */
 static void end_of_absent(struct operation *operation, struct broker_shard *here)
 {
-    uint32_t home = CONTAINER_OF(operation, struct absent_end, operation)->home;
+    const struct absent_end *end = CONTAINER_OF(operation, struct absent_end, operation);
     struct peer_facts facts;
     struct hamt_iter iter;
     struct vhost *vhost;
     uint32_t count = 0;
 
     if (here->shard->stopping || agreed_lacks_majority(here->node) ||
-        !peer_find(here->node, home, &facts)) {
+        !peer_find(here->node, end->home, &facts)) {
         operation_return(operation, here);
         return;
     }
     hamt_iter_init(&iter, catalog_working_vhosts(here->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        count += end_of_absent_in(here, vhost, home);
+        count += end_of_absent_in(here, vhost, end);
     if (count > 0)
-        log_warn("deleting the exclusive and auto-delete queues of a node that a majority cannot "
+        log_warn("deleting transient queues of a node that a majority cannot "
                  "reach; check that node and the network",
                  "node='%.*s' queues=%u", STR_ARG(facts.name), count);
     operation_return(operation, here);
 }
 
-void queues_end_of_absent_start(struct broker_shard *here, uint32_t home)
+void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, bool has_ended)
 {
-    const struct absent_end request = {.home = home};
+    const struct absent_end request = {.home = home, .has_ended = has_ended};
     struct absent_end *end = operation_new(here, &request, sizeof request, 0);
 
     operation_send(&end->operation, here, CATALOG_SHARD, end_of_absent);

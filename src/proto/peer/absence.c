@@ -106,7 +106,7 @@ static void end_queues_if_agreed(struct peer_client *client)
     if (!is_majority(links, agreeing) || now_of(links) < absence->next_end_ms || links->is_stopping)
         return;
     absence->next_end_ms = now_of(links) + END_AGAIN_MS;
-    queues_end_of_absent_start(links->here, client->home);
+    queues_end_of_absent_start(links->here, client->home, client->reach == REACH_GONE);
 }
 
 /* The shorter time applies only right after a refusal. Between two dials the node may have started and declared new queues. */
