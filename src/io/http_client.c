@@ -202,6 +202,8 @@ static CURL *new_handle(struct http_client *client)
     if (!handle)
         return NULL;
     curl->set(handle, CURLOPT_NOSIGNAL, 1L); /* signals are the main thread's */
+    /* A restarted pod has a new address, and libcurl would try the old one for a minute. */
+    curl->set(handle, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     curl->set(handle, CURLOPT_PROTOCOLS_STR, "http,https");
     /* These two keep libcurl from looking at the environment. */
     curl->set(handle, CURLOPT_PROXY, settings->proxy ? settings->proxy : "");
