@@ -91,7 +91,8 @@ static void administer(struct world *world, struct machine *machine)
         machine_start(machine);
     else if (!other->is_member)
         client_join(machine, other);
-    else if (!other->node && world_roll(world, 12) == 0)
+    else if ((!other->node || other->is_isolated) && other != machine &&
+             !machine_is_forgotten(machine) && world_roll(world, 12) == 0)
         client_forget(machine, other);
     else if (machine_reaches_store(machine) && world_roll(world, 8) == 0)
         store_save(&world->store, atomic_load(&machine->node->catalog_seen),
@@ -133,6 +134,8 @@ static void play(struct world *world, uint32_t tick)
                          &world->model.subscribers[tick * (SUBSCRIBERS - WINDOW) / TICKS +
                                                    world_roll(world, WINDOW)]);
     world_tick(world);
+    if (victim->is_displaced)
+        machine_crash(victim);
 }
 
 static void world_init(struct world *world)
@@ -164,8 +167,11 @@ static void heal_and_verify(struct world *world)
 {
     heal(world);
     world->is_calm = true;
-    for (uint32_t i = 0; i < MACHINES; i++)
+    for (uint32_t i = 0; i < MACHINES; i++) {
+        if (machine_is_forgotten(&world->machines[i]))
+            machine_crash(&world->machines[i]);
         machine_start(&world->machines[i]);
+    }
     world_verify(world);
 }
 

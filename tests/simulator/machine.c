@@ -75,9 +75,18 @@ static void on_lost(void *context)
     BUG_ON(true, "%s cannot follow its cluster", ((struct machine *)context)->name);
 }
 
+static void on_displaced(void *context)
+{
+    struct machine *machine = context;
+
+    BUG_ON(!machine_is_forgotten(machine), "%s stops although it is a member", machine->name);
+    machine->is_displaced = true;
+}
+
 static struct agreed *open_agreed(struct machine *machine)
 {
-    const struct agreed_setup setup = {.open = take_seat, .lost = on_lost, .context = machine};
+    const struct agreed_setup setup = {
+        .open = take_seat, .lost = on_lost, .displaced = on_displaced, .context = machine};
     char error[AGREED_ERROR_MAX];
     struct agreed *agreed;
 
@@ -138,11 +147,14 @@ void machine_step(struct machine *machine, bool syncs)
 {
     const struct shard_set *set = machine->node->shards;
     uint32_t first = world_roll(machine->world, set->count);
+    struct peer_facts facts;
 
     subscribers_leave(machine);
     for (uint32_t i = 0; i < set->count; i++)
         shard_step(set->shards[(first + i) % set->count]);
     BUG_ON(syncs && log_step(machine->node->log) != 0, "the log of %s has failed", machine->name);
+    BUG_ON(!peer_find(machine->node, machine->index, &facts) && !machine->is_displaced,
+           "%s serves although it was forgotten", machine->name);
 }
 
 /* Only to free its memory: nobody hears of the node any more, and its disk is a dead copy. */

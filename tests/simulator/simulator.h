@@ -51,8 +51,9 @@ struct machine {
     struct world *world;
     uint32_t index;
     char name[16];
-    bool is_member;   /* its join was answered */
-    bool is_isolated; /* from all machines and from the store */
+    bool is_member;    /* its join was answered */
+    bool is_isolated;  /* from all machines and from the store */
+    bool is_displaced; /* It has noticed that it was forgotten. */
     struct disk *disk;
     struct node *node; /* NULL: it is down */
     struct seat *seat;

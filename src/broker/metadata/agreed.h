@@ -23,6 +23,9 @@ struct agreed_setup {
                 struct agreement **out, char error[AGREED_ERROR_MAX]);
     /* The node was away for so long that it cannot follow: it has to start again. Thread: the agreement's. */
     void (*lost)(void *context);
+    /* The cluster has forgotten the node or given its name to another one, so it applies no more entries and has to
+     * stop. Thread: the catalog shard. */
+    void (*displaced)(void *context);
     void *context;
 };
 
@@ -54,7 +57,8 @@ void agreed_tell(struct agreed *agreed, struct catalog_command *command);
 struct agreed_effects {
     /* Apply a command that no operation of this node waits for. */
     void (*apply)(struct broker_shard *here, struct catalog_command *command);
-    /* Propose to delete the queues of `home` that did not survive its restart. It is called once, before the first entry. */
+    /* Propose to delete the queues that did not survive this node's restart, which is asked before the first entry.
+     * With the `home` of a forgotten node, it deletes all queues of that node. */
     void (*forget_lost)(struct broker_shard *here, uint32_t home);
 };
 
@@ -86,7 +90,7 @@ void agreed_await_nodes(struct node *node);
 
 /* Is the node in a cluster, and has no contact to a majority just now? Thread: any, like those below. */
 bool agreed_lacks_majority(const struct node *node);
-/* Has no majority answered for so long that changes are refused? */
+/* Has no majority answered for so long that changes are refused? That also holds once the node cannot follow. */
 bool agreed_is_alone(const struct agreed *agreed);
 /* Why changes do not get through. Thread: any. */
 void agreed_trouble(const struct agreed *agreed, struct agreement_trouble *out);

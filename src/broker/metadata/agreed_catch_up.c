@@ -32,8 +32,8 @@ bool agreed_has_reached(const struct agreed *agreed, uint64_t mark)
 
 static bool can_catch_up(const struct agreed *agreed, const struct shard *shard, uint64_t since_ms)
 {
-    return !agreed_is_alone(agreed) && !atomic_load(&agreed->is_lost) &&
-           !atomic_load(&shard->stop_requested) && clock_mono_ms() < since_ms + CATCH_UP_MS;
+    return !agreed_is_alone(agreed) && !atomic_load(&shard->stop_requested) &&
+           clock_mono_ms() < since_ms + CATCH_UP_MS;
 }
 
 static struct timer *pulse_of(const struct broker_shard *here)

@@ -143,6 +143,32 @@ static bool may_store_messages(const struct catalog_command *command)
            (command->kind == CATALOG_QUEUE_DECLARE && command->queue_declare.durable);
 }
 
+/* Does this command of another node forget this one, or replace it? Only the admission of a successor updates the
+ * entry of another node with SETTING_MUST_EXIST. */
+static bool displaces(const struct node *node, const struct catalog_command *command)
+{
+    return (command->kind == CATALOG_SETTING_DELETE ||
+            (command->kind == CATALOG_SETTING_PUT &&
+             command->setting.condition == SETTING_MUST_EXIST)) &&
+           command->setting.kind == SETTING_CLUSTER_NODE &&
+           str_equals(command->setting.name, node->settings.name);
+}
+
+/* A declare that has waited in a partition may be agreed after the queue's node was forgotten. */
+static bool declares_on_forgotten(const struct node *node, const struct catalog_command *command)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    if (command->kind != CATALOG_QUEUE_DECLARE || command->queue_declare.home == node->home)
+        return false;
+    settings_iter_init(&iter, catalog_working_settings(node->catalog), SETTING_CLUSTER_NODE);
+    while (peer_next(&iter, &facts))
+        if (facts.home == command->queue_declare.home)
+            return false;
+    return true;
+}
+
 static void apply_entry(struct broker_shard *here, struct agreed *agreed,
                         const struct agreed_entry *entry)
 {
@@ -151,6 +177,8 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
     struct applied_entry applied;
     bool is_own = entry->author == agreed->author;
 
+    if (atomic_load(&agreed->is_lost))
+        return;
     agreed->place = entry->place;
     agreed->place_author = entry->author;
     catalog_set_place(here->node->catalog, entry->place);
@@ -173,6 +201,12 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
         apply_own(here, agreed, entry, &command);
     else
         agreed->effects->apply(here, &command);
+    if (declares_on_forgotten(here->node, &command))
+        agreed->effects->forget_lost(here, command.queue_declare.home);
+    if (!is_own && displaces(here->node, &command)) {
+        atomic_store(&agreed->is_lost, true);
+        agreed->setup.displaced(agreed->setup.context);
+    }
 }
 
 void agreed_follow(struct broker_shard *here, const struct agreed_effects *effects)
@@ -195,7 +229,7 @@ void agreed_follow(struct broker_shard *here, const struct agreed_effects *effec
         agreed->taken = first->next;
         apply_entry(here, agreed, &first->entry);
         /* Numbers begin anew with each start, so nodes that restart often would never save. */
-        if (first->entry.author == agreed->author &&
+        if (first->entry.author == agreed->author && !atomic_load(&agreed->is_lost) &&
             (first->entry.number % SAVE_EVERY == 0 || agreed->unsaved >= SAVE_EVERY))
             save_state(here, agreed);
         mem_free(first);

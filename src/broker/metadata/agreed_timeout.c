@@ -21,7 +21,8 @@ bool agreed_lacks_majority(const struct node *node)
 bool agreed_is_alone(const struct agreed *agreed)
 {
     uint64_t since_ms = atomic_load_explicit(&agreed->alone_since_ms, memory_order_relaxed);
-    return since_ms != 0 && clock_mono_ms() > since_ms + PATIENCE_MS;
+    return (since_ms != 0 && clock_mono_ms() > since_ms + PATIENCE_MS) ||
+           atomic_load(&agreed->is_lost);
 }
 
 void agreed_trouble(const struct agreed *agreed, struct agreement_trouble *out)

@@ -25,6 +25,10 @@ struct membership_setup {
      * of one. */
     const char *const *others;
     bool is_last; /* the others' members will never come back: go on without them. It needs data */
+    /* May the node take a seat? `has_successor`: its member was removed, and another one has its URL now. NULL: it
+     * always may. Thread: the membership's. */
+    bool (*may_join)(void *context, bool has_successor);
+    void *context; /* It stays as long as the membership. */
 };
 
 /* A thread keeps it: what fails is tried again, until it is closed. Thread: one at a time, but for membership_wait and the surveys. */

@@ -56,7 +56,8 @@ struct membership {
     struct member *member; /* NULL: none runs */
     bool may_begin;        /* a cluster of its own */
     bool has_vote;
-    bool is_standby; /* all seats are taken, and it has recorded that it wants one */
+    bool was_removed; /* The others have removed its member, and it has added none since. */
+    bool is_standby;  /* all seats are taken, and it has recorded that it wants one */
     struct repair repair;
     struct cookie cookie; /* setup.cookie points here */
 };

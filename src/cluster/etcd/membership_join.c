@@ -232,6 +232,21 @@ static bool return_to_pair(struct membership *self, struct etcd *etcd)
            !voters.all[1].is_learner && start_beside(self, &voters);
 }
 
+/* The lock is held, so the list is newer than the removal of this node's member. */
+static bool may_join(struct membership *self, struct etcd *etcd, uint64_t lock)
+{
+    struct voters voters = {0};
+
+    if (self->was_removed && voters_list(etcd, &voters) != 0)
+        return false;
+    if (self->setup.may_join &&
+        !self->setup.may_join(self->setup.context, voters_find(&voters, self->url) != NULL))
+        return false;
+    self->was_removed = false;
+    voters_lock_keep(etcd, lock);
+    return true;
+}
+
 /* A stop does not cut these requests short: it would leave the lock held, and the list half changed. */
 static void join_with_lock(struct membership *self, uint64_t lock)
 {
@@ -239,7 +254,7 @@ static void join_with_lock(struct membership *self, uint64_t lock)
     bool has_joined = false;
 
     if (caller_open_any(self, NULL, &caller)) {
-        has_joined = join_locked(self, &caller, lock);
+        has_joined = may_join(self, caller.etcd, lock) && join_locked(self, &caller, lock);
         voters_unlock(caller.etcd, lock);
     }
     etcd_free(caller.etcd);
@@ -353,6 +368,7 @@ static void look_after_member(struct membership *self)
     go_alone_if_told(self);
     if (self->member && member_state(self->member) == MEMBER_REMOVED) {
         log_info("this node is no longer an etcd member; joining again", "url=%s", self->url);
+        self->was_removed = true;
         membership_stop_member(self);
         membership_erase_data(self);
     }

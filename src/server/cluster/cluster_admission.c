@@ -282,6 +282,7 @@ int task_admit(const struct errand *errand)
     char name[NODE_NAME_MAX];
     uint8_t tags[TAGS_BYTES_MAX];
     struct roll_node before;
+    bool replaces = false;
     int rc;
 
     if (!errand_node_name(errand, "name", name) || facts.host.len == 0 || port <= 0 ||
@@ -306,11 +307,11 @@ int task_admit(const struct errand *errand)
         (uint64_t)json_integer_value(json_object_get(errand->order, "level")));
     if (find_peer(errand->node, name, &before)) {
         facts.home = before.home;
-        if (json_is_true(json_object_get(errand->order, "is_new")) &&
-            (rc = remove_former_vote(errand, &before, facts.port)) != 0)
+        replaces = json_is_true(json_object_get(errand->order, "is_new"));
+        if (replaces && (rc = remove_former_vote(errand, &before, facts.port)) != 0)
             return rc;
     }
-    rc = cluster_life_put(errand->node, &facts);
+    rc = cluster_life_put(errand->node, &facts, replaces ? SETTING_MUST_EXIST : SETTING_ANY);
     if (rc != 0)
         return errand_decline(errand, rc, "node %s cannot be added to the cluster: %s", name,
                               err_text(rc));
@@ -326,6 +327,11 @@ int task_dismiss(const struct errand *errand)
 
     if (!errand_node_name(errand, "node", name))
         return errand_decline(errand, ERR_USAGE, "The request needs a node");
+    /* The node that asks is stopped, so one that runs under its name has replaced it and must stay. Only a link
+     * tells that, since a request may take an open connection to the old address. */
+    if (life_has_link(errand->node, name))
+        return errand_decline(errand, ERR_REFUSED, "another node named %s runs in the cluster",
+                              name);
     rc = remove_peer(errand, name);
     if (rc == 0)
         log_info("a node leaves the cluster", "name=%s", name);

@@ -18,6 +18,8 @@
 #define MARK_AGAIN_MS 5000U
 /* A node that waits asks the others again so often. */
 #define ASK_AGAIN_MS 2000U
+/* Links to this node's last run have timed out by then, even if its host lost power. */
+#define OLD_LINKS_MS 15000U
 
 static int disagree(const struct cluster_life *life, const char *other, struct lines *errors)
 {
@@ -272,6 +274,28 @@ static int wait_for_forced(struct cluster_life *life, struct waiting *waiting, s
     return -ETIMEDOUT;
 }
 
+/* This node accepts no links yet. If all running nodes keep one to its name, another node has replaced it, and the two
+ * would take each other's vote, links and messages. */
+static int check_name_is_free(const struct waiting *waiting, struct hearing *heard,
+                              struct lines *errors)
+{
+    struct cluster_life *life = waiting->life;
+    uint64_t end_ms = clock_mono_ms() + OLD_LINKS_MS;
+
+    while (heard->linked > 0 && heard->unlinked == 0) {
+        if (clock_mono_ms() > end_ms || !waiting->goes_on(life->context)) {
+            lines_add(
+                errors,
+                "another node named %s runs in the cluster; this node's messages are still in %s",
+                life_name(life), life_directory(life));
+            return ERR_REFUSED;
+        }
+        usleep(LOOK_MS * 1000);
+        history_ask(life, waiting->roll, heard);
+    }
+    return 0;
+}
+
 static int try_to_enter(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
                         struct cluster_seat *seat, struct lines *errors)
 {
@@ -280,6 +304,8 @@ static int try_to_enter(struct cluster_life *life, struct roll *roll, struct wai
 
     history_ask(life, roll, &heard);
     waiting->has_news = false;
+    if ((rc = check_name_is_free(waiting, &heard, errors)) != 0)
+        return rc;
     waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;
     if (heard.forgotten_by[0] != '\0') /* it may not become a member of etcd again */
         return disagree(life, heard.forgotten_by, errors);
@@ -371,6 +397,7 @@ int cluster_life_enter(struct cluster_life *life, bool is_blank, bool (*goes_on)
 void cluster_life_leave(struct cluster_life *life)
 {
     life_close_etcd(life);
+    life->serves = false;
     registration_stop(life->registration);
     life->registration = NULL;
 }
@@ -410,6 +437,7 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
     if (life->has_followed)
         atomic_store(&node->wants_checkpoint, true);
     life->has_followed = false;
+    life->serves = true;
     cluster_life_set_starting(life, NULL);
     life->begins_again = false;
     cluster_state_forget(life_directory(life));

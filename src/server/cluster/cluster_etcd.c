@@ -3,6 +3,7 @@
 #include "server/cluster/cluster_life_internal.h"
 
 #include "base/err.h"
+#include "base/log.h"
 #include "cluster/metadata/agreement_keys.h"
 
 #include <stdio.h>
@@ -76,10 +77,42 @@ static void on_lost(void *context)
     life->lost(life->context);
 }
 
+/* The node restarts, and the checks of its start keep it out of the cluster. */
+static void on_displaced(void *context)
+{
+    struct cluster_life *life = context;
+
+    if (atomic_exchange(&life->is_displaced, true))
+        return;
+    log_error("the cluster has forgotten or replaced this node while it was unreachable, so it "
+              "stops serving; "
+              "shut it down, or run 'rabbitmqctl force_reset' and let it join again",
+              "name=%s", life_name(life));
+    on_lost(life);
+}
+
+/* A node may get no metadata without a member of its own, so it asks the others. A start has its own checks. */
+static bool may_join(void *context, bool has_successor)
+{
+    struct cluster_life *life = context;
+    struct hearing heard;
+    struct roll roll;
+
+    if (!life->serves)
+        return true;
+    cluster_life_roll(life, &roll);
+    history_ask(life, &roll, &heard);
+    roll_fini(&roll);
+    if (has_successor || heard.forgotten_by[0] != '\0')
+        on_displaced(life);
+    return !life->is_displaced;
+}
+
 int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
                      char error[MEMBER_ERROR_MAX])
 {
-    const struct agreed_setup setup = {.open = open_agreement, .lost = on_lost, .context = life};
+    const struct agreed_setup setup = {
+        .open = open_agreement, .lost = on_lost, .displaced = on_displaced, .context = life};
     char why[AGREED_ERROR_MAX] = "";
     int rc = agreed_open(&setup, agreed, why);
 
@@ -118,6 +151,8 @@ static int open_membership(struct cluster_life *life, const struct roll *roll, b
         .door = life->door,
         .others = is_alone ? NULL : life_doors(life, roll, &texts),
         .is_last = is_alone && member_has_data(life_directory(life)),
+        .may_join = may_join,
+        .context = life,
     };
     int rc;
 
@@ -171,8 +206,13 @@ bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
 void life_leave_etcd(struct cluster_life *life, struct stop_order *order)
 {
     life->takes_part = false;
-    membership_leave(life->membership, order);
+    *order = (struct stop_order){0};
+    if (life->is_displaced) /* The vote under its URL may be that of its successor. */
+        membership_close(life->membership);
+    else
+        membership_leave(life->membership, order);
     life->membership = NULL;
+    life->is_displaced = false;
 }
 
 void life_close_etcd(struct cluster_life *life)

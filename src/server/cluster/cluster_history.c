@@ -55,8 +55,13 @@ static bool hear(const struct roll *ours, const struct roll_node *own, const cha
 
         knows_us = lists_us(&theirs, ours, own);
         heard->does_any_run |= runs;
-        if (runs && knows_us)
+        if (runs && knows_us) {
+            bool is_linked = answer_has_link(answer, own->name);
+
             heard->listed_at = MAX(heard->listed_at, place);
+            heard->linked += is_linked;
+            heard->unlinked += !is_linked;
+        }
         if (runs && !knows_us) {
             snprintf(heard->forgotten_by, sizeof heard->forgotten_by, "%s", who);
             heard->missing_at = MAX(heard->missing_at, place == 0 ? UINT64_MAX : place);

@@ -42,7 +42,7 @@ static int put_own_node(struct cluster_life *life, struct node *node, bool is_ra
     };
 
     rsp_endpoints(node, &facts.streams);
-    return cluster_life_put(node, &facts);
+    return cluster_life_put(node, &facts, SETTING_ANY);
 }
 
 /* All nodes call the cluster as its first node did. */

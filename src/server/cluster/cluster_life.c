@@ -220,12 +220,13 @@ static bool shows(struct node *node, const struct peer_facts *facts)
     return is_there;
 }
 
-int cluster_life_put(struct node *node, const struct peer_facts *facts)
+int cluster_life_put(struct node *node, const struct peer_facts *facts,
+                     enum setting_condition condition)
 {
     uint64_t end_ms = clock_mono_ms() + ASK_MS;
     struct str value = peer_facts_write(facts);
     const struct catalog_setting setting = {
-        .kind = SETTING_CLUSTER_NODE, .name = facts->name, .value = value};
+        .kind = SETTING_CLUSTER_NODE, .name = facts->name, .value = value, .condition = condition};
     int rc = setting_put(node, NULL, STR(""), &setting, NULL);
 
     mem_free((char *)(uintptr_t)value.data);

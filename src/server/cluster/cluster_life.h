@@ -31,6 +31,8 @@ struct cluster_life {
     uint64_t first_incarnation;          /* the catalog's last one when this node started */
     _Atomic enum seeking seeking;
     _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
+    _Atomic bool serves;         /* The node has finished its start, and has not stopped. */
+    _Atomic bool is_displaced;   /* It was forgotten or replaced while it ran. */
     bool has_followed;           /* at this start it has left its history for a newer one */
     struct roll given_up;        /* forgotten while no majority could take note of it */
     uint64_t given_up_place;     /* of the catalog at that time */
@@ -85,8 +87,10 @@ void cluster_life_set_starting(struct cluster_life *life, struct node *node);
 json_t *cluster_life_links(struct cluster_life *life, struct node *node);
 /* The node serves clients. */
 void cluster_life_started(struct cluster_life *life, struct node *node);
-/* Put a node on the cluster's list, or change what that says of it. Errors: as setting_put. */
-MUST_CHECK int cluster_life_put(struct node *node, const struct peer_facts *facts);
+/* Put a node on the cluster's list, or change what that says of it. SETTING_MUST_EXIST stops any other node that
+ * still runs under that name. Errors: as setting_put. */
+MUST_CHECK int cluster_life_put(struct node *node, const struct peer_facts *facts,
+                                enum setting_condition condition);
 /* Learn from the node's catalog who is in the cluster now. */
 void cluster_life_follow(struct cluster_life *life, struct node *node);
 

@@ -43,6 +43,13 @@ MUST_CHECK int life_ask_admission(const struct cluster_life *life, const char *n
                                   const char *type, struct roll *roll,
                                   char error[NEIGHBOUR_ERROR_MAX]);
 
+/* ---- cluster_links.c ---- */
+
+/* Is the link of `node` to the node `name` up? */
+bool life_has_link(struct node *node, const char *name);
+/* Does this answer to GET /api/cluster/roll show a link to the node `name`? */
+bool answer_has_link(const json_t *answer, const char *name);
+
 /* ---- cluster_reach.c ---- */
 
 /* A node of this machine answers at its socket whatever its cookie is. ERR_REFUSED: it has another one, as `error` says. */
@@ -68,6 +75,9 @@ struct hearing {
     /* The newest places in the metadata at which a running node lacks this one, and lists it. */
     uint64_t missing_at;
     uint64_t listed_at;
+    /* So many running nodes have a link to a node of this one's name, and so many have none. */
+    uint32_t linked;
+    uint32_t unlinked;
     char awaited[AWAITED_MAX]; /* names of the nodes that a start has to wait for, with commas */
     /* The stopped or waiting node with the newest metadata; "": that is this one. */
     char newest[NODE_NAME_MAX];

@@ -56,6 +56,20 @@ static bool has_name(const json_t *names, const char *name)
     return false;
 }
 
+bool life_has_link(struct node *node, const char *name)
+{
+    json_t *names = links_of(node);
+    bool has = has_name(names, name);
+
+    json_decref(names);
+    return has;
+}
+
+bool answer_has_link(const json_t *answer, const char *name)
+{
+    return has_name(json_object_get(answer, "links"), name);
+}
+
 /* In both directions, with each that runs or is as far as this one. */
 static bool are_linked(struct cluster_life *life, const struct neighbour *others, uint32_t count,
                        struct node *node)

@@ -150,7 +150,8 @@ static int stop_node(struct program *program)
     uint64_t place = atomic_load(&program->served.node->catalog_place);
     int rc;
 
-    membership_announce_stop(program->cluster.membership);
+    if (!program->cluster.is_displaced)
+        membership_announce_stop(program->cluster.membership);
     served_node_limit_waiting(&program->served);
     door_set_peers(program->door, NULL, NULL);
     program->configuration->node = NULL;
