@@ -119,7 +119,7 @@ void subscribers_check_starts(const struct machine *machine)
 
         if (!client || client->has_left || self->is_busy || self->is_leaving || self->has_left ||
             self->is_ended || self->in_doubt || !self->machine->node ||
-            self->direct_ms >= machine->started_ms)
+            machine_is_forgotten(self->machine) || self->direct_ms >= machine->started_ms)
             continue;
         for (uint32_t k = 0; k < STABLE_BINDINGS; k++) {
             if (!(self->bound_directly >> k & 1))
