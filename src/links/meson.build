@@ -37,6 +37,7 @@ sources += files(
   'run/federation.c',
   'run/forwarding.c',
   'run/forwarding_bindings.c',
+  'run/forwarding_history.c',
   'run/forwarding_messages.c',
   'run/forwarding_retries.c',
   'run/host.c',
@@ -46,6 +47,7 @@ sources += files(
   'run/queue_link.c',
   'run/protocol_choice.c',
   'run/queue_move.c',
+  'run/retry_targets.c',
   'run/shovel.c',
   'run/static_shovels.c',
   'run/stream_offset.c',
@@ -53,7 +55,6 @@ sources += files(
   'run/topology_fetch.c',
   'run/topology_route.c',
   'run/vouchers.c',
-  'run/witnesses.c',
 )
 
 unit_tests += {

@@ -90,7 +90,7 @@ def a_live_system_is_described():
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
     eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
     eq(named(report, "clients", "refuses it"), ["work"])
-    eq(named(report, "clients", "a subscriber leaves"), ["work"])
+    eq(named(report, "clients", "a subscriber leaves"), ["own", "work"])
     eq(named(report, "clients", "basic.get"), [])
     eq(named(report, "clients", "declared later"), [])
     eq(named(report, "clients", "the other TokkiMQ nacks"), [] if TOKKI else None)
@@ -101,6 +101,18 @@ def a_live_system_is_described():
     report = move.report(login="watcher:p")
     eq((named(report, "unseen", "Users"), named(report, "changes", "hashing")), ([], ["spread"]))
     assert "401" in move.run(login="watcher:p", code=69)
+
+
+@check
+def clients_that_will_notice_the_move_are_named():
+    move = Move("import-from", ours, remote)
+    move.old.ch.get(move.old.queue("polled"))
+    move.old.queue("expiring", x_expires=10**8)
+    until(lambda: named(move.report(), "clients", "have polled") == ["polled"])
+    eq(named(move.report(), "clients", "do not expire"), ["expiring"])
+    said = move.run("--follow")
+    eq([words for words in ("'polled'", "'expiring'", "if-unused") if words not in said], [], said)
+    move.run("--stop")
 
 
 @check

@@ -33,7 +33,8 @@ struct parcel {
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
     bool is_raw_entry; /* Its body is a whole entry of a stream (core/stream/raw_entry.h). */
-    bool is_mandatory; /* the destination fails if no queue takes it */
+    bool is_mandatory; /* the destination fails if no queue takes it, unless it `reports_returns` */
+    bool is_unroutable; /* The mover does not publish it, but hands it over as returned. */
     struct str
         queue; /* not empty, for a local destination: only this queue gets it, whatever its address says */
 };
@@ -60,8 +61,8 @@ struct end_events {
     void (*failed)(void *context, struct end *end, const char *reason);
     /* A source has met a message that it can never deliver. It delivers no more, but still settles. */
     void (*stuck)(void *context, const char *reason);
-    /* Another broker has cancelled a consumer. If this is NULL, the end fails instead. */
-    void (*cancelled)(void *context, struct str consumer_tag);
+    /* No queue has taken this message; its confirm follows. Only an end with `reports_returns` calls this. */
+    void (*returned)(void *context, const struct message_draft *message);
 };
 
 /* An implementation. One that cannot be a source has neither `settle` nor `pause`. */
@@ -111,9 +112,10 @@ struct end {
     bool is_closed; /* the owner hears nothing more */
     bool is_paused;
     bool is_stuck;
-    bool is_full;        /* publish no more than is at hand */
-    bool is_blocked;     /* by a resource alarm */
-    const char *trouble; /* what it retries by itself; NULL: nothing */
+    bool reports_returns; /* The owner of a remote AMQP 0-9-1 end may set this. */
+    bool is_full;         /* publish no more than is at hand */
+    bool is_blocked;      /* by a resource alarm */
+    const char *trouble;  /* what it retries by itself; NULL: nothing */
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];

@@ -14,7 +14,7 @@
 #define ACKS_PER_PREFETCH 4U
 #define ACK_DELAY_MS 100U
 
-/* A delivery whose frames are arriving. A body of one frame is used where it lies. */
+/* A delivery or a return whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
     uint8_t expects; /* the type of the next frame */
     uint64_t tag;
@@ -70,7 +70,10 @@ static void finish_arrival(struct remote_end *self, struct str body)
 
     arrival->expects = AMQP_FRAME_METHOD;
     arrival->parcel.message.body = body;
-    self->end.owner.events->delivered(self->end.owner.context, &arrival->parcel, arrival->tag);
+    if (self->end.reports_returns)
+        self->end.owner.events->returned(self->end.owner.context, &arrival->parcel.message);
+    else
+        self->end.owner.events->delivered(self->end.owner.context, &arrival->parcel, arrival->tag);
     mem_free(arrival->body);
     arrival->body = NULL;
     arrival->body_len = 0;
@@ -150,6 +153,18 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
         begin_arrival(&self->arrival, deliver);
 }
 
+/* A return comes before its confirm, so the source still has the message. */
+static void on_return(struct remote_end *self, const struct amqp_basic_return *returned)
+{
+    const struct amqp_basic_deliver address = {.exchange = returned->exchange,
+                                               .routing_key = returned->routing_key};
+
+    if (self->end.reports_returns && self->arrival.expects == AMQP_FRAME_METHOD)
+        begin_arrival(&self->arrival, &address);
+    else
+        end_fail(&self->end, "NO_ROUTE - no queue '%.*s'", STR_ARG(returned->routing_key));
+}
+
 static void open_channel(struct remote_end *self, uint16_t channel)
 {
     self->opening++;
@@ -205,14 +220,11 @@ static void on_method(struct remote_channel *channel, uint16_t number, uint32_t 
         end_confirm(end, args->basic_nack.delivery_tag, args->basic_nack.multiple,
                     QUEUE_SETTLE_REQUEUE);
         break;
-    case AMQP_BASIC_RETURN: /* it comes before its confirm, so the source keeps the message */
-        end_fail(end, "NO_ROUTE - no queue '%.*s'", STR_ARG(args->basic_return.routing_key));
+    case AMQP_BASIC_RETURN:
+        on_return(self, &args->basic_return);
         break;
     case AMQP_BASIC_CANCEL:
-        if (end->owner.events->cancelled && !end->is_closed)
-            end->owner.events->cancelled(end->owner.context, args->basic_cancel.consumer_tag);
-        else
-            end_fail(end, "the consumer was cancelled: its queue is gone");
+        end_fail(end, "the consumer was cancelled: its queue is gone");
         break;
     case AMQP_CHANNEL_OPEN_OK:
         if (--self->opening == 0)

@@ -283,6 +283,19 @@ static void on_confirmed(void *context, uint64_t number, bool multiple, enum que
         bridge_stop_if_drained(bridge);
 }
 
+static void on_returned(void *context, const struct message_draft *message)
+{
+    struct bridge *bridge = context;
+
+    mover_returned(&bridge->mover, message);
+}
+
+/* The confirm that follows such a return must not settle the message. */
+static void on_unreadable_return(void *bridge, const char *reason)
+{
+    fail(bridge, false, reason);
+}
+
 static void on_flow(void *context)
 {
     struct bridge *bridge = context;
@@ -377,8 +390,11 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
 {
     static const struct end_events of_source = {
         .delivered = on_delivered, .stuck = on_stuck, .flow = on_flow, .failed = on_failed};
-    static const struct end_events of_destination = {
-        .confirmed = on_confirmed, .flow = on_flow, .failed = on_failed};
+    static const struct end_events of_destination = {.confirmed = on_confirmed,
+                                                     .returned = on_returned,
+                                                     .stuck = on_unreadable_return,
+                                                     .flow = on_flow,
+                                                     .failed = on_failed};
     const struct bridge_plan *plan = &bridge->plan;
     const struct end_owner owner = {&bridge->host->site, is_source ? &of_source : &of_destination,
                                     bridge};
@@ -395,16 +411,6 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     if (bridge->patience_ms > 0)
         start_timer(bridge, bridge->patience_ms);
     return open_address(bridge, &owner, &address, is_source, why);
-}
-
-struct end *bridge_open_beside_destination(const struct bridge *bridge,
-                                           const struct end_owner *owner, char why[END_ERROR_MAX])
-{
-    struct address address;
-
-    if (address_parse(uri_of(bridge, false), &address, why) != 0)
-        return NULL;
-    return open_address(bridge, owner, &address, false, why);
 }
 
 /* An import or an older version may have stored a definition that this one cannot run. */

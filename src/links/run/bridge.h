@@ -141,10 +141,6 @@ struct broker_shard *bridge_broker(const struct bridge *bridge);
 /* Why it does not move messages; NULL: it does, or is starting for the first time. */
 const char *bridge_trouble(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);
-/* Opens one more end at the destination's broker, for another owner. NULL: `why` says what is wrong. */
-MUST_CHECK struct end *bridge_open_beside_destination(const struct bridge *bridge,
-                                                      const struct end_owner *owner,
-                                                      char why[END_ERROR_MAX]);
 /* An end_replied: all is set up. */
 void bridge_run(void *bridge, const struct end_reply *reply);
 /* While it runs, have `tick` called within `ms`. Bridges with the same period wake the shard together. */

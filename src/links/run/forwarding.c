@@ -24,7 +24,8 @@
 #define ACK_TIMEOUT_MS INT32_MAX
 #define ARGUMENTS_BYTES 256U
 
-static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES};
+static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES,
+                                         FORWARDING_HISTORY};
 
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost)
 {
@@ -398,6 +399,7 @@ static void fini(struct bridge *bridge)
     for (size_t i = 0; i < ARRAY_LEN(self->earlier); i++)
         topology_clear(&self->earlier[i]);
     binding_set_clear(&self->mirrored);
+    binding_set_clear(&self->history);
     mem_free(self->awaiting_local.items);
     mem_free(self->awaiting_remote.items);
 }

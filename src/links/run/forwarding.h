@@ -8,7 +8,6 @@
 #include "links/run/component.h"
 #include "links/run/topology.h"
 #include "links/run/topology_route.h"
-#include "links/run/witnesses.h"
 
 /* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
  * both brokers current, and the other two carry messages. */
@@ -26,9 +25,11 @@ extern const struct bridge_kind outbound_kind;
 /* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
 #define FORWARDING_TAP MIGRATION_NAME ".tap"
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
+/* This exchange is on this broker (forwarding_history.c). */
+#define FORWARDING_HISTORY MIGRATION_NAME ".history"
 
 #define FORWARDING_RECENT_CALLERS 4096U
-/* A nack is explained by the snapshots from before and after it (forwarding_retries.c). */
+/* An answer is judged by the snapshots from before and after it (forwarding_retries.c). */
 #define FORWARDING_SNAPSHOTS 8U
 
 enum forwarding_stage {
@@ -48,6 +49,9 @@ struct forwarding {
     struct topology earlier[FORWARDING_SNAPSHOTS - 1]; /* the newest first */
     struct binding_set mirrored;                       /* what the other broker was asked to bind */
     uint64_t mirrored_version;                         /* of the view that they were made from */
+    struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
+    bool has_deleted_bindings;
+    bool has_local_detour; /* A route to a common queue passes an exchange that is only here. */
     uint64_t round_began_ms;
     uint32_t rest_ms; /* between two rounds */
     uint64_t rounds;
@@ -78,19 +82,20 @@ static inline const struct topology *forwarding_snapshot(const struct forwarding
     return age == 0 ? &self->remote : &self->earlier[age - 1];
 }
 
-static inline struct parcel forwarding_empty_message(struct str queue)
-{
-    return (struct parcel){.message = {STR(""), queue, STR("\0\0"), STR("")}};
-}
-
 /* Shortens a long rest before the next snapshot. */
 void forwarding_hurry(struct forwarding *self);
 
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
 
-/* Returns NULL if the vhost has no outbound bridge. */
-struct witnesses *forwarding_witnesses(const struct bridge_host *host, const struct vhost *vhost);
+/* Returns true if the outbox may have messages from before the last snapshots. */
+bool forwarding_has_old_messages(const struct forwarding *self);
+/* Returns false if the message is malformed. */
+MUST_CHECK bool forwarding_read_address(const struct message_draft *message,
+                                        struct publication *out);
+/* Routes as this broker would without an outbox. */
+void forwarding_route_here(const struct bridge *bridge, const struct publication *publication,
+                           struct route_result *out);
 
 /* Each of these three may hold back what `carrier` publishes, until a broker has answered. */
 
@@ -116,9 +121,18 @@ bool forwarding_is_common_queue(const struct forwarding *self, struct str name);
 void forwarding_mirror_changes(struct forwarding *self);
 /* Makes the bindings of the tap and of the outbox agree with a new snapshot. */
 void forwarding_reconcile(struct forwarding *self);
-/* Returns each queue that the message reaches in a snapshot of these ages, once. The caller frees the array. */
+/* Returns each queue that the message reaches in `topology`, once. The caller frees the array. */
 struct topology_targets forwarding_find_queues(const struct forwarding *forwarding,
+                                               const struct topology *topology,
                                                const struct message_draft *draft,
-                                               unsigned first_age, unsigned end_age);
+                                               bool doubts_dead_ends);
+
+/* ---- forwarding_history.c ---- */
+
+/* RabbitMQ with Mnesia may not list the queues of a stopped node. This adds them to the newest snapshot. */
+void forwarding_recall_down_queues(struct forwarding *self, const struct binding_set *bound);
+/* Takes `current`, the bindings of both brokers. `bound` are those of the outbox. Adds the records to `wanted`. */
+void forwarding_update_history(struct forwarding *self, struct binding_set current,
+                               const struct binding_set *bound, struct binding_set *wanted);
 
 #endif

@@ -56,13 +56,17 @@ static void add_for_routing(struct binding_set *set, const struct exchange *exch
 
 static struct topology_binding from_catalog(const struct binding *binding)
 {
-    return (struct topology_binding){binding->source, binding->destination, binding->routing_key,
-                                     binding->arguments, binding->kind == DESTINATION_EXCHANGE};
+    return (struct topology_binding){.source = binding->source,
+                                     .destination = binding->destination,
+                                     .key = binding->routing_key,
+                                     .arguments = binding->arguments,
+                                     .is_to_exchange = binding->kind == DESTINATION_EXCHANGE};
 }
 
 static struct topology_binding redirected(struct topology_binding binding, struct str queue)
 {
     binding.destination = queue;
+    binding.routes_like = STR("");
     binding.is_to_exchange = false;
     return binding;
 }
@@ -102,6 +106,54 @@ static struct binding_set collect_remote(const struct forwarding *self)
         const struct exchange *exchange = view_find_exchange(view_of(self), binding->source);
         if (is_forwarded(self, exchange))
             add_for_routing(&set, exchange, *binding);
+    }
+    binding_set_sort(&set);
+    return set;
+}
+
+static void add_for_history(const struct forwarding *self, struct binding_set *set,
+                            struct topology_binding binding)
+{
+    static const char *const built_in[] = {[EXCHANGE_DIRECT] = "amq.direct",
+                                           [EXCHANGE_FANOUT] = "amq.fanout",
+                                           [EXCHANGE_TOPIC] = "amq.topic",
+                                           [EXCHANGE_HEADERS] = "amq.headers"};
+    const struct exchange *exchange = view_find_exchange(view_of(self), binding.source);
+
+    if (is_own_object(binding.source))
+        return;
+    if (exchange && exchange->type <= EXCHANGE_HEADERS)
+        binding.routes_like = str_from_c(built_in[exchange->type]);
+    if (!exchange || exchange->type != EXCHANGE_HEADERS)
+        binding.arguments = STR("");
+    binding_set_add(set, binding);
+}
+
+/* Between common objects, the bindings of the other broker count. This also sets `has_local_detour`. */
+static struct binding_set collect_both(struct forwarding *self)
+{
+    struct binding_set set = {0};
+    const struct exchange *exchange;
+    struct hamt_iter exchanges;
+
+    for (uint32_t i = 0; i < self->remote.bindings.count; i++)
+        add_for_history(self, &set, self->remote.bindings.all[i]);
+    self->has_local_detour = false;
+    hamt_iter_init(&exchanges, &view_of(self)->exchanges);
+    while ((exchange = view_next_exchange(&exchanges))) {
+        bool is_only_here = !topology_find(&self->remote.exchanges, exchange->name);
+        const struct binding *next;
+        struct hamt_iter bindings;
+
+        hamt_iter_init(&bindings, &exchange->bindings_from);
+        while ((next = view_next_binding(&bindings))) {
+            const struct topology_binding binding = from_catalog(next);
+            bool is_common = has_common_destination(self, &binding);
+            if (is_own_object(binding.destination) || (is_common && !is_only_here))
+                continue;
+            add_for_history(self, &set, binding);
+            self->has_local_detour |= is_common && exchange->bindings_to.count > 0;
+        }
     }
     binding_set_sort(&set);
     return set;
@@ -195,7 +247,10 @@ void forwarding_mirror_changes(struct forwarding *self)
 
 static void add_name(struct binding_set *set, struct str list, struct str name)
 {
-    binding_set_add(set, (struct topology_binding){list, STR(OUTBOX_QUEUE), name, STR(""), false});
+    binding_set_add(set, (struct topology_binding){.source = list,
+                                                   .destination = STR(OUTBOX_QUEUE),
+                                                   .key = name,
+                                                   .arguments = STR("")});
 }
 
 static void want_for_outbox(const struct forwarding *self, const struct binding_set *listed,
@@ -207,6 +262,13 @@ static void want_for_outbox(const struct forwarding *self, const struct binding_
         if (!is_own_object(listed->all[i].destination) &&
             !binding_set_has(&self->mirrored, &listed->all[i]))
             binding_set_add(set, redirected(listed->all[i], STR(OUTBOX_QUEUE)));
+    for (uint32_t i = 0; i < self->history.count; i++) {
+        const struct topology_binding *binding = &self->history.all[i];
+        if (topology_is_down(remote, binding->destination) &&
+            !is_own_object(binding->destination) && !has_common_destination(self, binding) &&
+            is_forwarded(self, view_find_exchange(view_of(self), binding->source)))
+            binding_set_add(set, redirected(*binding, STR(OUTBOX_QUEUE)));
+    }
     for (size_t i = 0; i < remote->queues.count; i++) {
         struct str name = remote->queues.all[i].name;
         if (!is_own_object(name) && !view_find_queue(view_of(self), name))
@@ -218,7 +280,6 @@ static void want_for_outbox(const struct forwarding *self, const struct binding_
             is_forwarded(self, view_find_exchange(view_of(self), exchange->name)))
             add_name(set, STR(OUTBOX_COMMON_EXCHANGES), exchange->name);
     }
-    binding_set_sort(set);
 }
 
 static struct binding_set collect_outbox(const struct vhost_view *view)
@@ -252,9 +313,12 @@ void forwarding_reconcile(struct forwarding *self)
     struct binding_set bound = collect_outbox(view_of(self));
     struct binding_set wanted = {0};
 
+    forwarding_recall_down_queues(self, &bound);
     mirror(self, &listed, true);
+    forwarding_update_history(self, collect_both(self), &bound, &wanted);
     if (self->stage == FORWARDING_RUNS)
         want_for_outbox(self, &listed, &wanted);
+    binding_set_sort(&wanted);
     for (uint32_t i = 0; i < wanted.count; i++)
         if (!binding_set_has(&bound, &wanted.all[i]))
             bind_at(self, here, &wanted.all[i]);
@@ -278,34 +342,28 @@ static int compare_targets(const void *left, const void *right)
 }
 
 struct topology_targets forwarding_find_queues(const struct forwarding *forwarding,
+                                               const struct topology *topology,
                                                const struct message_draft *draft,
-                                               unsigned first_age, unsigned end_age)
+                                               bool doubts_dead_ends)
 {
-    struct publication publication = {.exchange = draft->exchange,
-                                      .routing_key = draft->routing_key};
+    struct publication publication;
     struct topology_question question = {.view = catalog_view(forwarding->bridge.plan.vhost),
                                          .policies = &bridge_broker(&forwarding->bridge)->policies,
-                                         .exchange = draft->exchange};
+                                         .exchange = draft->exchange,
+                                         .doubts_dead_ends = doubts_dead_ends};
     struct topology_targets queues = {0};
     struct refusal refusal;
     uint32_t kept = 0;
 
-    if (content_props_parse(draft->properties, &publication.props) != 0)
+    if (!forwarding_read_address(draft, &publication) ||
+        publication_input(&publication, &question.input, &refusal) != 0)
         return queues;
-    publication_read_address(&publication, true);
-    if (publication_input(&publication, &question.input, &refusal) != 0)
-        return queues;
-    for (unsigned age = first_age; age < end_age; age++) {
-        question.doubts_dead_ends = age == 0; /* Older snapshots may lack a new binding. */
-        topology_route(forwarding_snapshot(forwarding, age), &question, &queues);
-    }
+    topology_route(topology, &question, &queues);
     mem_free((void *)(uintptr_t)question.input.more_keys);
     if (queues.count > 0)
         qsort(queues.all, queues.count, sizeof *queues.all, compare_targets);
     for (uint32_t i = 0; i < queues.count; i++) {
         struct topology_target queue = queues.all[i];
-        /* A retry by name has no CC, which this broker needs to route what the tap gets. */
-        queue.is_certain &= !publication.has_copies || !str_equals(queue.name, STR(FORWARDING_TAP));
         if (kept == 0 || !str_equals(queues.all[kept - 1].name, queue.name))
             queues.all[kept++] = queue;
     }

@@ -10,8 +10,6 @@
 
 #include <stdlib.h>
 
-/* The other broker could not route this message of the tap. The value is its CC header, or void. */
-#define UNROUTED_HEADER "x-tokki-unrouted"
 #define DEATH_HEADERS                                                                              \
     "x-death x-first-death-queue x-first-death-reason x-first-death-exchange "                     \
     "x-last-death-queue x-last-death-reason x-last-death-exchange"
@@ -19,11 +17,8 @@
 static const struct migration_changes usual_changes = {.unwanted_headers = STR("x-delivery-count")};
 static const struct migration_changes reply_changes = {.unwanted_headers =
                                                            STR(DEATH_HEADERS " x-delivery-count")};
-static const struct migration_changes retry_changes = {
-    .unwanted_headers = STR(RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " x-delivery-count")};
-static const struct migration_changes unrouted_changes = {
-    .unwanted_headers =
-        STR(RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " " UNROUTED_HEADER " x-delivery-count")};
+static const struct migration_changes retry_changes = {.unwanted_headers =
+                                                           STR(RETRY_HEADERS " x-delivery-count")};
 
 /* A queue that only this broker has. */
 struct subscriber {
@@ -117,12 +112,19 @@ static struct subscriber *find_subscriber(const struct inbound *self, const stru
                    sizeof *self->subscribers, compare_incarnations);
 }
 
-static void route_to_all(const struct intake_router *router, const struct publication *publication,
-                         struct route_result *out)
+bool forwarding_read_address(const struct message_draft *message, struct publication *out)
 {
-    const struct inbound *self = CONTAINER_OF(router, const struct inbound, whole_router);
-    const struct vhost_view *view =
-        broker_route_view(bridge_broker(&self->bridge), self->bridge.plan.vhost);
+    *out = (struct publication){.exchange = message->exchange, .routing_key = message->routing_key};
+    if (content_props_parse(message->properties, &out->props) != 0)
+        return false;
+    publication_read_address(out, true);
+    return true;
+}
+
+void forwarding_route_here(const struct bridge *bridge, const struct publication *publication,
+                           struct route_result *out)
+{
+    const struct vhost_view *view = broker_route_view(bridge_broker(bridge), bridge->plan.vhost);
     const struct exchange *exchange = view_find_exchange(view, publication->exchange);
     const struct queue_record *outbox = view_find_queue(view, STR(OUTBOX_QUEUE));
     struct route_input input;
@@ -143,6 +145,13 @@ static void route_to_all(const struct intake_router *router, const struct public
     out->count = kept;
 }
 
+static void route_to_all(const struct intake_router *router, const struct publication *publication,
+                         struct route_result *out)
+{
+    forwarding_route_here(&CONTAINER_OF(router, const struct inbound, whole_router)->bridge,
+                          publication, out);
+}
+
 /* The other broker has served the common queues, and has applied any delay or deduplication. */
 static void route_to_subscribers(const struct intake_router *router,
                                  const struct publication *publication, struct route_result *out)
@@ -150,7 +159,7 @@ static void route_to_subscribers(const struct intake_router *router,
     const struct inbound *self = CONTAINER_OF(router, const struct inbound, router);
     uint32_t kept = 0;
 
-    route_to_all(&self->whole_router, publication, out);
+    forwarding_route_here(&self->bridge, publication, out);
     for (uint32_t i = 0; i < out->count; i++)
         if (find_subscriber(self, &out->queues[i]))
             out->queues[kept++] = out->queues[i];
@@ -173,14 +182,12 @@ static void route_to_unlimited(const struct intake_router *router,
 /* Returns the names of the message's queues that may refuse it. They last until the turn ends. */
 static struct ring find_limited(const struct inbound *self, const struct message_draft *message)
 {
-    struct publication publication = {.exchange = message->exchange,
-                                      .routing_key = message->routing_key};
+    struct publication publication;
     struct route_result *route = &bridge_broker(&self->bridge)->route;
     struct ring names = {0};
 
-    if (!self->has_limited || content_props_parse(message->properties, &publication.props) != 0)
+    if (!self->has_limited || !forwarding_read_address(message, &publication))
         return names;
-    publication_read_address(&publication, true);
     route_to_subscribers(&self->router, &publication, route);
     for (uint32_t i = 0; i < route->count; i++) {
         const struct subscriber *subscriber = find_subscriber(self, &route->queues[i]);
@@ -227,13 +234,6 @@ static bool readdress_retry(struct message_draft *message)
     return true;
 }
 
-static const struct migration_changes *readdress(struct message_draft *message)
-{
-    if (readdress_reply(message))
-        return &reply_changes;
-    return readdress_retry(message) ? &retry_changes : &usual_changes;
-}
-
 static bool is_marker(const struct message_draft *message)
 {
     return message->exchange.len == 0 && str_equals(message->routing_key, STR(FORWARDING_TAP));
@@ -248,49 +248,13 @@ static bool find_header(const struct message_draft *message, struct str name,
            table_find(props.headers, name, out);
 }
 
-/* The properties are copied, because the message is rewritten once more. */
-static void forward_rewritten(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
-                              const struct migration_changes *changes)
-{
-    struct str properties = str_dup(rewrite_finish(&bridge->rewrite));
-
-    parcel->message.properties = properties;
-    (void)migrated_message_forward(bridge, parcel, tag, changes);
-    str_free(properties);
-}
-
-static void forward_unrouted(struct inbound *self, struct parcel parcel, uint64_t tag,
-                             const struct table_value *copies)
-{
-    if (!bridge_begin_rewrite(&self->bridge, &parcel, parcel.message.properties.len))
-        return;
-    if (copies->tag == 'A')
-        table_put(&self->bridge.rewrite.headers, STR("CC"), copies);
-    parcel.router = &self->whole_router;
-    forward_rewritten(&self->bridge, &parcel, tag, &unrouted_changes);
-}
-
 /* A queue that may refuse gets a message of its own, so that a retry repeats nothing in the others. */
-static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
+static void forward_to_subscribers(struct inbound *self, const struct parcel *parcel, uint64_t tag,
+                                   const struct migration_changes *changes)
 {
-    struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
-    const struct forwarding *forwarding = need_forwarding(bridge);
-    const struct migration_changes *changes = readdress(&parcel->message);
-    struct table_value copies;
-    struct ring limited;
+    struct bridge *bridge = &self->bridge;
+    struct ring limited = find_limited(self, &parcel->message);
 
-    if (!forwarding)
-        return;
-    if (is_marker(&parcel->message)) {
-        mover_discard(&bridge->mover, tag);
-        return;
-    }
-    if (changes == &retry_changes && find_header(&parcel->message, STR(UNROUTED_HEADER), &copies)) {
-        forward_unrouted(self, *parcel, tag, &copies);
-        return;
-    }
-    collect_subscribers(self, forwarding);
-    limited = find_limited(self, &parcel->message);
     for (uint32_t i = 0; i <= limited.count && bridge->state == BRIDGE_RUNNING; i++) {
         struct parcel part = *parcel;
         if (i > 0)
@@ -301,6 +265,48 @@ static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64
                                        changes);
     }
     mem_free(limited.items);
+}
+
+/* The properties are copied, because the message is rewritten once more. */
+static void forward_retry(struct inbound *self, struct parcel parcel, uint64_t tag)
+{
+    struct bridge *bridge = &self->bridge;
+    struct table_value value;
+    struct str properties;
+
+    if (!bridge_begin_rewrite(bridge, &parcel, parcel.message.properties.len))
+        return;
+    if (find_header(&parcel.message, STR(RETRY_COPIES_HEADER), &value) && value.tag == 'A')
+        table_put(&bridge->rewrite.headers, STR("CC"), &value);
+    if (find_header(&parcel.message, STR(RETRY_UNROUTED_HEADER), &value))
+        parcel.router = &self->whole_router;
+    else if (find_header(&parcel.message, STR(RETRY_QUEUE_HEADER), &value) && value.tag == 'S' &&
+             value.bytes.len <= UINT8_MAX)
+        parcel.queue = value.bytes;
+    parcel.message.properties = properties = str_dup(rewrite_finish(&bridge->rewrite));
+    if (parcel.router || parcel.queue.len > 0)
+        (void)migrated_message_forward(bridge, &parcel, tag, &retry_changes);
+    else
+        forward_to_subscribers(self, &parcel, tag, &retry_changes);
+    str_free(properties);
+}
+
+static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
+{
+    struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
+    const struct forwarding *forwarding = need_forwarding(bridge);
+
+    if (!forwarding)
+        return;
+    collect_subscribers(self, forwarding);
+    if (readdress_reply(&parcel->message))
+        forward_to_subscribers(self, parcel, tag, &reply_changes);
+    else if (readdress_retry(&parcel->message))
+        forward_retry(self, *parcel, tag);
+    else if (is_marker(&parcel->message))
+        mover_discard(&bridge->mover, tag);
+    else
+        forward_to_subscribers(self, parcel, tag, &usual_changes);
 }
 
 static void prepare_inbound(struct bridge *bridge)
@@ -335,30 +341,13 @@ static struct retries *retries_of(struct bridge *bridge)
     return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
 }
 
-struct witnesses *forwarding_witnesses(const struct bridge_host *host, const struct vhost *vhost)
+bool forwarding_has_old_messages(const struct forwarding *self)
 {
-    struct bridge *bridge = host_find(host, shovel_id(vhost->name, STR(FORWARDING_OUTBOUND)));
+    struct bridge *bridge = host_find(
+        self->bridge.host, shovel_id(self->bridge.plan.vhost->name, STR(FORWARDING_OUTBOUND)));
 
-    return bridge && bridge->plan.kind == &outbound_kind ? &retries_of(bridge)->witnesses : NULL;
-}
-
-/* Its exchange was deleted at the other broker, so the message comes back through the tap and is routed here. */
-static void return_unrouted(struct bridge *bridge, struct parcel parcel, uint64_t tag)
-{
-    struct writer *headers = &bridge->rewrite.headers;
-    struct table_value copies;
-
-    if (!find_header(&parcel.message, STR("CC"), &copies))
-        copies = (struct table_value){.tag = 'V'};
-    if (!bridge_begin_rewrite(bridge, &parcel, 0))
-        return;
-    rewrite_remove_headers(&bridge->rewrite, STR("CC BCC"));
-    table_put(headers, STR(UNROUTED_HEADER), &copies);
-    table_put_longstr(headers, STR(RETRY_EXCHANGE_HEADER), parcel.message.exchange);
-    table_put_longstr(headers, STR(RETRY_KEY_HEADER), parcel.message.routing_key);
-    parcel.message.exchange = STR("");
-    parcel.message.routing_key = STR(FORWARDING_TAP);
-    forward_rewritten(bridge, &parcel, tag, &usual_changes);
+    return !bridge || bridge->plan.kind != &outbound_kind || bridge->state != BRIDGE_RUNNING ||
+           bridge->mover.handed_over > 0 || retries_are_behind(retries_of(bridge), self);
 }
 
 static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
@@ -370,27 +359,30 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
         return;
     if (message->exchange.len == 0) {
         message->routing_key = migrated_message_remote_address(message->routing_key);
-    } else if (topology_find(&forwarding->remote.exchanges, message->exchange)) {
-        if (!retries_note_message(retries_of(bridge), forwarding, message, tag))
-            return;
-        forwarding_await_bindings(forwarding, bridge);
+        parcel->is_mandatory =
+            topology_find(&forwarding->remote.queues, message->routing_key) != NULL;
     } else {
-        log_warn_rarely("a forwarded message reaches only this broker's queues because its "
-                        "exchange was deleted on the other one; "
-                        "do not delete exchanges there during a migration",
-                        "vhost='%.*s' exchange='%.*s'", STR_ARG(bridge->plan.vhost->name),
-                        STR_ARG(message->exchange));
-        return_unrouted(bridge, *parcel, tag);
-        return;
+        parcel->is_mandatory = true;
+        parcel->is_unroutable = !topology_find(&forwarding->remote.exchanges, message->exchange);
     }
+    if (!retries_note_message(retries_of(bridge), forwarding, message, tag))
+        return;
+    if (message->exchange.len > 0)
+        forwarding_await_bindings(forwarding, bridge);
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
 }
 
-static void take_answer(struct mover *mover, const struct parcel *parcel, uint64_t tag,
-                        bool is_confirmed)
+static bool take_answer(struct mover *mover, const struct parcel *parcel, uint64_t tag,
+                        enum mover_answer answer)
 {
-    retries_take_answer(retries_of(CONTAINER_OF(mover, struct bridge, mover)), parcel, tag,
-                        is_confirmed);
+    return retries_take_answer(retries_of(CONTAINER_OF(mover, struct bridge, mover)), parcel, tag,
+                               answer);
+}
+
+static void describe_outbound(const struct bridge *bridge, struct writer *row)
+{
+    shovel_describe(bridge, row);
+    retries_describe(&CONTAINER_OF(bridge, const struct outbound, bridge)->retries, row);
 }
 
 static void clear_retries(struct bridge *bridge)
@@ -402,6 +394,7 @@ static void prepare_outbound(struct bridge *bridge)
 {
     retries_start(retries_of(bridge), bridge);
     bridge->mover.take_answer = take_answer;
+    bridge->mover.destination->reports_returns = true;
     consume(bridge, STR(OUTBOX_QUEUE));
 }
 
@@ -414,5 +407,5 @@ const struct bridge_kind outbound_kind = {
     .forward = forward_outbound,
     .stopping = clear_retries,
     .failed = clear_retries,
-    .describe = shovel_describe,
+    .describe = describe_outbound,
 };

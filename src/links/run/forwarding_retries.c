@@ -1,49 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A nack does not name its queue, and it replaces the confirms of all the message's other queues.
- *
- * RabbitMQ nacks for a queue that is being deleted, is full, or has failed. The snapshots around the nack show the
- * first two causes, but these may hide the third. So each lasting queue gets the message again, unless there is
- * evidence that it has stored the message. A duplicate does less harm than a loss. */
+/* A nack does not name its queue, and it replaces the confirms of all the message's other queues. So each queue gets
+ * the message again, unless other confirms prove that it has the message. A duplicate does less harm than a loss. */
 #include "links/run/forwarding_retries.h"
 
 #include "base/mem.h"
 #include "broker/control/draft.h"
 #include "broker/session/deliver.h"
-#include "links/run/forwarding.h"
+#include "links/run/retry_targets.h"
 
 #define POLL_MS 100U
 #define REST_MAX_MS 5000U
 /* A replicated queue has this long after a nack to confirm a later message. */
 #define VOUCHER_MS 10000U
-/* From about 4 KiB on, not a classic queue writes the message, but a store that cannot be asked. */
-#define EMBEDDED_BYTES_MAX 4000U
-/* Of the snapshots that began before a nack, the last may have ended after it. */
-#define SNAPSHOTS_BEFORE 2U
-/* A busy RabbitMQ may list a queue for seconds while it deletes that queue. */
-#define SNAPSHOTS_FOR_DOUBT (FORWARDING_SNAPSHOTS - SNAPSHOTS_BEFORE)
-
-struct retry_target {
-    struct str queue;     /* heap */
-    bool is_routed;       /* The message keeps its address, so all of its queues get it again. */
-    bool awaits_evidence; /* It needs no retry if its queue proves to have the message. */
-    bool is_done;
-    uint32_t rest_ms;
-    uint64_t due_ms;
-};
+/* If an answer takes longer, a binding may have been deleted while its message was on the way. */
+#define STALL_MS 200U
 
 /* The bytes of the message follow it. */
-struct nacked_message {
+struct kept_message {
     struct list link;
     uint64_t tag;
-    uint64_t nacked_ms;
-    struct retry_target *targets; /* heap */
-    uint32_t target_count;
+    uint64_t answered_ms;
+    enum mover_answer answer;
+    struct retry_targets targets;
     struct message_draft draft;
 };
 
-static struct nacked_message *message_of(struct list *link)
+static struct kept_message *message_of(struct list *link)
 {
-    return CONTAINER_OF(link, struct nacked_message, link);
+    return CONTAINER_OF(link, struct kept_message, link);
 }
 
 static struct shard *shard_of(const struct retries *self)
@@ -56,16 +40,62 @@ static void run_in(struct retries *self, uint32_t ms)
     timer_start(&shard_of(self)->timers, &self->timer, shard_of(self)->now_ms + ms);
 }
 
-static void free_message(struct nacked_message *message)
+static void free_message(struct kept_message *message)
 {
     list_remove(&message->link);
-    for (uint32_t i = 0; i < message->target_count; i++)
-        str_free(message->targets[i].queue);
-    mem_free(message->targets);
+    retry_targets_clear(&message->targets);
     mem_free(message);
 }
 
 /* ---- which queues may lack the message ---- */
+
+static void note_stall(struct retries *self)
+{
+    uint64_t now_ms = shard_of(self)->now_ms;
+
+    if (self->bridge->mover.pending > 0 && now_ms > self->silent_since_ms + STALL_MS)
+        self->stalled_ms = self->behind_ms = now_ms;
+}
+
+bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding)
+{
+    return forwarding_snapshot(forwarding, 1)->began_ms <= self->behind_ms;
+}
+
+/* Routing by a snapshot is slow, so a confirm is checked only if there is a reason. */
+static bool doubts_confirm(const struct retries *self, const struct message_draft *message)
+{
+    const struct forwarding *forwarding =
+        forwarding_find(self->bridge->host, self->bridge->plan.vhost);
+    struct retry_targets targets;
+    bool has_targets;
+
+    if (!forwarding || forwarding->remote.began_ms <= self->stalled_ms)
+        return true;
+    if (!forwarding->remote.has_down_queue && !forwarding->has_local_detour &&
+        !(forwarding->has_deleted_bindings && retries_are_behind(self, forwarding)))
+        return false;
+    targets = retry_targets_find(forwarding, message, MOVER_CONFIRMED, 0);
+    has_targets = targets.count > 0;
+    retry_targets_clear(&targets);
+    return has_targets;
+}
+
+/* Returns false if that needs another snapshot. */
+static bool find_targets(const struct forwarding *forwarding, struct kept_message *message)
+{
+    unsigned newer = 0;
+
+    while (newer < FORWARDING_SNAPSHOTS &&
+           forwarding_snapshot(forwarding, newer)->began_ms > message->answered_ms)
+        newer++;
+    if (newer > 0)
+        message->targets =
+            retry_targets_find(forwarding, &message->draft, message->answer, newer - 1);
+    return newer > 0;
+}
+
+/* ---- evidence ---- */
 
 static bool may_have_refused(const struct forwarding *forwarding, struct str name)
 {
@@ -78,81 +108,14 @@ static bool may_have_refused(const struct forwarding *forwarding, struct str nam
     return false;
 }
 
-static bool explains_nack(const struct forwarding *forwarding,
-                          const struct topology_targets *queues)
-{
-    for (uint32_t i = 0; i < queues->count; i++)
-        if (!topology_find(&forwarding->remote.queues, queues->all[i].name) ||
-            may_have_refused(forwarding, queues->all[i].name))
-            return true;
-    return false;
-}
-
-/* Any queue of a TokkiMQ may have missed the message and still run, so there is no evidence for it. */
-static bool is_suspect(const struct forwarding *forwarding, const struct topology_object *queue,
-                       bool has_doubt)
-{
-    return may_have_refused(forwarding, queue->name) ||
-           forwarding->bridge.mover.source->is_tokkimq ||
-           (has_doubt && !queue->is_private && queue->is_classic);
-}
-
 static void warn_of_duplicates(const struct forwarding *forwarding,
-                               const struct nacked_message *message)
+                               const struct kept_message *message)
 {
     log_warn_rarely("a forwarded message is sent again, and some queues may get it twice; "
-                    "look for a queue of the other broker that is full or down",
+                    "look for a queue of the other broker that is full, down or deleted",
                     "vhost='%.*s' exchange='%.*s'", STR_ARG(forwarding->bridge.plan.vhost->name),
                     STR_ARG(message->draft.exchange));
 }
-
-static void choose_targets(const struct forwarding *forwarding, struct nacked_message *message,
-                           const struct topology_targets *queues, bool has_doubt)
-{
-    uint32_t suspects = 0;
-
-    message->targets = mem_alloc((queues->count + 1) * sizeof *message->targets);
-    for (uint32_t i = 0; i < queues->count; i++) {
-        const struct topology_object *queue =
-            topology_find(&forwarding->remote.queues, queues->all[i].name);
-        struct retry_target target = {.is_routed = !queues->all[i].is_certain};
-
-        if (queue && is_suspect(forwarding, queue, has_doubt)) {
-            if (++suspects > 1 || target.is_routed || has_doubt)
-                warn_of_duplicates(forwarding, message);
-        } else if (queue && queue->is_lasting) {
-            target.awaits_evidence = true;
-            target.due_ms = message->nacked_ms + 1;
-        } else {
-            continue;
-        }
-        target.queue = str_dup(queue->name);
-        message->targets[message->target_count++] = target;
-    }
-}
-
-/* Returns false if that needs another snapshot. */
-static bool find_targets(const struct forwarding *forwarding, struct nacked_message *message)
-{
-    struct topology_targets queues;
-    unsigned newer = 0;
-    bool is_explained;
-
-    while (newer < FORWARDING_SNAPSHOTS &&
-           forwarding_snapshot(forwarding, newer)->began_ms > message->nacked_ms)
-        newer++;
-    if (newer == 0)
-        return false;
-    queues = forwarding_find_queues(forwarding, &message->draft, 0,
-                                    MIN(newer + SNAPSHOTS_BEFORE, FORWARDING_SNAPSHOTS));
-    is_explained = explains_nack(forwarding, &queues);
-    if (is_explained || newer >= SNAPSHOTS_FOR_DOUBT)
-        choose_targets(forwarding, message, &queues, !is_explained);
-    mem_free(queues.all);
-    return message->targets != NULL;
-}
-
-/* ---- evidence ---- */
 
 static enum testimony ask_markers(const struct retries *self, uint64_t tag)
 {
@@ -162,35 +125,31 @@ static enum testimony ask_markers(const struct retries *self, uint64_t tag)
 }
 
 static enum testimony ask_vouchers(const struct retries *self, const struct forwarding *forwarding,
-                                   const struct nacked_message *message, struct str queue)
+                                   const struct kept_message *message, struct str queue)
 {
     enum testimony testimony = vouchers_ask(&self->vouchers, queue, message->tag);
-    bool is_overdue = forwarding->remote.began_ms > message->nacked_ms + VOUCHER_MS;
+    bool is_overdue = forwarding->remote.began_ms > message->answered_ms + VOUCHER_MS;
 
     return testimony == TESTIMONY_PENDING && is_overdue ? TESTIMONY_NONE : testimony;
 }
 
-static enum testimony find_evidence(struct retries *self, const struct forwarding *forwarding,
-                                    const struct nacked_message *message,
+/* A classic queue, and any queue of a TokkiMQ, may have missed the message and still confirm the next one. */
+static enum testimony find_evidence(const struct retries *self, const struct forwarding *forwarding,
+                                    const struct kept_message *message,
                                     const struct retry_target *target)
 {
     const struct topology_object *queue = topology_find(&forwarding->remote.queues, target->queue);
 
-    if (!queue)
-        return TESTIMONY_UNBROKEN;
-    if (may_have_refused(forwarding, target->queue))
+    if (!queue || queue->is_classic || self->bridge->mover.destination->is_tokkimq ||
+        may_have_refused(forwarding, target->queue))
         return TESTIMONY_NONE;
     if (str_equals(target->queue, STR(FORWARDING_TAP)))
         return ask_markers(self, message->tag);
-    if (!queue->is_classic)
-        return ask_vouchers(self, forwarding, message, target->queue);
-    if (queue->is_mirrored || draft_bytes(&message->draft) > EMBEDDED_BYTES_MAX)
-        return TESTIMONY_NONE;
-    return witnesses_ask(&self->witnesses, target->queue, message->tag, target->due_ms);
+    return ask_vouchers(self, forwarding, message, target->queue);
 }
 
 static void weigh_evidence(struct retries *self, struct forwarding *forwarding,
-                           const struct nacked_message *message, struct retry_target *target)
+                           const struct kept_message *message, struct retry_target *target)
 {
     enum testimony testimony = find_evidence(self, forwarding, message, target);
 
@@ -211,7 +170,8 @@ static bool needs_marker(const struct retries *self, const struct retry_target *
 /* The bridge may fail in here, which frees all messages. */
 static void send_marker(struct retries *self)
 {
-    const struct parcel marker = forwarding_empty_message(STR(FORWARDING_TAP));
+    const struct parcel marker = {.message = {STR(""), STR(FORWARDING_TAP), STR("\0\0"), STR("")},
+                                  .is_mandatory = true};
 
     self->awaits_marker = true;
     self->marker_tag = self->last_tag;
@@ -224,30 +184,51 @@ bool retries_note_message(struct retries *self, const struct forwarding *forward
 {
     const struct mover *mover = &self->bridge->mover;
 
-    if (mover->destination->is_tokkimq)
+    if (mover->pending == 0)
+        self->silent_since_ms = shard_of(self)->now_ms;
+    if (mover->destination->is_tokkimq || message->exchange.len == 0)
         return true;
     if (self->first_marked_tag == UINT64_MAX && !self->awaits_marker && !self->in_flight)
         send_marker(self);
     if (!mover->has_destination)
         return false;
     self->last_tag = tag;
-    witnesses_note_message(&self->witnesses, self->bridge, tag);
     vouchers_note_message(&self->vouchers, forwarding, mover, message, tag);
-    if (!timer_is_running(&self->timer))
-        run_in(self, POLL_MS);
     return true;
 }
 
 /* ---- sending again ---- */
 
+static struct str first_stop(const struct retry_target *target)
+{
+    return target->way == RETRY_HERE_BY_NAME ? STR(FORWARDING_TAP) : target->queue;
+}
+
+static void write_address(struct writer *headers, const struct message_draft *draft,
+                          struct str old_headers, const struct retry_target *target)
+{
+    struct table_value copies;
+
+    table_put_longstr(headers, STR(RETRY_EXCHANGE_HEADER), draft->exchange);
+    table_put_longstr(headers, STR(RETRY_KEY_HEADER), draft->routing_key);
+    if (table_find(old_headers, STR("CC"), &copies))
+        table_put(headers, STR(RETRY_COPIES_HEADER), &copies);
+    if (target->way == RETRY_HERE_BY_NAME)
+        table_put_longstr(headers, STR(RETRY_QUEUE_HEADER), target->queue);
+    else if (target->way == RETRY_HERE_BY_ADDRESS)
+        table_put_bool(headers, STR(RETRY_UNROUTED_HEADER), true);
+}
+
 /* The default exchange reaches a queue by a BCC header too, which lets the message keep its routing key. */
 static void address_to(struct message_draft *draft, struct rewrite *rewrite,
-                       const struct topology *remote, struct str queue)
+                       const struct topology *remote, const struct retry_target *target)
 {
-    rewrite_remove_headers(rewrite, STR("CC BCC"));
+    struct str old_headers = rewrite->props.headers;
+    struct str queue = first_stop(target);
+
+    rewrite_remove_headers(rewrite, STR("CC BCC " RETRY_HEADERS));
     if (str_equals(queue, STR(FORWARDING_TAP))) {
-        table_put_longstr(&rewrite->headers, STR(RETRY_EXCHANGE_HEADER), draft->exchange);
-        table_put_longstr(&rewrite->headers, STR(RETRY_KEY_HEADER), draft->routing_key);
+        write_address(&rewrite->headers, draft, old_headers, target);
         draft->routing_key = queue;
     } else if (topology_find(&remote->queues, draft->routing_key) ||
                str_starts_with(draft->routing_key, STR(REPLY_TO_PREFIX))) {
@@ -261,42 +242,39 @@ static void address_to(struct message_draft *draft, struct rewrite *rewrite,
     draft->properties = rewrite_finish(rewrite);
 }
 
-/* A retry that the other broker routes serves all of the message's queues. */
-static void drop_other_targets(const struct nacked_message *message,
-                               const struct retry_target *kept)
-{
-    for (uint32_t i = 0; i < message->target_count; i++)
-        message->targets[i].is_done = &message->targets[i] != kept;
-}
-
 /* The bridge may fail in here, which frees the message. */
 static void send_again(struct retries *self, const struct topology *remote,
-                       const struct nacked_message *message, struct retry_target *target)
+                       struct kept_message *message, struct retry_target *target)
 {
-    struct parcel parcel = {.message = message->draft};
+    struct parcel parcel = {.message = message->draft, .is_mandatory = true};
 
     if (!bridge_begin_rewrite(self->bridge, &parcel, 0))
         return;
-    if (target->is_routed)
-        drop_other_targets(message, target);
-    else
-        address_to(&parcel.message, &self->bridge->rewrite, remote, target->queue);
+    if (target->way != RETRY_BY_ADDRESS)
+        address_to(&parcel.message, &self->bridge->rewrite, remote, target);
     self->in_flight = target;
+    self->in_flight_message = message;
     mover_forward(&self->bridge->mover, &parcel, MOVER_NO_TAG);
 }
 
-/* RabbitMQ would confirm and drop a message for a queue that is down. */
 static bool needs_retry(const struct topology *remote, const struct retry_target *target)
 {
-    const struct topology_object *queue = topology_find(&remote->queues, target->queue);
+    return !target->is_done && !target->awaits_evidence &&
+           !topology_is_down(remote, first_stop(target));
+}
 
-    return !target->is_done && !target->awaits_evidence && (!queue || !queue->is_down);
+/* A deleted tap is declared again. */
+static bool is_gone(const struct topology *remote, const struct retry_target *target)
+{
+    return !str_equals(first_stop(target), STR(FORWARDING_TAP)) &&
+           !topology_find(&remote->queues, target->queue);
 }
 
 /* Returns true if it has sent something, after which the message may be freed. */
 static bool serve_target(struct retries *self, struct forwarding *forwarding,
-                         const struct nacked_message *message, struct retry_target *target)
+                         struct kept_message *message, struct retry_target *target)
 {
+    target->is_done = target->is_done || is_gone(&forwarding->remote, target);
     if (target->is_done || target->due_ms > shard_of(self)->now_ms)
         return false;
     if (target->awaits_evidence)
@@ -314,13 +292,13 @@ static bool serve_target(struct retries *self, struct forwarding *forwarding,
 static void serve_oldest(struct retries *self, struct forwarding *forwarding)
 {
     LIST_FOR_EACH (link, &self->owed) {
-        struct nacked_message *message = message_of(link);
+        struct kept_message *message = message_of(link);
         bool is_done = true;
 
-        for (uint32_t i = 0; i < message->target_count; i++) {
-            if (serve_target(self, forwarding, message, &message->targets[i]))
+        for (uint32_t i = 0; i < message->targets.count; i++) {
+            if (serve_target(self, forwarding, message, &message->targets.all[i]))
                 return;
-            is_done &= message->targets[i].is_done;
+            is_done &= message->targets.all[i].is_done;
         }
         if (is_done) {
             mover_ack_handed_over(&self->bridge->mover, &message->draft, message->tag);
@@ -338,11 +316,16 @@ static void on_timer(struct timer *timer)
     struct forwarding *forwarding = forwarding_find(self->bridge->host, self->bridge->plan.vhost);
 
     run_in(self, POLL_MS);
+    note_stall(self);
+    if (self->bridge->mover.pending == 0)
+        self->silent_since_ms = shard_of(self)->now_ms;
+    if (!forwarding || forwarding->outbox.message_count > 0)
+        self->behind_ms = shard_of(self)->now_ms;
     if (!forwarding)
         return;
     vouchers_update(&self->vouchers, forwarding, &self->bridge->mover);
-    if (!list_is_empty(&self->nacked)) {
-        struct nacked_message *oldest = message_of(self->nacked.next);
+    if (!list_is_empty(&self->answered)) {
+        struct kept_message *oldest = message_of(self->answered.next);
         if (find_targets(forwarding, oldest)) {
             list_remove(&oldest->link);
             list_push_back(&self->owed, &oldest->link);
@@ -363,8 +346,8 @@ static void rest(struct retries *self, struct retry_target *refused)
     uint32_t rest_ms = MIN(2 * refused->rest_ms + POLL_MS, REST_MAX_MS);
 
     LIST_FOR_EACH (link, &self->owed) {
-        for (uint32_t i = 0; i < message_of(link)->target_count; i++) {
-            struct retry_target *target = &message_of(link)->targets[i];
+        for (uint32_t i = 0; i < message_of(link)->targets.count; i++) {
+            struct retry_target *target = &message_of(link)->targets.all[i];
             if (!target->awaits_evidence && str_equals(target->queue, refused->queue))
                 target->due_ms = shard_of(self)->now_ms + rest_ms;
         }
@@ -376,48 +359,90 @@ static void rest(struct retries *self, struct retry_target *refused)
                     STR_ARG(refused->queue));
 }
 
-static void add_message(struct retries *self, const struct message_draft *draft, uint64_t tag)
+static void await_snapshot(struct retries *self, struct kept_message *message,
+                           enum mover_answer answer)
 {
-    struct nacked_message *message = mem_alloc(sizeof *message + draft_bytes(draft));
-    char *at = (char *)(message + 1);
-
-    *message = (struct nacked_message){
-        .tag = tag, .nacked_ms = shard_of(self)->now_ms, .draft = draft_place(draft, &at)};
-    if (draft->exchange.len == 0) { /* Its key names the queue. */
-        message->targets = mem_alloc(sizeof *message->targets);
-        message->targets[message->target_count++] =
-            (struct retry_target){.queue = str_dup(draft->routing_key), .is_routed = true};
-    }
-    list_push_back(message->targets ? &self->owed : &self->nacked, &message->link);
+    message->answer = answer;
+    message->answered_ms = shard_of(self)->now_ms;
+    list_push_back(&self->answered, &message->link);
 }
 
-void retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
-                         bool is_confirmed)
+static void keep_message(struct retries *self, const struct message_draft *draft, uint64_t tag,
+                         enum mover_answer answer)
 {
-    if (tag != MOVER_NO_TAG) {
+    struct kept_message *message = mem_alloc(sizeof *message + draft_bytes(draft));
+    char *at = (char *)(message + 1);
+
+    *message = (struct kept_message){.tag = tag, .draft = draft_place(draft, &at)};
+    await_snapshot(self, message, answer);
+    if (answer != MOVER_CONFIRMED)
         vouchers_note_nack(&self->vouchers, tag);
-        add_message(self, &parcel->message, tag);
+}
+
+static void finish_retry(struct retries *self, enum mover_answer answer)
+{
+    struct kept_message *message = self->in_flight_message;
+    struct retry_target *target = self->in_flight;
+
+    self->in_flight = NULL;
+    if (answer == MOVER_CONFIRMED) {
+        target->is_done = true;
+        for (uint32_t i = 0; target->way == RETRY_BY_ADDRESS && i < message->targets.count; i++)
+            message->targets.all[i].is_done |= message->targets.all[i].is_reachable;
+    } else if (answer == MOVER_RETURNED && target->way == RETRY_BY_ADDRESS) {
+        retry_targets_clear(&message->targets);
+        list_remove(&message->link);
+        await_snapshot(self, message, answer);
+    } else {
+        rest(self, target);
+    }
+}
+
+bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
+                         enum mover_answer answer)
+{
+    note_stall(self);
+    self->silent_since_ms = shard_of(self)->now_ms;
+    if (tag != MOVER_NO_TAG) {
+        if (answer == MOVER_CONFIRMED && !doubts_confirm(self, &parcel->message))
+            return false;
+        keep_message(self, &parcel->message, tag, answer);
     } else if (self->awaits_marker) {
         self->awaits_marker = false;
-        if (is_confirmed) {
+        if (answer == MOVER_CONFIRMED) {
             self->first_marked_tag = MIN(self->first_marked_tag, self->marker_tag);
             self->last_marked_tag = self->marker_tag;
         }
     } else {
-        self->in_flight->is_done = is_confirmed;
-        if (!is_confirmed)
-            rest(self, self->in_flight);
-        self->in_flight = NULL;
+        finish_retry(self, answer);
     }
     run_in(self, 0);
+    return true;
+}
+
+void retries_describe(const struct retries *self, struct writer *row)
+{
+    const struct retry_targets *targets;
+
+    if (!self->bridge || list_is_empty(&self->owed))
+        return;
+    targets = &message_of(self->owed.next)->targets;
+    for (uint32_t i = 0; i < targets->count; i++) {
+        if (!targets->all[i].is_done) {
+            table_put_longstr(row, STR("waits_for"), first_stop(&targets->all[i]));
+            return;
+        }
+    }
 }
 
 void retries_start(struct retries *self, struct bridge *bridge)
 {
     *self = (struct retries){.bridge = bridge, .first_marked_tag = UINT64_MAX};
-    list_init(&self->nacked);
+    self->stalled_ms = self->behind_ms = shard_of(self)->now_ms;
+    list_init(&self->answered);
     list_init(&self->owed);
     timer_init(&self->timer, on_timer);
+    run_in(self, POLL_MS);
 }
 
 void retries_clear(struct retries *self)
@@ -425,11 +450,10 @@ void retries_clear(struct retries *self)
     if (!self->bridge)
         return;
     timer_stop(&shard_of(self)->timers, &self->timer);
-    LIST_FOR_EACH_SAFE (link, &self->nacked)
+    LIST_FOR_EACH_SAFE (link, &self->answered)
         free_message(message_of(link));
     LIST_FOR_EACH_SAFE (link, &self->owed)
         free_message(message_of(link));
     self->in_flight = NULL;
     vouchers_clear(&self->vouchers);
-    witnesses_clear(&self->witnesses);
 }

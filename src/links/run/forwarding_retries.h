@@ -1,24 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A forwarded message that the other broker has nacked is sent again, but only to the queues that may lack it. */
+/* A forwarded message stays in the outbox until each of its queues has confirmed it, provably has it, or is gone. */
 #ifndef TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 #define TOKKI_LINKS_RUN_FORWARDING_RETRIES_H
 
 #include "links/run/vouchers.h"
-#include "links/run/witnesses.h"
 
 /* A retry for the tap has the message's own address in these headers. */
 #define RETRY_EXCHANGE_HEADER "x-tokki-exchange"
 #define RETRY_KEY_HEADER "x-tokki-routing-key"
+#define RETRY_COPIES_HEADER "x-tokki-cc"
+/* Such a retry is for this broker's subscribers, unless it names one queue, or no queue has got the message. */
+#define RETRY_QUEUE_HEADER "x-tokki-queue"
+#define RETRY_UNROUTED_HEADER "x-tokki-unrouted"
+#define RETRY_HEADERS                                                                              \
+    RETRY_EXCHANGE_HEADER " " RETRY_KEY_HEADER " " RETRY_COPIES_HEADER " " RETRY_QUEUE_HEADER      \
+                          " " RETRY_UNROUTED_HEADER
 
-/* The outbox keeps each such message unacknowledged, and later messages pass it.
+/* The outbox keeps each doubtful message unacknowledged, and later messages pass it.
  * Owner: the outbound bridge. Thread: its shard. Freed by: retries_clear. */
 struct retries {
     struct bridge *bridge; /* NULL until retries_start */
-    struct list nacked;    /* messages that wait for a snapshot, oldest first */
+    struct list answered;  /* messages that wait for a snapshot, oldest first */
     struct list owed;      /* messages whose queues are known, oldest first */
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
-    struct witnesses witnesses;
+    struct kept_message *in_flight_message;
+    uint64_t silent_since_ms; /* The other broker has owed an answer since then. */
+    uint64_t stalled_ms;      /* when an answer was last overdue */
+    uint64_t behind_ms;       /* when messages last waited in the outbox */
     struct vouchers vouchers;
     uint64_t last_tag; /* of the last delivery for an exchange */
     /* A marker is an empty message to the tap. The tap has all messages between two confirmed markers. */
@@ -31,12 +40,16 @@ struct retries {
 
 /* Call this when the bridge has a new source. */
 void retries_start(struct retries *self, struct bridge *bridge);
-/* Call this before a delivery is published to an exchange. Returns false if the bridge has failed. */
+/* Call this before a delivery is published. Returns false if the bridge has failed. */
 MUST_CHECK bool retries_note_message(struct retries *self, const struct forwarding *forwarding,
                                      const struct message_draft *message, uint64_t tag);
 /* mover.take_answer */
-void retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
-                         bool is_confirmed);
+bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
+                         enum mover_answer answer);
+/* Returns true until a whole round of the forwarding has passed in which no message had to wait. */
+bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding);
+/* Adds the queue for which the oldest message waits to a row of the status. */
+void retries_describe(const struct retries *self, struct writer *row);
 /* Call this when the source closes. The messages go back to the outbox. */
 void retries_clear(struct retries *self);
 

@@ -16,6 +16,7 @@ struct transfer {
     uint64_t tag;        /* of the delivery */
     struct parcel *copy; /* heap; NULL: it is settled */
     bool is_sent;
+    bool is_returned;
 };
 
 static struct transfer *transfer_at(const struct mover *mover, uint64_t number)
@@ -66,6 +67,28 @@ static void keep_oldest(struct mover *mover, uint32_t count)
 {
     while (mover->transfers.count > count)
         drop_copy(mover, transfer_at(mover, mover->finished + --mover->transfers.count));
+}
+
+static void forget_finished(struct mover *mover)
+{
+    while (mover->transfers.count > 0 && !transfer_at(mover, mover->finished)->copy) {
+        ring_pop(&mover->transfers);
+        mover->finished++;
+    }
+}
+
+/* Returns false if the transfer stays with the mover. */
+static bool hand_over(struct mover *mover, struct transfer *transfer, enum mover_answer answer)
+{
+    if (!mover->take_answer || !mover->take_answer(mover, transfer->copy, transfer->tag, answer))
+        return false;
+    if (transfer->tag != MOVER_NO_TAG) {
+        mover->handed_over++;
+        mover->handed_over_bytes += draft_bytes(&transfer->copy->message);
+    }
+    drop_copy(mover, transfer);
+    forget_finished(mover);
+    return true;
 }
 
 /* ---- publishing ---- */
@@ -143,8 +166,10 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
         return;
     }
     number = add_transfer(mover, parcel, tag);
-    if (mover->unsent == 1 && mover->holds == 0 && mover->window > 0 &&
-        !mover->destination->is_blocked)
+    if (parcel->is_unroutable)
+        (void)hand_over(mover, transfer_at(mover, number), MOVER_RETURNED);
+    else if (mover->unsent == 1 && mover->holds == 0 && mover->window > 0 &&
+             !mover->destination->is_blocked)
         send_transfer(mover, number);
     mover_update_flow(mover);
 }
@@ -166,25 +191,6 @@ static void retry_later(struct mover *mover, uint64_t number)
         return;
     mover->rest_ms = mover->rest_ms == 0 ? REST_FIRST_MS : MIN(2 * mover->rest_ms, REST_MAX_MS);
     retry_in(mover, mover->rest_ms);
-}
-
-static void forget_finished(struct mover *mover)
-{
-    while (mover->transfers.count > 0 && !transfer_at(mover, mover->finished)->copy) {
-        ring_pop(&mover->transfers);
-        mover->finished++;
-    }
-}
-
-static void hand_over(struct mover *mover, struct transfer *transfer, bool is_confirmed)
-{
-    if (transfer->tag != MOVER_NO_TAG) {
-        mover->handed_over++;
-        mover->handed_over_bytes += draft_bytes(&transfer->copy->message);
-    }
-    mover->take_answer(mover, transfer->copy, transfer->tag, is_confirmed);
-    drop_copy(mover, transfer);
-    forget_finished(mover);
 }
 
 void mover_ack_handed_over(struct mover *mover, const struct message_draft *message, uint64_t tag)
@@ -229,23 +235,29 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     forget_finished(mover);
 }
 
+static enum mover_answer answer_to(const struct transfer *transfer, enum queue_settle_how how)
+{
+    if (how != QUEUE_SETTLE_ACK)
+        return MOVER_NACKED;
+    return transfer->is_returned ? MOVER_RETURNED : MOVER_CONFIRMED;
+}
+
 static void answer_publishes(struct mover *mover, uint64_t from, uint64_t to,
                              enum queue_settle_how how)
 {
     uint64_t last_ack = 0;
 
     for (uint64_t i = from; i < to; i++) {
-        uint64_t *transfer = RING_AT(&mover->publishes, uint64_t, i);
-        if (*transfer == ANSWERED)
+        uint64_t number = *RING_AT(&mover->publishes, uint64_t, i);
+
+        *RING_AT(&mover->publishes, uint64_t, i) = ANSWERED;
+        if (number == ANSWERED || hand_over(mover, transfer_at(mover, number),
+                                            answer_to(transfer_at(mover, number), how)))
             continue;
-        if (mover->take_answer &&
-            (how == QUEUE_SETTLE_REQUEUE || transfer_at(mover, *transfer)->tag == MOVER_NO_TAG))
-            hand_over(mover, transfer_at(mover, *transfer), how == QUEUE_SETTLE_ACK);
-        else if (how == QUEUE_SETTLE_REQUEUE)
-            retry_later(mover, *transfer);
+        if (how == QUEUE_SETTLE_REQUEUE)
+            retry_later(mover, number);
         else
-            finish_transfer(mover, *transfer, how, &last_ack);
-        *transfer = ANSWERED;
+            finish_transfer(mover, number, how, &last_ack);
     }
     if (last_ack != 0)
         mover->source->ops->settle(mover->source, last_ack, true, QUEUE_SETTLE_ACK);
@@ -267,6 +279,45 @@ void mover_confirmed(struct mover *mover, uint64_t number, bool multiple, enum q
         mover->answered++;
     }
     mover_update_flow(mover);
+}
+
+/* Returns the transfer of this unanswered publish, if it has the address and the body of `message`. */
+static struct transfer *find_similar(const struct mover *mover, uint32_t publish,
+                                     const struct message_draft *message)
+{
+    uint64_t number = *RING_AT(&mover->publishes, uint64_t, publish);
+    const struct message_draft *sent;
+
+    if (number == ANSWERED)
+        return NULL;
+    sent = &transfer_at(mover, number)->copy->message;
+    if (str_equals(sent->exchange, message->exchange) &&
+        str_equals(sent->routing_key, message->routing_key) &&
+        str_equals(sent->body, message->body))
+        return transfer_at(mover, number);
+    return NULL;
+}
+
+/* A return has no number. If the server has changed the properties, it may stand for any similar message. */
+void mover_returned(struct mover *mover, const struct message_draft *message)
+{
+    bool is_known = false;
+
+    for (uint32_t i = 0; i < mover->publishes.count; i++) {
+        struct transfer *transfer = find_similar(mover, i, message);
+        if (transfer && !transfer->is_returned &&
+            str_equals(transfer->copy->message.properties, message->properties)) {
+            transfer->is_returned = true;
+            return;
+        }
+    }
+    for (uint32_t i = 0; i < mover->publishes.count; i++) {
+        struct transfer *transfer = find_similar(mover, i, message);
+        if (transfer)
+            transfer->is_returned = is_known = true;
+    }
+    if (!is_known)
+        end_fail(mover->destination, "the server returned a message that was not published");
 }
 
 /* ---- ends ---- */

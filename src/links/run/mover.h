@@ -11,6 +11,7 @@
 #define MOVER_PART_TAG UINT64_MAX
 
 enum ack_mode { ACK_ON_CONFIRM, ACK_ON_PUBLISH, ACK_NEVER };
+enum mover_answer { MOVER_CONFIRMED, MOVER_NACKED, MOVER_RETURNED };
 
 /* With ACK_ON_CONFIRM the source hears an ack only for what the destination has confirmed. Until then the mover has a
  * copy, and retries with that: a message that goes back to its queue uses up the queue's delivery limit.
@@ -40,10 +41,10 @@ struct mover {
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
 
-    /* If this is set, the mover does not retry a nacked delivery, but hands it over. The function also gets the answer to
-     * each message without a tag. It must not call the mover. */
-    void (*take_answer)(struct mover *mover, const struct parcel *parcel, uint64_t tag,
-                        bool is_confirmed);
+    /* If this is set, it gets each answer first, and returns true to take the message over: the mover then neither
+     * settles nor retries it. It must take all but confirmed deliveries, and must not call the mover. */
+    bool (*take_answer)(struct mover *mover, const struct parcel *parcel, uint64_t tag,
+                        enum mover_answer answer);
     uint64_t handed_over; /* such deliveries that are not settled yet */
     uint64_t handed_over_bytes;
 };
@@ -84,6 +85,7 @@ static inline uint64_t mover_in_flight(const struct mover *mover)
 /* The destination's events. */
 void mover_confirmed(struct mover *mover, uint64_t number, bool multiple,
                      enum queue_settle_how how);
+void mover_returned(struct mover *mover, const struct message_draft *message);
 void mover_update_flow(struct mover *mover);
 
 #endif

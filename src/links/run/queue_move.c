@@ -23,6 +23,7 @@
 #define COUNT_MS_PER_QUEUE 2U
 /* An old consumer that is back within this time finds its queue untouched. */
 #define RESTART_GRACE_MS 3000U
+#define IDLE_MS 1000U
 /* Applications get a message first, if they can take it. */
 #define FOLLOWING_PRIORITY (-1000)
 /* Each queue needs a whole connection for AMQP 1.0, so the queues of a shard take turns. */
@@ -274,6 +275,14 @@ static bool is_delay_queue(const struct queue_move *self)
            effective.ttl_ms != QUEUE_NO_TTL;
 }
 
+/* The shovel's consumer makes the old queue refuse exclusive consumers and if-unused deletes. So a queue that nobody
+ * consumes from has it only while there are messages to move. */
+static bool is_idle(const struct queue_move *self)
+{
+    return self->length == 0 && self->bridge.mover.pending == 0 &&
+           now_ms(self) > self->active_ms + IDLE_MS;
+}
+
 static enum course choose_course(struct queue_move *self, uint32_t old_consumers,
                                  uint32_t new_consumers)
 {
@@ -286,8 +295,9 @@ static enum course choose_course(struct queue_move *self, uint32_t old_consumers
         return COURSE_FORWARD;
     }
     if (old_consumers == 0)
-        return now_ms(self) < self->grace_ends_ms || is_delay_queue(self) ? COURSE_REST
-                                                                          : COURSE_FORWARD;
+        return now_ms(self) < self->grace_ends_ms || is_idle(self) || is_delay_queue(self)
+                   ? COURSE_REST
+                   : COURSE_FORWARD;
     self->grace_ends_ms = now_ms(self) + RESTART_GRACE_MS;
     return now_ms(self) < self->old_consumers_ms + STEADY_CONSUMER_MS ? COURSE_REST : COURSE_BACK;
 }
@@ -314,28 +324,12 @@ static void steer(struct queue_move *self)
         bridge_tick_in(bridge, 1);
 }
 
-static uint32_t consumers_without_witness(const struct queue_move *self, const struct end *end,
-                                          const struct end_reply *reply)
-{
-    const struct witnesses *witnesses =
-        forwarding_witnesses(self->bridge.host, self->bridge.plan.vhost);
-
-    return reply->consumer_count - (!end->is_local && reply->consumer_count > 0 && witnesses &&
-                                    witnesses_watch(witnesses, self->queue));
-}
-
-/* During an export, a queue without consumers on either broker gets no idle consumer of ours (witnesses.h). Its
- * application may be reconnecting, and ours would make an exclusive basic.consume fail. */
 static void on_destination_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);
     const struct bridge *bridge = &self->bridge;
-    struct witnesses *witnesses = forwarding_witnesses(bridge->host, bridge->plan.vhost);
-    uint32_t consumers = consumers_without_witness(self, bridge->mover.destination, reply);
-    bool is_export = bridge->mover.source->is_local != bridge->is_reversed;
+    uint32_t consumers = reply->consumer_count;
 
-    if (witnesses && is_export)
-        witnesses_leave_alone(witnesses, self->queue, consumers + self->source_consumers == 0);
     self->course = bridge->is_reversed ? choose_course(self, consumers, self->source_consumers)
                                        : choose_course(self, self->source_consumers, consumers);
     steer(self);
@@ -345,7 +339,7 @@ static void on_source_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);
     struct bridge *bridge = &self->bridge;
-    uint32_t consumers = consumers_without_witness(self, bridge->mover.source, reply);
+    uint32_t consumers = reply->consumer_count;
 
     /* A new consumer would overtake the messages that the last one still holds. */
     if (now_ms(self) < self->linger_ends_ms && consumers > self->source_consumers) {

@@ -25,6 +25,7 @@ static int compare_bindings(const void *left, const void *right)
     order = order != 0 ? order : str_compare(a->destination, b->destination);
     order = order != 0 ? order : str_compare(a->key, b->key);
     order = order != 0 ? order : str_compare(a->arguments, b->arguments);
+    order = order != 0 ? order : str_compare(a->routes_like, b->routes_like);
     return order != 0 ? order : a->is_to_exchange - b->is_to_exchange;
 }
 
@@ -50,6 +51,7 @@ void binding_set_add(struct binding_set *set, struct topology_binding binding)
     binding.source = arena_copy(&set->arena, binding.source);
     binding.destination = arena_copy(&set->arena, binding.destination);
     binding.key = arena_copy(&set->arena, binding.key);
+    binding.routes_like = arena_copy(&set->arena, binding.routes_like);
     binding.arguments = widen_integers(&set->arena, binding.arguments);
     ARRAY_RESERVE(set->all, set->capacity, set->count + 1, 16);
     set->all[set->count++] = binding;
@@ -105,19 +107,17 @@ static bool rejects(struct str overflow)
 static struct topology_object read_queue(const json_t *row)
 {
     const json_t *arguments = json_object_get(row, "arguments");
+    bool is_lasting = json_is_true(json_object_get(row, "durable")) &&
+                      !json_is_true(json_object_get(row, "exclusive"));
 
     return (struct topology_object){
+        .home = is_lasting ? text_in(row, "node") : STR(""),
         .is_private = json_is_true(json_object_get(row, "exclusive")),
-        .is_lasting = !json_is_false(json_object_get(row, "durable")) &&
-                      !json_is_true(json_object_get(row, "exclusive")),
-        .is_auto_delete = json_is_true(json_object_get(row, "auto_delete")),
         .is_classic = !str_has_word(STR("quorum stream"), text_in(row, "type")),
-        .has_single_consumer = json_is_true(json_object_get(arguments, "x-single-active-consumer")),
         .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
         .has_limit = json_object_get(arguments, "x-max-length") ||
                      json_object_get(arguments, "x-max-length-bytes"),
         .rejects_overflow = rejects(text_in(arguments, "x-overflow")),
-        .expires = json_object_get(arguments, "x-expires") != NULL,
     };
 }
 
@@ -139,6 +139,7 @@ static bool read_objects(struct arena *arena, struct str json,
         struct str name = text_in(row, "name");
         if (name.len <= UINT8_MAX) {
             out->all[out->count] = read(row);
+            out->all[out->count].home = arena_copy(arena, out->all[out->count].home);
             out->all[out->count++].name = arena_copy(arena, name);
         }
     }
@@ -149,7 +150,52 @@ static bool read_objects(struct arena *arena, struct str json,
 
 bool topology_read_queues(struct topology *topology, struct str json)
 {
-    return read_objects(&topology->arena, json, read_queue, &topology->queues);
+    bool is_list = read_objects(&topology->arena, json, read_queue, &topology->queues);
+
+    for (size_t i = 0; i < topology->queues.count; i++)
+        topology->has_down_queue |= topology->queues.all[i].is_down;
+    return is_list;
+}
+
+void topology_add_down_queues(struct topology *topology, const struct topology_objects *more)
+{
+    struct topology_objects *queues = &topology->queues;
+    size_t count = queues->count + more->count;
+    struct topology_object *all;
+
+    if (more->count == 0)
+        return;
+    all = arena_take(&topology->arena, count * sizeof *all);
+    memcpy(all, queues->all, queues->count * sizeof *all);
+    memcpy(all + queues->count, more->all, more->count * sizeof *all);
+    qsort(all, count, sizeof *all, compare_names);
+    *queues = (struct topology_objects){all, count};
+    topology->has_down_queue = true;
+}
+
+static struct topology_object read_node(const json_t *row)
+{
+    (void)row;
+    return (struct topology_object){0};
+}
+
+bool topology_read_nodes(struct topology *topology, struct str json)
+{
+    return read_objects(&topology->arena, json, read_node, &topology->nodes);
+}
+
+bool topology_read_vhost(struct topology *topology, struct str json)
+{
+    json_t *vhost = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
+    json_t *states = json_object_get(vhost, "cluster_state");
+    struct topology_objects *nodes = &topology->nodes;
+    bool is_object = json_is_object(vhost);
+
+    for (size_t i = 0; i < nodes->count; i++)
+        nodes->all[i].is_down =
+            !str_equals(text_in(states, nodes->all[i].name.data), STR("running"));
+    json_decref(vhost);
+    return is_object;
 }
 
 bool topology_read_exchanges(struct topology *topology, struct str json)
@@ -163,22 +209,18 @@ static void apply_policy(struct topology_objects *queues, const json_t *policy)
     bool has_limit =
         json_object_get(keys, "max-length") || json_object_get(keys, "max-length-bytes");
     bool rejects_overflow = rejects(text_in(keys, "overflow"));
-    bool expires = json_object_get(keys, "expires") != NULL;
-    bool is_mirrored = json_object_get(keys, "ha-mode") != NULL;
     struct str source = text_in(policy, "pattern");
     struct pattern pattern;
     char error[128];
     bool matches_all;
 
-    if (!has_limit && !rejects_overflow && !expires && !is_mirrored)
+    if (!has_limit && !rejects_overflow)
         return;
     matches_all = pattern_init(&pattern, source, error, sizeof error) != 0 || source.len == 0;
     for (size_t i = 0; i < queues->count; i++) {
         if (matches_all || pattern_matches(&pattern, queues->all[i].name)) {
             queues->all[i].has_limit |= has_limit;
             queues->all[i].rejects_overflow |= rejects_overflow;
-            queues->all[i].expires |= expires;
-            queues->all[i].is_mirrored |= is_mirrored;
         }
     }
     pattern_fini(&pattern);
@@ -259,6 +301,13 @@ const struct topology_object *topology_find(const struct topology_objects *objec
     if (objects->count == 0)
         return NULL;
     return bsearch(&name, objects->all, objects->count, sizeof *objects->all, compare_names);
+}
+
+bool topology_is_down(const struct topology *topology, struct str queue)
+{
+    const struct topology_object *found = topology_find(&topology->queues, queue);
+
+    return found && found->is_down;
 }
 
 void topology_clear(struct topology *topology)

@@ -10,6 +10,8 @@ struct topology_binding {
     struct str destination;
     struct str key;
     struct str arguments;
+    /* If the source is deleted, this built-in exchange has its type. It may be empty. */
+    struct str routes_like;
     bool is_to_exchange;
 };
 
@@ -32,16 +34,12 @@ void binding_set_clear(struct binding_set *set);
 struct topology_object {
     struct str name;
     bool is_private; /* an exclusive queue, or an internal exchange */
+    bool is_down;    /* a queue or a node */
     /* The rest is about queues. */
-    bool is_lasting; /* It is durable, and not exclusive. */
-    bool is_auto_delete;
+    struct str home; /* the node of a queue that outlives a stop of that node; otherwise empty */
     bool is_classic;
-    bool has_single_consumer;
-    bool is_down;
-    bool has_limit; /* These four also hold if a matching policy says so but is overridden. */
+    bool has_limit; /* These two also hold if a matching policy says so but is overridden. */
     bool rejects_overflow;
-    bool expires;
-    bool is_mirrored;
 };
 
 static inline bool topology_queue_may_refuse(const struct topology_object *queue)
@@ -57,22 +55,32 @@ struct topology_objects {
 /* Owner: a forwarding. Freed by: topology_clear. */
 struct topology {
     struct arena arena;
+    struct topology_objects nodes;
     struct topology_objects queues;
     struct topology_objects exchanges;
     struct binding_set bindings; /* without those of the default exchange */
     uint64_t began_ms;           /* It was read between these times of the shard's clock. */
     uint64_t ended_ms;
+    bool has_down_queue;
 };
 
 /* These read a listing of the management API, and return false if `json` is no list. */
 MUST_CHECK bool topology_read_queues(struct topology *topology, struct str json);
 MUST_CHECK bool topology_read_exchanges(struct topology *topology, struct str json);
 MUST_CHECK bool topology_read_bindings(struct topology *topology, struct str json);
+MUST_CHECK bool topology_read_nodes(struct topology *topology, struct str json);
+/* This tells which nodes are down. RabbitMQ's list of nodes says "running" before their queues are back. */
+MUST_CHECK bool topology_read_vhost(struct topology *topology, struct str json);
 /* This reads policies or operator policies, after the queues. */
 MUST_CHECK bool topology_read_policies(struct topology *topology, struct str json);
 
+/* Adds queues that are down. Their strings belong to the topology's arena. */
+void topology_add_down_queues(struct topology *topology, const struct topology_objects *more);
+
 const struct topology_object *topology_find(const struct topology_objects *objects,
                                             struct str name);
+/* RabbitMQ may confirm and drop a message for a queue that is down. */
+bool topology_is_down(const struct topology *topology, struct str queue);
 void topology_clear(struct topology *topology);
 
 #endif

@@ -67,14 +67,17 @@ static void on_call_ended(struct call *call)
 static bool get(struct topology_fetch *self, const char *listing, const char *columns,
                 bool (*read)(struct topology *, struct str))
 {
-    char vhost[3 * URI_PART_MAX];
+    char vhost[3 * URI_PART_MAX + 1];
     struct writer w = writer_of(vhost, sizeof vhost);
     struct http_reply reply = {.most = LISTING_BYTES_MAX};
     bool has_worked = false;
     struct str url;
 
-    percent_encode(&w, str_from_c(self->address.uri.vhost));
-    url = arena_print(&self->topology.arena, "%.*s/api/%s/%.*s?disable_stats=true&columns=%s",
+    if (strcmp(listing, "nodes") != 0) {
+        writer_u8(&w, '/');
+        percent_encode(&w, str_from_c(self->address.uri.vhost));
+    }
+    url = arena_print(&self->topology.arena, "%.*s/api/%s%.*s?disable_stats=true&columns=%s",
                       STR_ARG(self->url), listing, STR_ARG(writer_text(&w)), columns);
     if (http_client_ask(self->client, url.data, NULL, &reply) != 0)
         memcpy(self->error, reply.error, sizeof self->error);
@@ -87,6 +90,7 @@ static bool get(struct topology_fetch *self, const char *listing, const char *co
     return has_worked;
 }
 
+/* The nodes come first, because a node on which the vhost runs has recovered its queues. */
 static void fetch_all(struct work *work)
 {
     struct topology_fetch *self = CONTAINER_OF(work, struct topology_fetch, work);
@@ -94,9 +98,11 @@ static void fetch_all(struct work *work)
     self->topology = (struct topology){0};
     self->has_worked =
         (self->client || http_client_new(&self->settings, &self->client, self->error) == 0) &&
+        get(self, "nodes", "name", topology_read_nodes) &&
+        get(self, "vhosts", "name,cluster_state", topology_read_vhost) &&
         get(self, "bindings", "source,destination,destination_type,routing_key,arguments",
             topology_read_bindings) &&
-        get(self, "queues", "name,exclusive,durable,auto_delete,type,state,arguments",
+        get(self, "queues", "name,exclusive,durable,node,type,state,arguments",
             topology_read_queues) &&
         get(self, "policies", "pattern,definition", topology_read_policies) &&
         get(self, "operator-policies", "pattern,definition", topology_read_policies) &&

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each binding is tried on its own. That is slow, but only refused messages need it. */
+/* Each binding is tried on its own. That is slow, but only doubtful messages need it. */
 #include "links/run/topology_route.h"
 
 #include "base/array.h"
@@ -21,12 +21,19 @@ static void append(struct topology_targets *targets, struct topology_target targ
     targets->all[targets->count++] = target;
 }
 
+const struct topology_target *topology_targets_find(const struct topology_targets *targets,
+                                                    struct str name)
+{
+    for (uint32_t i = 0; i < targets->count; i++)
+        if (str_equals(targets->all[i].name, name))
+            return &targets->all[i];
+    return NULL;
+}
+
 static void reach_exchange(struct walk *walk, struct topology_target exchange)
 {
-    for (uint32_t i = 0; i < walk->exchanges.count; i++)
-        if (str_equals(walk->exchanges.all[i].name, exchange.name))
-            return;
-    append(&walk->exchanges, exchange);
+    if (!topology_targets_find(&walk->exchanges, exchange.name))
+        append(&walk->exchanges, exchange);
 }
 
 /* A snapshot has a void in place of each value that it cannot read exactly. */
@@ -64,7 +71,6 @@ static void route_through(struct walk *walk, struct topology_target source)
 {
     const struct topology_question *question = walk->question;
     const struct exchange *exchange = view_find_exchange(question->view, source.name);
-    bool is_predictable = exchange && exchange->type <= EXCHANGE_HEADERS;
     bool may_have_matched = false;
     bool has_matched = false;
     struct str alternate = {0};
@@ -72,11 +78,17 @@ static void route_through(struct walk *walk, struct topology_target source)
     for (uint32_t i = 0; i < walk->topology->bindings.count; i++) {
         const struct topology_binding *binding = &walk->topology->bindings.all[i];
         struct topology_target target = {.name = binding->destination};
+        const struct exchange *model = exchange;
+        bool is_predictable;
         bool is_exact;
 
-        if (!str_equals(binding->source, source.name) ||
-            (is_predictable &&
-             !binding_tester_matches(walk->tester, exchange, binding->key, binding->arguments)))
+        if (!str_equals(binding->source, source.name))
+            continue;
+        if (binding->routes_like.len > 0)
+            model = view_find_exchange(question->view, binding->routes_like);
+        is_predictable = model && model->type <= EXCHANGE_HEADERS;
+        if (is_predictable &&
+            !binding_tester_matches(walk->tester, model, binding->key, binding->arguments))
             continue;
         is_exact = is_predictable && !has_void(binding->arguments);
         may_have_matched = true;

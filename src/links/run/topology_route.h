@@ -30,6 +30,9 @@ struct topology_targets {
     uint32_t capacity;
 };
 
+const struct topology_target *topology_targets_find(const struct topology_targets *targets,
+                                                    struct str name);
+
 /* Appends the queues to `out`, once for each binding that matches. */
 void topology_route(const struct topology *topology, const struct topology_question *question,
                     struct topology_targets *out);

@@ -57,10 +57,9 @@ static void add_voucher(struct vouchers *self, struct str queue, uint64_t tag)
 
 static bool surely_has(const struct topology_targets *queues, struct str name)
 {
-    for (uint32_t i = 0; i < queues->count; i++)
-        if (str_equals(queues->all[i].name, name))
-            return queues->all[i].is_certain;
-    return false;
+    const struct topology_target *queue = topology_targets_find(queues, name);
+
+    return queue && queue->is_certain;
 }
 
 /* A confirm counts for the queues that were bound both before the publish and after the confirm. */
@@ -74,8 +73,9 @@ static void credit_queues(struct vouchers *self, const struct forwarding *forwar
     while (forwarding_snapshot(forwarding, age)->ended_ms > sample->sent_ms)
         if (++age == FORWARDING_SNAPSHOTS)
             return;
-    before = forwarding_find_queues(forwarding, &sample->draft, age, age + 1);
-    after = forwarding_find_queues(forwarding, &sample->draft, 0, 1);
+    before = forwarding_find_queues(forwarding, forwarding_snapshot(forwarding, age),
+                                    &sample->draft, false);
+    after = forwarding_find_queues(forwarding, &forwarding->remote, &sample->draft, false);
     for (uint32_t i = 0; i < after.count; i++) {
         const struct topology_object *queue =
             topology_find(&forwarding->remote.queues, after.all[i].name);

@@ -5,6 +5,8 @@
 
 #include "links/run/forwarding.h"
 
+enum testimony { TESTIMONY_PENDING, TESTIMONY_UNBROKEN, TESTIMONY_NONE };
+
 /* Such a queue may refuse a channel's first messages. From its first confirm on, it stores them in order and without a
  * gap, unless it is full. So it has all messages between two confirmed ones.
  *
@@ -23,6 +25,7 @@ struct vouchers {
 void vouchers_note_message(struct vouchers *self, const struct forwarding *forwarding,
                            const struct mover *mover, const struct message_draft *message,
                            uint64_t tag);
+/* Call this for a return too. */
 void vouchers_note_nack(struct vouchers *self, uint64_t tag);
 /* Turns the confirmed samples into vouchers. */
 void vouchers_update(struct vouchers *self, const struct forwarding *forwarding,

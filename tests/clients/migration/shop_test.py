@@ -6,8 +6,8 @@
 usage: shop_test.py [3|4]      Without a version of RabbitMQ, it runs with both.
 
 After each application has moved, every receiver must have every message. Duplicates and client errors are accepted
-only around the kill -9 of a node. As the dry run says, the quorum queue may also repeat what was forwarded while the
-last subscriber left RabbitMQ.
+only around the kill -9 of a node. As the dry run says, queues may also repeat what was forwarded while a
+subscriber left RabbitMQ.
 """
 import atexit
 import os
@@ -61,10 +61,12 @@ class Accounts:
             eq(twice, [], f"duplicates at {receiver.name} after: {step}")
         print("ok -", step, flush=True)
 
-    def excuse_quorum_queue(self, subscriber):
-        """The messages that the subscriber has just missed may be nacked, with no later confirm to vouch for them."""
-        billing = next(receiver for receiver in self.receivers if receiver.name == "billing")
-        self.excused[billing] = {*self.excused[billing], *range(max(subscriber.got), subscriber.sender.sent + 3)}
+    def excuse_neighbours(self, subscriber):
+        """RabbitMQ may nack the messages that the subscriber has just missed, so their other queues get them again."""
+        missed = range(max(subscriber.got), subscriber.sender.sent + 3)
+        for receiver in self.receivers:
+            if receiver.sender is subscriber.sender:
+                self.excused[receiver] = {*self.excused[receiver], *missed}
 
     def crash(self, node):
         """A stream's shovel stores its offset only now and then, so some earlier messages may come again."""
@@ -80,8 +82,8 @@ class Accounts:
 def move_all(accounts, endpoint, after_pricing=lambda: None):
     for application in accounts.applications:
         application.stop()
-        if application.name == "audit" and not endpoint.is_rabbitmq:
-            accounts.excuse_quorum_queue(application)
+        if application.name in ("audit", "alarm") and not endpoint.is_rabbitmq:
+            accounts.excuse_neighbours(application)
         application.start(endpoint)
         accounts.check(f"{application.name} has moved")
         if application.name == "pricing":

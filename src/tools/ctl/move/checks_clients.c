@@ -91,31 +91,9 @@ static void announce_retries(struct move *move)
     report_note(&move->report, PART_CLIENTS, NULL,
                 "RabbitMQ nacks a forwarded message if a queue is full, fails or is being deleted. "
                 "Its other queues may then get it twice, including those that are declared later");
-    report_note(&move->report, PART_UNSEEN, NULL,
-                "With --follow, RabbitMQ's queue_index_embed_msgs_below must be at least its "
-                "default, 4096. Otherwise a crash of RabbitMQ may lose a forwarded message");
 }
 
-/* RabbitMQ denies global QoS by default from 4.3 on. */
-static bool is_unwatchable(struct move *move, const json_t *queue)
-{
-    const char *version = json_string_in(move_remote_side(move)->overview, "rabbitmq_version");
-
-    return object_says(queue, "type", "classic") &&
-           (strverscmp(version, "4.3") >= 0 || object_flag(queue, "auto_delete") ||
-            survey_queue_rule(queue, "ha-mode") ||
-            json_is_true(object_argument(queue, "x-single-active-consumer")));
-}
-
-static const char *why_evidence_may_lack(const json_t *queue)
-{
-    if (!object_says(queue, "type", "classic"))
-        return "it is among the first or last messages that are forwarded to them";
-    return "it has over 4,000 bytes, if they are mirrored or auto-delete, if they have an "
-           "exclusive or single active consumer, or if RabbitMQ denies global_qos";
-}
-
-/* Names the queues that are likely to need evidence after a nack. */
+/* Names the queues that are likely to get a nacked message again. */
 static void check_queues_beside_subscribers(struct move *move, const json_t *queues,
                                             const json_t *subscribed_exchanges)
 {
@@ -123,16 +101,16 @@ static void check_queues_beside_subscribers(struct move *move, const json_t *que
 
     FOR_EACH_OBJECT (binding, move->survey.bindings) {
         json_t *queue = objects_find(queues, binding, "destination");
-        if (!object_says(binding, "destination_type", "queue") || !object_flag(queue, "durable") ||
-            object_flag(queue, "exclusive") || objects_find(seen, queue, "name") ||
+        if (!object_says(binding, "destination_type", "queue") || !queue ||
+            objects_find(seen, queue, "name") ||
             !objects_find(subscribed_exchanges, binding, "source"))
             continue;
         objects_put(seen, queue);
-        (is_unwatchable(move, queue) ? report_warn : report_note)(
+        report_warn(
             &move->report, PART_CLIENTS, queue,
-            "These queues may get a message twice when a subscriber leaves RabbitMQ, if %s. To "
-            "avoid that, move the subscribers %s the publishers",
-            why_evidence_may_lack(queue), move->options.is_export ? "after" : "before");
+            "When a subscriber leaves RabbitMQ, these queues may get the messages twice that are "
+            "forwarded at that moment. To avoid that, move the subscribers %s the publishers",
+            move->options.is_export ? "after" : "before");
     }
     json_decref(seen);
 }
@@ -238,8 +216,26 @@ static void check_overflow(struct move *move, const json_t *queue)
         str_starts_with(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish")))
         report_warn(
             &move->report, PART_CLIENTS, queue,
-            "A nack of RabbitMQ names no queue, so these queues may get a forwarded message "
-            "twice if another of its queues refuses it. Keep them below their limits");
+            "While one of these queues is full, the other queues of a forwarded message may get it "
+            "twice, because a nack does not say which queue refuses it. Keep them below their "
+            "limits");
+}
+
+/* Names the queues whose clients will notice the shovel of --follow. */
+static void check_followed_queue(struct move *move, const json_t *queue)
+{
+    const json_t *counts = json_object_get(queue, "message_stats");
+
+    if (!(move->options.follows || move->options.is_dry_run) || survey_why_it_stays(move, queue))
+        return;
+    if (object_number(counts, "get") > 0 || object_number(counts, "get_no_ack") > 0 ||
+        object_number(counts, "get_empty") > 0)
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "Clients have polled these queues. With --follow, the messages go to the new "
+                    "broker, so move those clients first");
+    if (survey_queue_rule(queue, "expires"))
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "These queues do not expire while --follow is on");
 }
 
 void move_check_clients(struct move *move)
@@ -250,16 +246,18 @@ void move_check_clients(struct move *move)
                 "Clients that are not connected now, the configuration files, and whether the "
                 "nodes reach the URI's port, are not checked");
     if (move->options.follows || move->options.is_dry_run)
-        report_note(
+        (move->options.is_dry_run ? report_note : report_warn)(
             &move->report, PART_CLIENTS, NULL,
-            "With --follow, the move consumes from the old queues. They count its consumers, do "
-            "not expire, and refuse if-unused deletes and new exclusive consumers. Clients that "
-            "poll with basic.get find them empty, so move those first");
+            "With --follow, the move consumes from a queue whose consumers are at the other "
+            "broker, "
+            "and from an old one with messages but no consumer. Such a queue counts one consumer "
+            "more, refuses if-unused deletes and exclusive consumers, and is empty for basic.get");
     FOR_EACH_OBJECT (connection, move->survey.connections)
         check_connection(move, connection);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         check_idle_copy(move, queue);
         check_overflow(move, queue);
+        check_followed_queue(move, queue);
     }
     check_subscribers(move, queues);
     check_consumers(move, queues);

@@ -275,6 +275,11 @@ struct move_totals move_check_messages(struct move *move)
 
     check_definitions(move);
     check_static_shovels(move);
+    FOR_EACH_OBJECT (node, move->source.nodes)
+        if (json_is_false(json_object_get(node, "running")))
+            report_warn(&move->report, PART_STAYS, NULL,
+                        "Start node '%s' first. Its queues cannot move, and may not be listed",
+                        json_string_in(node, "name"));
     FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
         check_exchange(move, exchange);
     FOR_EACH_OBJECT (queue, move->survey.queues)

@@ -25,6 +25,7 @@ struct watch {
     char segment[SEGMENT_MAX]; /* the vhost in a URL */
     long status;               /* of the last answer */
     char reason[1000];
+    char obstacle[400]; /* the queue for which forwarded messages wait, as a sentence */
     unsigned running;
     bool is_ready;
     uint64_t requests;
@@ -81,6 +82,7 @@ static void read_status(struct watch *watch)
     json_t *rows;
 
     watch->reason[0] = '\0';
+    snprintf(watch->obstacle, sizeof watch->obstacle, "it makes no progress");
     watch->running = 0;
     watch->is_ready = false;
     watch->requests = watch->forwarded = 0;
@@ -93,6 +95,12 @@ static void read_status(struct watch *watch)
         watch->is_ready |= json_is_true(json_object_get(row, "ready"));
         watch->requests += json_count(row, "bindings_changed");
         watch->forwarded += json_count(row, "forwarded");
+        if (json_string_in(row, "waits_for")[0])
+            snprintf(watch->obstacle, sizeof watch->obstacle,
+                     "at least %llu messages are kept here, because queue '%s' of the other broker "
+                     "is full or down",
+                     (unsigned long long)json_count(row, "pending"),
+                     json_string_in(row, "waits_for"));
         if (json_string_in(row, "reason")[0])
             snprintf(watch->reason, sizeof watch->reason, "%s", json_string_in(row, "reason"));
     }
@@ -129,8 +137,7 @@ static bool await(struct watch *watch, bool (*is_done)(struct watch *))
 static bool complain(const struct watch *watch, const char *action, const char *advice)
 {
     escape_print_line(stderr, "Error: cannot %s the forwarding of vhost '%s': %s. %s", action,
-                      watch->vhost, watch->reason[0] ? watch->reason : "it makes no progress",
-                      advice);
+                      watch->vhost, watch->reason[0] ? watch->reason : watch->obstacle, advice);
     return false;
 }
 

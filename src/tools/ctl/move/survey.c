@@ -17,7 +17,8 @@
 #define QUEUE_COLUMNS                                                                              \
     "vhost,name,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,"   \
     "consumers,messages,messages_unacknowledged,message_bytes,delivery_paused,publishing_paused,"  \
-    "max_publish_rate,former_arguments"
+    "max_publish_rate,former_arguments,message_stats.get,message_stats.get_no_ack,"                \
+    "message_stats.get_empty"
 
 /* ---- what belongs to the move itself ---- */
 

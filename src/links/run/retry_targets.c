@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A confirm speaks only for the queues that are bound and running. A return or a nack speaks for no queue. */
+#include "links/run/retry_targets.h"
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "broker/session/deliver.h"
+
+/* Of the snapshots that began before an answer, the last may have ended after it. */
+#define SNAPSHOTS_BEFORE 2U
+
+struct search {
+    const struct forwarding *forwarding;
+    enum mover_answer answer;
+    unsigned age;
+    struct route_result *here; /* the queues to which this broker would route the message now */
+    struct retry_targets targets;
+};
+
+static void add(struct search *self, struct retry_target target)
+{
+    struct retry_targets *targets = &self->targets;
+
+    target.queue = str_dup(target.queue);
+    ARRAY_RESERVE(targets->all, targets->capacity, targets->count + 1, 4);
+    targets->all[targets->count++] = target;
+}
+
+static const struct queue_record *find_local(const struct search *self, struct str name)
+{
+    return view_find_queue(catalog_view(self->forwarding->bridge.plan.vhost), name);
+}
+
+static bool is_routed_here(const struct search *self, struct str name)
+{
+    const struct queue_record *queue = find_local(self, name);
+
+    for (uint32_t i = 0; queue && i < self->here->count; i++)
+        if (self->here->queues[i].incarnation == queue->ref.incarnation)
+            return true;
+    return false;
+}
+
+static bool was_down(const struct search *self, struct str name)
+{
+    for (unsigned age = 0; age <= self->age + SNAPSHOTS_BEFORE && age < FORWARDING_SNAPSHOTS; age++)
+        if (topology_is_down(forwarding_snapshot(self->forwarding, age), name))
+            return true;
+    return false;
+}
+
+/* A returned message is routed by this broker again. */
+static bool is_served_after_return(const struct search *self, struct str name)
+{
+    return self->answer == MOVER_RETURNED &&
+           (str_equals(name, STR(FORWARDING_TAP)) ||
+            (forwarding_is_common_queue(self->forwarding, name) && is_routed_here(self, name)));
+}
+
+/* The other broker lists a route to this queue. */
+static void consider_bound(struct search *self, struct topology_target queue)
+{
+    bool is_down = was_down(self, queue.name);
+    struct retry_target target = {.queue = queue.name,
+                                  .way = queue.is_certain ? RETRY_BY_NAME : RETRY_BY_ADDRESS,
+                                  .is_reachable = !is_down,
+                                  .awaits_evidence = self->answer == MOVER_NACKED && !is_down};
+
+    if (is_served_after_return(self, queue.name))
+        return;
+    if (is_down && queue.is_certain && forwarding_is_common_queue(self->forwarding, queue.name))
+        target.way = RETRY_HERE_BY_NAME;
+    if (is_down || self->answer == MOVER_NACKED ||
+        (self->answer == MOVER_RETURNED && queue.is_certain))
+        add(self, target);
+}
+
+/* Only a deleted binding, or one of this broker, leads to this queue. */
+static void consider_unbound(struct search *self, struct topology_target queue)
+{
+    const struct forwarding *forwarding = self->forwarding;
+    struct retry_target target = {.queue = queue.name, .way = RETRY_HERE_BY_NAME};
+    bool is_common = forwarding_is_common_queue(forwarding, queue.name);
+    bool is_routed = is_routed_here(self, queue.name);
+
+    if (is_served_after_return(self, queue.name) || (is_routed && !is_common))
+        return;
+    if (!is_common && topology_find(&forwarding->remote.queues, queue.name))
+        target.way = RETRY_BY_NAME;
+    else if (!find_local(self, queue.name) || !(queue.is_certain || is_routed))
+        return;
+    add(self, target);
+}
+
+static void search_routes(struct search *self, const struct message_draft *message)
+{
+    const struct forwarding *forwarding = self->forwarding;
+    const struct topology history = {.bindings = forwarding->history};
+    struct topology_targets bound =
+        forwarding_find_queues(forwarding, forwarding_snapshot(forwarding, self->age), message,
+                               self->answer == MOVER_NACKED);
+    struct topology_targets ever = forwarding_find_queues(forwarding, &history, message, false);
+    struct publication publication;
+
+    self->here->count = 0;
+    if (forwarding_read_address(message, &publication))
+        forwarding_route_here(&forwarding->bridge, &publication, self->here);
+    if (self->answer == MOVER_RETURNED && self->here->count > 0)
+        add(self,
+            (struct retry_target){.queue = STR(FORWARDING_TAP), .way = RETRY_HERE_BY_ADDRESS});
+    for (uint32_t i = 0; i < bound.count; i++)
+        consider_bound(self, bound.all[i]);
+    for (uint32_t i = 0; i < ever.count; i++)
+        if (!topology_targets_find(&bound, ever.all[i].name))
+            consider_unbound(self, ever.all[i]);
+    mem_free(bound.all);
+    mem_free(ever.all);
+}
+
+struct retry_targets retry_targets_find(const struct forwarding *forwarding,
+                                        const struct message_draft *message,
+                                        enum mover_answer answer, unsigned age)
+{
+    struct search self = {.forwarding = forwarding,
+                          .answer = answer,
+                          .age = age,
+                          .here = &bridge_broker(&forwarding->bridge)->route};
+
+    if (message->exchange.len > 0)
+        search_routes(&self, message);
+    else if (answer != MOVER_CONFIRMED || was_down(&self, message->routing_key))
+        add(&self, (struct retry_target){.queue = message->routing_key, .way = RETRY_BY_ADDRESS});
+    return self.targets;
+}
+
+void retry_targets_clear(struct retry_targets *targets)
+{
+    for (uint32_t i = 0; i < targets->count; i++)
+        str_free(targets->all[i].queue);
+    mem_free(targets->all);
+    *targets = (struct retry_targets){0};
+}

@@ -1,0 +1,233 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 300
+# A forwarded message reaches each queue that was bound when it was confirmed, whatever happens at the other broker.
+import contextlib
+import os
+import shutil
+import subprocess
+
+from broker import free_port
+from forwarding import FORWARDING, OUTBOX, await_binding, forward, subscribe
+from harness import TARGET, TOKKI, check, eq, main, skip, until
+from links import Cable, Site, ctl, start_other, start_ours
+
+ours, other = start_ours(), start_other()
+OUTBOUND = FORWARDING + ".out"
+# RabbitMQ's process of the queue dies when its next message arrives, and is restarted at once.
+CRASH_ON_MESSAGE = """
+    Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
+    ok = sys:install(amqqueue:get_pid(Queue), {Crash, none})"""
+STORE = "rabbit_vhost_msg_store:vhost_store_pid(element(2, Name), msg_store_persistent)"
+
+
+def sites():
+    there = Site(other)
+    return Site(ours, there.vhost), there
+
+
+def start(here, there):
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.status(OUTBOUND, state="running")
+
+
+def start_over_cable(here, there):
+    """The cable passes nothing until the caller lets it."""
+    cable = Cable(other.port)
+    there.uri = there.uri_at(cable.port)
+    start(here, there)
+    cable.flows.clear()
+    return cable
+
+
+def finish(here, there):
+    forward(here, there, "forwarding-end")
+    until(lambda: here.names("parameters/shovel") == [], "the end of the forwarding")
+
+
+def in_rabbitmq(there, queue, code):
+    name = f'Name = rabbit_misc:r(<<"{there.vhost}">>, queue, <<"{queue}">>)'
+    eq(other.call("ctl", "eval", f"{name}, {{_, Queue}} = rabbit_amqqueue:lookup(Name), {code}.", quiet=True), 0)
+
+
+def add_full_queue(there, exchange, key=""):
+    there.ch.bind(there.queue("full", x_max_length=0, x_overflow="reject-publish"), exchange, key)
+
+
+def unbind(site, queue, key):
+    site.ch.rpc("queue.unbind", queue=queue, exchange="amq.direct", routing_key=key)
+
+
+@check
+def bindings_are_deleted_while_messages_are_on_their_way():
+    here, there = sites()
+    for queue, key in ("alone", "returned"), ("leaves", "confirmed"), ("stays", "confirmed"), ("gone", "nobody"):
+        there.ch.bind(there.queue(queue), "amq.direct", key)
+    for site in here, there:
+        site.ch.bind(site.queue("common"), "amq.direct", "confirmed")
+    cable = start_over_cable(here, there)
+    for key in "returned", "confirmed", "nobody":
+        here.fill(key, [key] * 2, "amq.direct")
+    unbind(there, "alone", "returned"), unbind(there, "leaves", "confirmed"), unbind(there, "common", "confirmed")
+    there.ch.rpc("queue.delete", queue="gone")
+    cable.latency = 0.25
+    cable.flows.set()
+    until(lambda: there.ch.count("stays") == 2)
+    cable.latency = 0
+    finish(here, there)
+    eq([there.ch.count(queue) for queue in ("alone", "leaves", "stays")] + [here.ch.count("common")], [2] * 4)
+    eq(there.ch.get("alone").routing_key, "returned")
+
+
+@check
+def deleted_exchanges_are_remembered_through_a_restart():
+    here, there = sites()
+    for site, queue in (here, "new"), (there, "old"):
+        site.ch.exchange("news", "topic", durable=True)
+        site.ch.bind(site.queue(queue), "news", "sport.*")
+        site.ch.bind(site.queue(f"{queue}-unrelated"), "news", "weather.*")
+    cable = start_over_cable(here, there)
+    here.fill("sport.chess", ["kept"], "news")
+    for site in here, there:
+        site.ch.rpc("exchange.delete", exchange="news")
+    ours.kill()
+    cable.cut()
+    ours.start()
+    here = Site(ours, here.vhost)
+    finish(here, there)
+    for site, queue in (here, "new"), (there, "old"):
+        eq((site.ch.count(queue), site.ch.count(f"{queue}-unrelated")), (1, 0))
+
+
+@check
+def a_deleted_binding_is_forgotten_when_the_outbox_has_caught_up():
+    here, there = sites()
+    for queue in "leaves", "stays":
+        there.ch.bind(there.queue(queue), "amq.direct", "k")
+    start(here, there)
+    unbind(there, "leaves", "k")
+    records = f"/exchanges/{here.vhost}/{FORWARDING}.history/bindings/source"
+    until(lambda: [row["routing_key"] for row in here.api.get(records)] == ["stays"])
+    finish(here, there)
+
+
+@check
+def a_common_queue_behind_a_new_exchange_gets_its_message():
+    here, there = sites()
+    there.queue("common")
+    here.ch.bind(here.queue("common"), here.ch.exchange("new", "fanout"))
+    here.ch.rpc("exchange.bind", source="amq.direct", destination="new", routing_key="k")
+    subscriber = subscribe(there, "amq.direct", "k")
+    start(here, there)
+    here.fill("k", ["both"], "amq.direct")
+    finish(here, there)
+    eq((subscriber.delivery().body, here.ch.count("common")), (b"both", 1))
+
+
+@check
+def a_full_queue_does_not_hide_the_crash_of_another():
+    if TOKKI:
+        skip("ends processes of RabbitMQ")
+    here, there = sites()
+    add_full_queue(there, "amq.fanout")
+    queues = there.queue("durable"), there.ch.queue("transient", exclusive=False), there.ch.queue("own", exclusive=True)
+    for queue in queues:
+        there.ch.bind(queue, "amq.fanout")
+        in_rabbitmq(there, queue, CRASH_ON_MESSAGE)
+    subscriber = subscribe(there, "amq.fanout", "")
+    start(here, there)
+    here.fill("", ["kept"], "amq.fanout")
+    subscriber.delivery()
+    there.ch.rpc("queue.delete", queue="full")
+    here.status(OUTBOUND, forwarded=1, pending=0)
+    eq([(there.ch.count(queue), there.consumers(queue)) for queue in queues], [(1, 0)] * 3)
+
+
+@check
+def a_message_stays_while_the_store_of_its_queue_stalls():
+    if TOKKI:
+        skip("stalls a process of RabbitMQ")
+    here, there = sites()
+    embed = "application:set_env(rabbit, queue_index_embed_msgs_below, %d)"
+    in_rabbitmq(there, "stalls", embed % 0)
+    there.ch.bind(there.queue("stalls"), "amq.fanout")
+    add_full_queue(there, "amq.fanout")
+    start(here, there)
+    in_rabbitmq(there, "stalls", f"{embed % 4096}, sys:suspend({STORE})")
+    here.fill("", ["kept"], "amq.fanout")
+    until(lambda: there.ch.count("stalls") > 0)
+    there.ch.rpc("queue.delete", queue="full")
+    until(lambda: there.ch.count("stalls") == 2 or here.status(OUTBOUND)["forwarded"])
+    forwarded = here.status(OUTBOUND)["forwarded"]
+    in_rabbitmq(there, "stalls", f"sys:resume({STORE})")
+    eq(forwarded, 0)
+    here.status(OUTBOUND, forwarded=1, pending=0)
+
+
+@check
+def the_last_step_names_the_queue_that_messages_wait_for():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("waits for the command's patience; set TOKKI_LONG_WAITS")
+    here, there = sites()
+    add_full_queue(there, "amq.fanout")
+    start(here, there)
+    here.fill("", ["kept"], "amq.fanout")
+    said = ctl(ours, "import-from", "--stop", "-p", here.vhost, code=69)
+    assert "queue 'full'" in said and OUTBOX in said, said
+    there.ch.rpc("queue.delete", queue="full")
+    until(lambda: here.names("parameters/shovel") == [], "the end of the forwarding")
+
+
+@contextlib.contextmanager
+def second_node(name):
+    """Yields a function that runs rabbitmqctl for a node that has joined RabbitMQ."""
+
+    def call(*words):
+        subprocess.run([*other.script, *words], env=environment, stdout=subprocess.DEVNULL, check=True)
+
+    directory = os.path.join(ours.directory, "second")
+    environment = {key: value for key, value in os.environ.items() if not key.endswith("_PORT") or "EPMD" in key}
+    environment |= {f"ORACLE_{port}_PORT": str(free_port()) for port in ("AMQP", "DIST", "HTTP")}
+    environment |= {"ORACLE_DIR": directory, "ORACLE_NODE": name}
+    os.mkdir(directory)
+    shutil.copy(os.path.join(os.environ["ORACLE_DIR"], ".erlang.cookie"), directory)
+    call("start")
+    try:
+        for words in ["stop_app"], ["join_cluster", os.environ["ORACLE_NODE"]], ["start_app"]:
+            call("ctl", *words)
+        yield lambda *words: call("ctl", *words)
+    finally:
+        call("stop")
+        other.call("ctl", "forget_cluster_node", name, quiet=True)
+
+
+@check
+def a_queue_that_is_down_gets_its_messages_later():
+    """RabbitMQ nacks for such a queue. After a restart it does not list the queue, and confirms or returns."""
+    if TARGET != "rabbitmq3":
+        skip("needs a RabbitMQ that starts without a majority")
+    here, there = sites()
+    start(here, there)  # The tap has its only replica on the first node.
+    with second_node("second@localhost") as second:
+        there.api.put(f"/queues/{there.vhost}/down", {"durable": True, "node": "second@localhost"})
+        for queue, key in ("down", "alone"), ("down", "both"), (there.queue("up"), "both"), ("down", "nacked"):
+            there.ch.bind(queue, "amq.direct", key)
+        await_binding(here, OUTBOX, "nacked")
+        second("stop_app")
+        here.fill("nacked", ["nacked"], "amq.direct")
+        eq([other.call("ctl", command, quiet=True) for command in ("stop_app", "start_app")], [0, 0])
+        start(here, there)
+        for exchange, key in ("amq.direct", "alone"), ("", "down"), ("amq.direct", "both"):
+            here.fill(key, [key], exchange)
+        eq(there.bodies("up", 1), ["both"])
+        here.status(OUTBOUND, pending=4, waits_for="down")
+        second("start_app")
+        eq(sorted(there.bodies("down", 4)), ["alone", "both", "down", "nacked"])
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + other.stop(), [])
+
+
+main()
