@@ -111,8 +111,8 @@ static struct binding_set collect_remote(const struct forwarding *self)
     return set;
 }
 
-static void add_for_history(const struct forwarding *self, struct binding_set *set,
-                            struct topology_binding binding)
+static struct topology_binding as_in_history(const struct forwarding *self,
+                                             struct topology_binding binding)
 {
     static const char *const built_in[] = {[EXCHANGE_DIRECT] = "amq.direct",
                                            [EXCHANGE_FANOUT] = "amq.fanout",
@@ -120,13 +120,18 @@ static void add_for_history(const struct forwarding *self, struct binding_set *s
                                            [EXCHANGE_HEADERS] = "amq.headers"};
     const struct exchange *exchange = view_find_exchange(view_of(self), binding.source);
 
-    if (is_own_object(binding.source))
-        return;
     if (exchange && exchange->type <= EXCHANGE_HEADERS)
         binding.routes_like = str_from_c(built_in[exchange->type]);
     if (!exchange || exchange->type != EXCHANGE_HEADERS)
         binding.arguments = STR("");
-    binding_set_add(set, binding);
+    return binding;
+}
+
+static void add_for_history(const struct forwarding *self, struct binding_set *set,
+                            struct topology_binding binding)
+{
+    if (!is_own_object(binding.source))
+        binding_set_add(set, as_in_history(self, binding));
 }
 
 /* Between common objects, the bindings of the other broker count. This also sets `has_local_detour`. */
@@ -212,6 +217,14 @@ static void unbind_tap(struct forwarding *self, const struct binding_set *bound,
             unbind_at(self->bridge.mover.source, &bound->all[i]);
 }
 
+/* If the last step restored a deleted binding, the messages that have missed its queue would seem to have arrived. */
+static bool stays_deleted(const struct forwarding *self, const struct topology_binding *binding)
+{
+    const struct topology_binding known = as_in_history(self, *binding);
+
+    return self->stage != FORWARDING_RUNS && binding_set_has(&self->history, &known);
+}
+
 /* A common queue's binding is the application's own. It is passed on once, and never removed. */
 static void mirror(struct forwarding *self, const struct binding_set *listed, bool is_listing_new)
 {
@@ -222,7 +235,8 @@ static void mirror(struct forwarding *self, const struct binding_set *listed, bo
         const struct topology_binding *binding = &wanted.all[i];
         bool is_new = !binding_set_has(&self->mirrored, binding);
         bool is_missing = !binding_set_has(listed, binding);
-        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new) : is_new && is_missing)
+        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new)
+                               : is_new && is_missing && !stays_deleted(self, binding))
             bind_at(self, self->bridge.mover.source, binding);
     }
     unbind_tap(self, &self->mirrored, &wanted);
@@ -314,8 +328,8 @@ void forwarding_reconcile(struct forwarding *self)
     struct binding_set wanted = {0};
 
     forwarding_recall_down_queues(self, &bound);
-    mirror(self, &listed, true);
     forwarding_update_history(self, collect_both(self), &bound, &wanted);
+    mirror(self, &listed, true);
     if (self->stage == FORWARDING_RUNS)
         want_for_outbox(self, &listed, &wanted);
     binding_set_sort(&wanted);
