@@ -14,6 +14,8 @@
 #define VOUCHER_MS 10000U
 /* If an answer takes longer, a binding may have been deleted while its message was on the way. */
 #define STALL_MS 200U
+/* A forwarding that is not back after this time has probably moved to another node. */
+#define ORPHAN_MS 5000U
 
 /* The bytes of the message follow it. */
 struct kept_message {
@@ -53,8 +55,10 @@ static void note_stall(struct retries *self)
 {
     uint64_t now_ms = shard_of(self)->now_ms;
 
-    if (self->bridge->mover.pending > 0 && now_ms > self->silent_since_ms + STALL_MS)
+    if (self->bridge->mover.pending > 0 && now_ms > self->silent_since_ms + STALL_MS) {
         self->stalled_ms = self->behind_ms = now_ms;
+        self->trusts_confirms = false;
+    }
 }
 
 bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding)
@@ -63,6 +67,13 @@ bool retries_are_behind(const struct retries *self, const struct forwarding *for
 }
 
 /* Routing by a snapshot is slow, so a confirm is checked only if there is a reason. */
+static bool has_reason_for_doubt(const struct retries *self, const struct forwarding *forwarding)
+{
+    return forwarding->remote.began_ms <= self->stalled_ms || forwarding->remote.has_down_queue ||
+           forwarding->has_local_detour ||
+           (forwarding->has_deleted_bindings && retries_are_behind(self, forwarding));
+}
+
 static bool doubts_confirm(const struct retries *self, const struct message_draft *message)
 {
     const struct forwarding *forwarding =
@@ -70,11 +81,12 @@ static bool doubts_confirm(const struct retries *self, const struct message_draf
     struct retry_targets targets;
     bool has_targets;
 
-    if (!forwarding || forwarding->remote.began_ms <= self->stalled_ms)
-        return true;
-    if (!forwarding->remote.has_down_queue && !forwarding->has_local_detour &&
-        !(forwarding->has_deleted_bindings && retries_are_behind(self, forwarding)))
+    if (!forwarding)
+        return !self->trusts_confirms;
+    if (!has_reason_for_doubt(self, forwarding))
         return false;
+    if (forwarding->remote.began_ms <= self->stalled_ms)
+        return true;
     targets = retry_targets_find(forwarding, message, MOVER_CONFIRMED, 0);
     has_targets = targets.count > 0;
     retry_targets_clear(&targets);
@@ -321,8 +333,15 @@ static void on_timer(struct timer *timer)
         self->silent_since_ms = shard_of(self)->now_ms;
     if (!forwarding || forwarding->outbox.message_count > 0)
         self->behind_ms = shard_of(self)->now_ms;
-    if (!forwarding)
+    if (!forwarding) {
+        /* No snapshot will come, so the messages go back to the outbox for the next bridge. */
+        if (self->bridge->mover.handed_over > 0 &&
+            shard_of(self)->now_ms > self->forwarding_ms + ORPHAN_MS)
+            end_fail(self->bridge->mover.source, "the forwarding has stopped");
         return;
+    }
+    self->forwarding_ms = shard_of(self)->now_ms;
+    self->trusts_confirms = !has_reason_for_doubt(self, forwarding);
     vouchers_update(&self->vouchers, forwarding, &self->bridge->mover);
     if (!list_is_empty(&self->answered)) {
         struct kept_message *oldest = message_of(self->answered.next);
@@ -438,7 +457,7 @@ void retries_describe(const struct retries *self, struct writer *row)
 void retries_start(struct retries *self, struct bridge *bridge)
 {
     *self = (struct retries){.bridge = bridge, .first_marked_tag = UINT64_MAX};
-    self->stalled_ms = self->behind_ms = shard_of(self)->now_ms;
+    self->stalled_ms = self->behind_ms = self->forwarding_ms = shard_of(self)->now_ms;
     list_init(&self->answered);
     list_init(&self->owed);
     timer_init(&self->timer, on_timer);

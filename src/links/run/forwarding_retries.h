@@ -28,6 +28,8 @@ struct retries {
     uint64_t silent_since_ms; /* The other broker has owed an answer since then. */
     uint64_t stalled_ms;      /* when an answer was last overdue */
     uint64_t behind_ms;       /* when messages last waited in the outbox */
+    uint64_t forwarding_ms;   /* when the forwarding was last ready on this shard */
+    bool trusts_confirms;     /* There was no reason for doubt at that time, and no stall since. */
     struct vouchers vouchers;
     uint64_t last_tag; /* of the last delivery for an exchange */
     /* A marker is an empty message to the tap. The tap has all messages between two confirmed markers. */
