@@ -128,6 +128,8 @@ def run(version):
         if not application.sender:
             application.start(old)
     accounts.check("the shop runs on RabbitMQ")
+    if version == "4":  # The move looks for clients of AMQP 1.0, which RabbitMQ lists only after some seconds.
+        until(lambda: any("AMQP 1" in row.get("protocol", "") for row in old_api.get("/connections")))
 
     command, api = ["import-from", *addresses], Api(nodes[0].http_port())
     with subprocess.Popen(ctl_command(nodes[0], *command, "--follow"), stdout=subprocess.DEVNULL) as tool:
