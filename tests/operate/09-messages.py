@@ -3,8 +3,10 @@
 import json
 import subprocess
 
+from configured import Configured
 from durable import *
 from harness import *
+from management import Api
 
 if not TOKKI:
     skip("RabbitMQ's tools have no such commands")
@@ -74,6 +76,30 @@ def return_dead_letters():
     until(lambda: ch.count("dead") == 1, "the dead letter")
     eq(ctl("return_dead_letters", "-q", "dead"), "1 messages done, 0 left\n")
     eq(ch.drain(home), ["1"])
+
+
+@check
+def a_faulty_filter_takes_no_message():
+    channel = node.channel()
+    queue, other = channel.queue("kept", exclusive=False), channel.queue("other", exclusive=False)
+    Publisher(node).put(queue, b"a", b"b")
+    for words in ["delete_messages", queue], ["delete_delayed", queue], ["move_messages", queue, other]:
+        assert "UTF-8" in ctl(*words, "--filter", "주문".encode("euc-kr"), code=65)
+    for command in "delete_messages", "delete_delayed":
+        assert "empty" in ctl(command, queue, "--filter", "", code=65)
+        assert "every message" in ctl(command, queue, "--filter", "body=", code=69)
+    eq(channel.drain(queue), ["a", "b"])
+
+
+@check
+def a_misplaced_filter_deletes_nothing():
+    with Configured(options=["--management-port=0"]) as broker:
+        api = Api(broker.http_port())
+        api.put("/queues/%2F/kept", {})
+        for route in "jobs", "delayed":
+            api.post(f"/queues/%2F/kept/{route}", {"action": "delete", "fliter": "a"}, 400)
+            api.post(f"/queues/%2F/kept/{route}?filter=a", {"action": "delete"}, 400)
+            api.post(f"/queues/%2F/kept/{route}", {"action": "delete", "rate": 5}, 201)
 
 
 @check

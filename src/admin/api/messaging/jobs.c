@@ -77,6 +77,28 @@ static bool read_choice(struct request *request, json_t *order)
     return false;
 }
 
+/* A deletion is final, so a misspelled field or an unset variable must not make it take every message. */
+static bool check_deletion(struct request *request)
+{
+    const json_t *text = json_object_get(request->body, "filter");
+    struct message_filter filter = message_filter_read(json_text(text));
+    size_t known_fields = json_object_get(request->body, "rate") ? 2 : 1;
+
+    if (json_object_get(request->body, "positions"))
+        return true;
+    if (filter.kind == FILTER_BODY && filter.text.len == 0)
+        request_refuse(request, REQUEST_BAD,
+                       "Nothing was deleted: the filter 'body=' matches every message");
+    else if (!text && (json_object_size(request->body) > known_fields ||
+                       request_argument(request, "filter")))
+        request_refuse(
+            request, REQUEST_BAD,
+            "Nothing was deleted: only 'filter' or 'positions' in the body choose messages");
+    else
+        return true;
+    return false;
+}
+
 /* ---- may the caller do that? ---- */
 
 /* Under a pin of the catalog. Returns 0, or an error of object_refuse. */
@@ -208,8 +230,9 @@ static void post_job(struct request *request)
     if (i == ARRAY_LEN(actions))
         request_refuse(request, REQUEST_BAD, "'action' must be delete, copy, move or requeue");
     else if (read_choice(request, order) &&
-             (actions[i].action == JOB_DELETE || actions[i].action == JOB_REQUEUE ||
-              read_destination(request, order)))
+             (actions[i].action == JOB_DELETE
+                  ? check_deletion(request)
+                  : actions[i].action == JOB_REQUEUE || read_destination(request, order)))
         job_request_start(request, actions[i].action, order);
     json_decref(order);
 }
@@ -222,7 +245,7 @@ static void start_delayed_job(struct request *request, json_t *order)
 
     if (!deletes && !str_equals(action, STR("deliver-now")))
         request_refuse(request, REQUEST_BAD, "'action' must be delete or deliver-now");
-    else if (read_choice(request, order))
+    else if (read_choice(request, order) && (!deletes || check_deletion(request)))
         job_request_start(request, deletes ? JOB_DELETE_DELAYED : JOB_DELIVER_NOW, order);
     json_decref(order);
 }

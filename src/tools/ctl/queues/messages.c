@@ -143,13 +143,25 @@ int browse_delayed(struct invocation *invocation, const struct command *command)
 
 /* ---- jobs ---- */
 
-/* What all orders may have. */
+/* JSON cannot hold other text, and an order without its filter would take every message. */
+static bool check_utf8(const struct invocation *invocation, const char *option)
+{
+    if (str_is_utf8(str_from_c(option_or(invocation, option, ""))))
+        return true;
+    print_errorf("--%s is not valid UTF-8; check the encoding of your terminal or script", option);
+    return false;
+}
+
+/* What all orders may have. Returns NULL after it has printed what is wrong; Jansson adds nothing to NULL. */
 static json_t *order_of(const struct invocation *invocation)
 {
     const char *filter = invocation_option(invocation, "filter");
     const char *rate = invocation_option(invocation, "rate");
-    json_t *order = json_object();
+    json_t *order;
 
+    if (!check_utf8(invocation, "filter") || !check_utf8(invocation, "destination"))
+        return NULL;
+    order = json_object();
     if (filter)
         json_object_set_new(order, "filter", json_string(filter));
     if (rate)
@@ -183,8 +195,9 @@ json_t *delete_body(const struct invocation *invocation)
 {
     json_t *order;
 
-    if (!invocation_option(invocation, "filter")) {
-        fprintf(stderr, "Error:\n--filter is required; %s deletes all messages\n",
+    if (*option_or(invocation, "filter", "") == '\0') {
+        fprintf(stderr,
+                "Error:\n--filter is required and must not be empty; %s deletes all messages\n",
                 invocation_option(invocation, "exchange") ? "purge_delayed" : "purge_queue");
         return NULL;
     }
