@@ -317,4 +317,13 @@ def counts_of_returns_survive_the_way_back():
             eq(channel.count(queue), 1)
 
 
+@check
+def a_mistaken_name_is_refused():
+    queue = declare({**CLASSIC, "max-length": 1})
+    for name, words in {"dead-letter-exchange": "'x-dead-letter-exchange'", "x-max-lenght": "'x-max-length'",
+                        "durable": "not an argument"}.items():
+        assert words in alter(queue, {name: "a"}, 400)["reason"], name
+    eq(alter(queue, {"max-length": None, "owner": "shop"})["arguments"], {**CLASSIC, "owner": "shop"})
+
+
 main()

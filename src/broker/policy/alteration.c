@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/spelling.h"
 #include "broker/policy/arguments.h"
 #include "core/mqtt_names.h"
 #include "core/queue/classic/classic.h"
@@ -145,6 +146,40 @@ static int refuse_alteration(const struct alteration_request *request, const cha
                   STR_ARG(request->vhost), reason);
 }
 
+/* Applications may have arguments of their own, so an unknown name is refused only if it looks like a setting. */
+static int check_unknown_name(struct str name, struct refusal *refusal)
+{
+    const struct argument_rule *rule = rule_of_key(name);
+    struct spelling spelling = {.typed = name};
+    const char *meant;
+
+    for (size_t i = 0; i < queue_rule_count; i++)
+        spelling_offer(&spelling, queue_rules[i].argument);
+    meant = rule && rule->argument.len > 0 ? rule->argument.data : spelling_best(&spelling);
+    if (meant)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "'%.*s' would have no effect; did you mean '%s'?", STR_ARG(name), meant);
+    if (rule || str_has_word(STR("durable exclusive auto_delete auto-delete"), name))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "'%.*s' is not an argument, so it cannot be altered", STR_ARG(name));
+    return 0;
+}
+
+static int check_new_names(const struct alteration_request *request, struct str arguments,
+                           struct refusal *refusal)
+{
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, arguments);
+    while (table_next(&iter, &name, &value))
+        if (!rule_of_argument(name) && !is_set(request->queue->arguments, name) &&
+            check_unknown_name(name, refusal) != 0)
+            return ERR_REFUSED;
+    return 0;
+}
+
 /* ---- risks ---- */
 
 static struct queue_effective effective_with(const struct alteration_request *request,
@@ -283,7 +318,8 @@ int alteration_plan(const struct alteration_request *request, struct alteration 
     obstacle = find_obstacle(request, command->arguments);
     if (obstacle)
         return refuse_alteration(request, obstacle, refusal);
-    if (arguments_queue_settings(queue->name, request->vhost, command->arguments, &settings,
+    if (check_new_names(request, command->arguments, refusal) != 0 ||
+        arguments_queue_settings(queue->name, request->vhost, command->arguments, &settings,
                                  refusal) != 0)
         return ERR_REFUSED;
     if (command->arguments.len + command->former_arguments.len > ALL_ARGUMENTS_BYTES_MAX)
