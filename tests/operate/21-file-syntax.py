@@ -158,4 +158,14 @@ def every_way_to_save_a_file_gives_the_same():
         assert "UTF-16" in broker.refused()
 
 
+@check
+def mistakes_that_turn_a_protection_off_are_named():
+    with Configured("vm_memory_high_watermark.relative = 60\ntokkimq.backup.interval = 600", starts=False) as broker:
+        os.makedirs(f"{broker.directory}/more/mounted.conf")
+        broker.environment["RABBITMQ_CONFIG_FILES"] = f"{broker.directory}/more"
+        code, said = broker.check()
+        warnings = "more than all memory", "schedules no backup", "mounted.conf' is a directory"
+        eq((code, [words for words in warnings if words not in said]), (0, []))
+
+
 main()

@@ -43,6 +43,14 @@ static bool is_absent(const char *path)
     return access(path, F_OK) == 0 ? is_directory(path) : errno == ENOENT || errno == ENOTDIR;
 }
 
+static void warn_if_directory(struct search *search, const char *path)
+{
+    if (is_directory(path))
+        config_warn(search->items,
+                    "'%s' is a directory, so it has no effect; if it is mounted, check its source",
+                    path);
+}
+
 /* ---- the main file and advanced.config ---- */
 
 /* People write the name without its ending, too. */
@@ -76,6 +84,8 @@ static const char *main_file(struct search *search, const char *option)
         return complete_name(search, option);
     if (environment_value("CONFIG_FILE"))
         return named_file(search, "CONFIG_FILE");
+    warn_if_directory(search, DIRECTORY "/rabbitmq.conf");
+    warn_if_directory(search, DIRECTORY "/rabbitmq.config");
     if (!is_file(DIRECTORY "/rabbitmq.conf"))
         return has_older ? DIRECTORY "/rabbitmq.config" : NULL;
     if (has_older)
@@ -89,6 +99,7 @@ static const char *advanced_file(struct search *search)
 {
     if (environment_value("ADVANCED_CONFIG_FILE"))
         return named_file(search, "ADVANCED_CONFIG_FILE");
+    warn_if_directory(search, DIRECTORY "/advanced.config");
     return is_file(DIRECTORY "/advanced.config") ? DIRECTORY "/advanced.config" : NULL;
 }
 
@@ -134,6 +145,8 @@ static void read_more_files(struct search *search)
     (void)glob(pattern, GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *path = found.gl_pathv[i];
+        if (ends_with(path, ".conf"))
+            warn_if_directory(search, path);
         if (is_absent(path))
             continue;
         if (is_whole_directory && !ends_with(path, ".conf") && !holds_only_settings(path))

@@ -13,6 +13,7 @@
 #include "server/settings/settings_keys.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 /* ---- backends ---- */
@@ -212,6 +213,11 @@ static const char *flaw_of(const struct settings *settings, const struct config_
         !str_has_word(STR("classic quorum stream"), settings->node.default_queue_type))
         return "is not classic, quorum or stream, so declaring a durable queue without a type "
                "fails";
+    if (str_equals(name, STR("vm_memory_high_watermark.relative")) &&
+        strtod(item->value.data, NULL) > 1)
+        return "is more than all memory, so the memory alarm comes too late; write 0.6 for 60 %";
+    if (!settings->backup.place && str_equals(name, STR("tokkimq.backup.interval")))
+        return "schedules no backup without 'tokkimq.backup.place'";
     if (!strstr(key->name, "honor_*") && orders_only_curves(settings, name, item->value))
         return "has no effect: 'honor_cipher_order = true' turns on the server's order for ciphers "
                "and for curves";
