@@ -3,8 +3,10 @@
 import json
 import subprocess
 
+from configured import Configured
 from durable import *
 from harness import *
+from management import Api
 
 if not TOKKI:
     skip("RabbitMQ's tools have no such commands")
@@ -86,7 +88,6 @@ def no_restriction_is_ignored():
             ctl(*words, option, code=64)
     ctl("close_all_connections", "--user=anna", "why", code=64)
     assert "only once" in ctl("delete_messages", queue, "--filter=1", "--filter=a", code=64)
-    assert "empty" in ctl("delete_messages", queue, "--filter=", code=69)
     eq(ch.drain(queue), ["a1", "a2"])
 
 
@@ -95,6 +96,33 @@ def the_wait_for_a_job_ends_with_the_timeout():
     queue = ch.queue("slow", exclusive=False)
     publisher.put(queue, *[b"a"] * 100)
     assert "stop_job" in ctl("delete_messages", queue, "--filter=a", "--rate=1", "--timeout=5", code=75)
+
+
+@check
+def a_faulty_filter_takes_no_message():
+    channel = node.channel()
+    queue, other = channel.queue("kept", exclusive=False), channel.queue("other", exclusive=False)
+    Publisher(node).put(queue, b"a", b"b")
+    for words in ["delete_messages", queue], ["delete_delayed", queue], ["move_messages", queue, other]:
+        assert "UTF-8" in ctl(*words, "--filter", "주문".encode("euc-kr"), code=65)
+    for command in "delete_messages", "delete_delayed":
+        assert "empty" in ctl(command, queue, "--filter", "", code=65)
+        assert "all messages" in ctl(command, queue, "--filter", "body=", code=69)
+    eq(channel.drain(queue), ["a", "b"])
+
+
+@check
+def a_misplaced_filter_deletes_nothing():
+    with Configured(options=["--management-port=0"]) as broker:
+        api = Api(broker.http_port())
+        api.put("/queues/%2F/kept", {})
+        for route in "jobs", "delayed":
+            api.post(f"/queues/%2F/kept/{route}", {"action": "delete", "fliter": "a"}, 400)
+            api.post(f"/queues/%2F/kept/{route}?filter=a", {"action": "delete"}, 400)
+            api.post(f"/queues/%2F/kept/{route}", {"action": "delete", "rate": 5}, 201)
+            api.post(f"/queues/%2F/kept/{route}", {"action": "delete", "filter": "a", "count": 1}, 400)
+        api.put("/queues/%2F/noted", {})
+        api.post("/queues/%2F/noted/jobs", {"action": "delete", "filter": "a", "note": "harmless"}, 201)
 
 
 @check

@@ -53,7 +53,8 @@ static bool is_list_of_positions(const json_t *positions)
     return json_is_array(positions);
 }
 
-/* A job that ignored a misspelt "filter", or a "count", would take all messages. */
+/* A job that ignored a misspelt "filter", or a "count", would take too many messages. Beside a filter or positions,
+ * other members are harmless, and programs may send them. */
 static const char *find_unknown_member(const struct request *request, bool is_of_past)
 {
     static const struct {
@@ -65,6 +66,12 @@ static const char *find_unknown_member(const struct request *request, bool is_of
     const char *name;
     json_t *value;
 
+    if (json_object_get(request->body, "count"))
+        return "count";
+    if (json_object_get(request->body, "limit"))
+        return "limit";
+    if (json_object_get(request->body, "filter") || json_object_get(request->body, "positions"))
+        return NULL;
     json_object_foreach((json_t *)(uintptr_t)request->body, name, value)
     {
         size_t i = 0;
@@ -97,6 +104,8 @@ static bool read_choice(struct request *request, bool is_of_past, json_t *order)
     if (unknown) {
         request_refuse(request, REQUEST_BAD,
                        "This job has no '%s'; choose messages by 'filter' or 'positions'", unknown);
+    } else if (!filter && request_argument(request, "filter")) {
+        request_refuse(request, REQUEST_BAD, "'filter' belongs in the body, not in the URL");
     } else if (filter && !json_is_string(filter)) {
         request_refuse(request, REQUEST_BAD, "'filter' must be a string");
     } else if (deletes_by_empty_filter(request->body)) {
