@@ -103,6 +103,20 @@ static uint64_t timeout_of(const struct session *session, struct queue_ref queue
     return general > 0 ? general : SHARED_NUMBER_NONE;
 }
 
+/* A reference keeps its type when the queue is converted, so this asks the catalog. */
+static uint8_t current_type(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    const struct queue_record *record =
+        session->vhost ? view_find_queue(broker_view(session->broker, session->vhost),
+                                         subscription->queue_name)
+                       : NULL;
+
+    return record && record->ref.incarnation == subscription->queue.incarnation
+               ? record->ref.type
+               : subscription->queue.type;
+}
+
 /* ---- timeouts of consumers ---- */
 
 /* There are at most 64 shards, and none has 2^26 consumers. */
@@ -186,7 +200,7 @@ uint64_t ack_timeout_of_consumer_ms(const struct subscription *subscription)
     uint64_t timeout_ms = own ? own->ms : timeout_of(session, subscription->queue);
 
     if (!has_timeout(session) ||
-        (returns_messages(session) && subscription->queue.type != QUEUE_QUORUM))
+        (returns_messages(session) && current_type(subscription) != QUEUE_QUORUM))
         return 0;
     return timeout_ms == NO_TIMEOUT ? 0 : timeout_ms;
 }
@@ -349,21 +363,40 @@ static enum late_answer take_back(struct session *session, struct id_map *ids,
     return answer;
 }
 
+/* Returns the new types of the queues that were converted under the session's consumers, by incarnation. */
+static struct id_map find_converted(const struct session *session)
+{
+    struct id_map types = {0};
+
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct subscription *one = CONTAINER_OF(link, struct subscription, link);
+        uint8_t type = current_type(one);
+        if (type != one->queue.type && !id_map_find(&types, one->queue.incarnation))
+            id_map_add(&types, one->queue.incarnation,
+                       memcpy(mem_alloc(sizeof type), &type, sizeof type));
+    }
+    return types;
+}
+
 /* Returns the timeout for which the channel must close, or NO_TIMEOUT. */
 static uint64_t take_back_late(struct session *session)
 {
     struct ledger_run at = ledger_lowest(&session->ledger);
     uint64_t exceeded_ms = NO_TIMEOUT;
+    struct id_map converted = find_converted(session);
     struct id_map ids = {0};
 
     do {
+        const uint8_t *new_type = id_map_find(&converted, at.queue.incarnation);
+        uint8_t type = new_type ? *new_type : at.queue.type;
         const struct consumer_timeout *timeout =
-            at.queue.type == QUEUE_QUORUM ? timeout_of_delivery(session, &at) : NULL;
+            type == QUEUE_QUORUM ? timeout_of_delivery(session, &at) : NULL;
         if (timeout && is_late(session, &timeout->clock, at.tag, timeout->ms) &&
             !is_exempt(session, &at) && take_back(session, &ids, &at, timeout->ms) == LATE_CLOSE)
             exceeded_ms = timeout->ms;
     } while (ledger_next(&session->ledger, &at));
     id_map_free_values(&ids);
+    id_map_free_values(&converted);
     if (session->ack_watch.queues)
         id_map_filter(session->ack_watch.queues, note_if_used, session);
     return exceeded_ms;
@@ -421,8 +454,10 @@ static uint64_t walk_length(const struct session *session)
         return session->ledger.total + session->places.count + consumers->capacity;
     if (session->ledger.total == 0)
         return 0;
+    if (returns_messages(session))
+        return session->ledger.total + session->places.count;
     oldest = ledger_lowest(&session->ledger);
-    return returns_messages(session) || is_exempt(session, &oldest) ? session->ledger.total : 0;
+    return is_exempt(session, &oldest) ? session->ledger.total : 0;
 }
 
 /* Sessions that need a walk get it only in the first LOOK_MS_MIN of each period of the shard's clock. The period is a

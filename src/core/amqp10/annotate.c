@@ -8,6 +8,8 @@
 
 /* Lengths of a table and an origin, and the beginning of a section. */
 #define FIXED_BYTES 32U
+#define DELIVERY_TIME STR("x-opt-delivery-time")
+#define DELIVERY_DELAY STR("x-opt-delivery-delay")
 
 bool amqp10_annotations_are_valid(struct str annotations)
 {
@@ -38,17 +40,24 @@ static uint64_t find_ms(struct str annotations, struct str key)
 
 uint64_t amqp10_delivery_time_ms(struct str annotations)
 {
-    return find_ms(annotations, STR("x-opt-delivery-time"));
+    return find_ms(annotations, DELIVERY_TIME);
 }
 
 uint64_t amqp10_delivery_delay_ms(struct str annotations)
 {
-    return find_ms(annotations, STR("x-opt-delivery-delay"));
+    return find_ms(annotations, DELIVERY_DELAY);
 }
 
 static bool has_key(const struct amqp10_value *map, struct str key)
 {
     return amqp10_find(map, key).encoded.len > 0;
+}
+
+/* A time also replaces a delay, which would otherwise begin again. */
+static bool replaces(const struct amqp10_value *newer, struct str key)
+{
+    return has_key(newer, key) ||
+           (str_equals(key, DELIVERY_DELAY) && has_key(newer, DELIVERY_TIME));
 }
 
 static void merge(struct writer *w, const struct amqp10_value *newer, struct str older)
@@ -61,7 +70,7 @@ static void merge(struct writer *w, const struct amqp10_value *newer, struct str
 
     writer_str(w, newer->bytes);
     while (amqp10_next_pair(&items, &key, &value)) {
-        if (has_key(newer, key.bytes))
+        if (replaces(newer, key.bytes))
             continue;
         writer_str(w, key.encoded);
         writer_str(w, value.encoded);
@@ -163,7 +172,7 @@ void amqp10_put_delivery_time(struct writer *w, uint64_t unix_ms)
 {
     size_t mark = amqp10_begin(w, AMQP10_MAP);
 
-    amqp10_put_symbol(w, STR("x-opt-delivery-time"));
+    amqp10_put_symbol(w, DELIVERY_TIME);
     amqp10_put_number(w, AMQP10_LONG, unix_ms);
     amqp10_end(w, mark, 2);
 }

@@ -13,6 +13,8 @@
 /* A node before 0.12.0 sets this visible one instead, which says how much lower the delivery-count is. */
 #define AMQP10_RELEASES_HEADER "x-tokki-releases"
 #define AMQP10_ANNOTATION_KEYS_MAX 32U
+/* This is enough room for amqp10_put_delivery_time. */
+#define AMQP10_DELIVERY_TIME_BYTES 64U
 
 /* Is this an encoded map within the limits, whose keys are symbols that begin with "x-"? */
 bool amqp10_annotations_are_valid(struct str annotations);

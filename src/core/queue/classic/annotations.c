@@ -39,10 +39,28 @@ static size_t annotation_bytes(const struct queue *queue)
     return bytes;
 }
 
+/* A delay holds for one retry, so it is kept as the time at which it ends. The result may lie in `w`. */
+static struct str with_delay_as_time(struct writer w, const struct queue_host *host,
+                                     struct str annotations)
+{
+    uint64_t delay_ms = MIN(amqp10_delivery_delay_ms(annotations), (uint64_t)HOLD_MAX_MS);
+    uint8_t bytes[AMQP10_DELIVERY_TIME_BYTES];
+    struct writer due = writer_of(bytes, sizeof bytes);
+    uint64_t end_ms;
+
+    if (delay_ms == 0)
+        return annotations;
+    end_ms = stage_wall_ms(host->stage, host->shard->now_ms) + 1 + delay_ms;
+    amqp10_put_delivery_time(&due, MAX(end_ms, amqp10_delivery_time_ms(annotations)));
+    amqp10_merge_annotations(&w, writer_text(&due), annotations);
+    return w.failed ? annotations : writer_text(&w);
+}
+
 void queue_annotate(struct queue *queue, uint64_t position, struct str annotations,
                     bool has_disk_alarm)
 {
     struct lane *lane = queue_lane(queue, (uint32_t)(position >> LANE_SHIFT));
+    uint8_t timed[AMQP10_ANNOTATIONS_MAX];
     uint8_t merged[AMQP10_ANNOTATIONS_MAX];
     struct writer w = writer_of(merged, sizeof merged);
     struct str old;
@@ -51,6 +69,7 @@ void queue_annotate(struct queue *queue, uint64_t position, struct str annotatio
         return;
     lane_write_deferred(lane, (position & LANE_REST) + 1);
     old = return_counts_annotations(lane->entries.returns, position & LANE_REST);
+    annotations = with_delay_as_time(writer_of(timed, sizeof timed), queue->host, annotations);
     amqp10_merge_annotations(&w, annotations, old);
     if (w.failed ||
         annotation_bytes(queue) - old.len + writer_len(&w) > QUEUE_ANNOTATIONS_MAX_BYTES)

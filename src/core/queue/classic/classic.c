@@ -36,7 +36,7 @@ static void observe_refusal(struct lane *lane, const struct message *message, co
 static inline void hand_over(struct lane *lane, struct consumer *consumer, uint64_t position,
                              struct message *message)
 {
-    if (has_returns(lane, message))
+    if (has_returns(lane, position, message))
         deliver_returned(lane, consumer, position, message);
     else
         consumer->events->deliver(consumer, message, position_with_lane(lane, position));
@@ -563,12 +563,12 @@ void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct me
         lane_count_delivery(lane, position, entry);
         lane_flush_deliveries(lane);
         *message = message_reference(lane->host->shard, entry);
-        if (has_returns(lane, message))
+        if (has_returns(lane, position, message))
             tell_returns(lane, position, message);
         return;
     }
     *message = *entry;
-    if (has_returns(lane, message))
+    if (has_returns(lane, position, message))
         tell_returns(lane, position, message);
     note_gone(lane, &gone, position, entry);
     flush_gone(lane, &gone);

@@ -33,11 +33,17 @@ static inline bool hides_returns(const struct queue *queue)
     return !tells_returns(queue) && queue->settings.effective.retry_type != RETRY_AT_ONCE;
 }
 
-/* The message may have come back before, and have a count or annotations. */
-static inline bool has_returns(const struct lane *lane, const struct message *message)
+/* The message may have come back before, and have a count or annotations. An early release annotates a new message. */
+static inline bool has_returns(const struct lane *lane, uint64_t position,
+                               const struct message *message)
 {
-    return UNLIKELY(message->flags & MESSAGE_REDELIVERED) && lane->entries.returns &&
-           (!hides_returns(lane->queue) || lane->entries.returns->annotation_bytes > 0);
+    const struct return_counts *counts = lane->entries.returns;
+
+    if (LIKELY(!counts))
+        return false;
+    if (message->flags & MESSAGE_REDELIVERED)
+        return !hides_returns(lane->queue) || counts->annotation_bytes > 0;
+    return counts->annotation_bytes > 0 && return_counts_annotations(counts, position).len > 0;
 }
 
 /* classic.c, for a dispatch policy: deliver a message that is not counted as ready any more. */

@@ -76,7 +76,7 @@ void queue_note_release(struct queue *queue, struct queue_place place, bool has_
 {
     const struct lane *lane = queue_lane(queue, place.lane);
     bool is_retry = return_counts_get(lane->entries.returns, place.position) > 0;
-    uint8_t bytes[64];
+    uint8_t bytes[AMQP10_DELIVERY_TIME_BYTES];
     struct writer w = writer_of(bytes, sizeof bytes);
 
     if (queue->is_hidden || (is_retry && lane_retry_time_ms(lane, place.position) == 0))

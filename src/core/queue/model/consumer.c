@@ -318,6 +318,8 @@ static void restore_standing(struct queue *queue, struct consumer *consumer,
 
 uint64_t consumer_available(const struct consumer *consumer)
 {
+    if (consumer->prefetch != consumer->own_prefetch && consumer->unacked >= consumer->prefetch)
+        return 0; /* Its client does not know of max-prefetch, and may settle only after a drain. */
     return consumer->queue->type_ops->available(consumer);
 }
 
