@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Delays, max-prefetch and conversions work over AMQP 1.0, for each type of queue and through each node.
+# Delays, keys, max-prefetch and conversions work over AMQP 1.0, for each type of queue and through each node.
 import itertools
 import time
 
@@ -86,6 +86,18 @@ def a_running_consumer_gets_the_timeout_of_a_quorum_queue():
         eq(session.wait("disposition", role=False).state.kind, "released")
         session.settle(got)
         eq(link.get().data, b"a")
+
+
+@check
+def times_within_one_second_are_different_keys():
+    name = "x-deduplication-header"
+    for rule in {"last_value_key": name}, {"deduplication_window": HOUR_MS}:
+        for session, queue in crossings("classic", **rule):
+            for section, ms in itertools.product(("application", "annotations"), (1, 2)):
+                key = {name: Typed("timestamp", HOUR_MS + ms)}
+                session.sender(queue).put(message(b"%d" % ms, **{section: key}))
+            eq(session.count(queue), 2)
+            eq(bodies(session.receiver(queue, 0).drain()), [b"1", b"2"])
 
 
 @check

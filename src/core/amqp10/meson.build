@@ -3,7 +3,7 @@
 
 sources += files('annotate.c', 'annotations.c', 'data_sections.c', 'deaths.c', 'fields.c', 'from_sections.c',
                  'last_deaths.c', 'plugin_headers.c', 'private.c', 'read.c', 'sections.c', 'sql_lex.c', 'sql_parse.c',
-                 'sql_run.c', 'to_sections.c', 'write.c')
+                 'sql_run.c', 'to_sections.c', 'write.c', 'exact_time.c')
 
 unit_tests += {
   'core-amqp10-convert': files('convert_test.c'),

@@ -2,6 +2,7 @@
 /* Duplicates and removals end here. Any other message goes to the classic queue, and gets its keys once that has accepted it. */
 #include "core/queue/features/keyed.h"
 
+#include "core/amqp10/exact_time.h"
 #include "core/image.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/features/last_value.h"
@@ -10,20 +11,23 @@
 /* ---- reading the message ---- */
 
 /* Some client libraries send an empty value for a field that is not set. */
-static bool find_value(struct str headers, struct str name, struct table_value *value)
+static bool find_value(const struct content_props *props, struct str name,
+                       struct table_value *value)
 {
-    return table_find(headers, name, value) && value->tag != 'V' &&
-           ((value->tag != 'S' && value->tag != 'x') || value->bytes.len > 0);
+    if (!table_find(props->headers, name, value))
+        return false;
+    amqp10_restore_exact_time(props->origin, name, value);
+    return value->tag != 'V' && ((value->tag != 'S' && value->tag != 'x') || value->bytes.len > 0);
 }
 
 /* A binary or long id of AMQP 1.0 is in the header x-message-id. */
 static bool find_id(const struct content_props *props, struct table_value *value)
 {
-    if (find_value(props->headers, STR("x-deduplication-header"), value))
+    if (find_value(props, STR("x-deduplication-header"), value))
         return true;
     *value = (struct table_value){.tag = 'S', .bytes = props->message_id};
     return props->message_id.len > 0 ||
-           (props->origin.len > 0 && find_value(props->headers, STR("x-message-id"), value));
+           (props->origin.len > 0 && find_value(props, STR("x-message-id"), value));
 }
 
 bool keyed_has_id(const struct content_props *props)
@@ -65,7 +69,7 @@ struct keyed_publish keyed_read(const struct queue *queue, const struct message 
             !image_is_moved(message) && !image_is_forwarded(message) && !has_died;
     }
     if (effective->last_value_header.len > 0 &&
-        find_value(props.headers, effective->last_value_header, &value)) {
+        find_value(&props, effective->last_value_header, &value)) {
         publish.has_last_value = true;
         publish.last_value = message_key_of(&value, effective->last_value_header);
         publish.replaces =
