@@ -3,7 +3,7 @@
 
 sources += files('annotate.c', 'annotations.c', 'data_sections.c', 'death_times.c', 'deaths.c', 'fields.c',
                  'from_sections.c', 'plugin_headers.c', 'private.c', 'read.c', 'sections.c', 'sql_lex.c', 'sql_parse.c',
-                 'sql_run.c', 'sql_wide.c', 'to_sections.c', 'write.c')
+                 'sql_run.c', 'sql_wide.c', 'to_sections.c', 'write.c', 'exact_time.c')
 
 unit_tests += {
   'core-amqp10-convert': files('convert_test.c'),
