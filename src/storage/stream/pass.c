@@ -26,6 +26,7 @@ struct appending {
     char name[DISK_NAME_MAX];
     struct disk_file *cached;
     bool stays_cached;
+    bool is_new; /* the file needs its header, and the directory a sync */
     const struct ring *chunks;
     uint32_t next; /* its chunks are [next, end) ... */
     uint32_t end;
@@ -114,7 +115,7 @@ static int write_all(struct appending *to)
     uint64_t end = archive_file_offset(to->file, position);
 
     to->offset = archive_file_offset(to->file, to->file->end);
-    if (rc == 0 && to->file->start == to->file->end)
+    if (rc == 0 && to->is_new)
         rc = write_header(to);
     if (rc == 0 && end - to->offset >= DIRECT_BYTES && !to->stays_cached)
         rc = write_whole_blocks(to, end);
@@ -133,12 +134,33 @@ static int note_sync(struct archive *archive, int rc)
     return rc;
 }
 
+/* If somebody has deleted the file, a new one keeps the chunks from now on at their places. */
+static int open_file(struct appending *to)
+{
+    struct disk *disk = to->archive->settings.disk;
+    int rc;
+
+    to->is_new = to->file->start == to->file->end;
+    rc = disk_open(disk, to->name, to->is_new ? DISK_CREATE : 0, &to->cached);
+    if (rc != -ENOENT || to->is_new)
+        return rc;
+    rc = disk_open(disk, to->name, DISK_CREATE, &to->cached);
+    to->is_new = rc == 0;
+    if (to->is_new)
+        log_error(
+            "a stream's file was deleted while it was in use: its messages are lost on this "
+            "node, and new ones are stored. Start with --recover, so that consumers skip the gap",
+            "file=%s lost_bytes=%llu", to->name,
+            (unsigned long long)(to->file->end - to->file->start));
+    return rc;
+}
+
 static int append(struct appending *to, bool syncs)
 {
     int rc;
 
     archive_file_name(to->file, to->name);
-    rc = disk_open(to->archive->settings.disk, to->name, DISK_CREATE, &to->cached);
+    rc = open_file(to);
     if (rc == 0)
         rc = write_all(to);
     if (rc == -ENOSPC || rc == -EDQUOT)
@@ -170,7 +192,7 @@ static bool append_all(struct archive *archive, struct archive_pass *pass, bool 
                                .end = first + one->count};
         if (!last || last->is_written || last->file.stream != one->file.stream)
             one->is_written = append(&to, syncs_each) == 0;
-        has_new_files |= one->is_written && one->file.start == one->file.end;
+        has_new_files |= to.is_new;
         first = to.end;
         last = one;
     }
