@@ -61,6 +61,7 @@ sources += files(
   'limits/far_names.c',
   'limits/alarm.c',
   'limits/departed.c',
+  'limits/disk_budget.c',
   'limits/entry.c',
   'limits/lease.c',
   'limits/rights_watch.c',

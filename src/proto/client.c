@@ -210,15 +210,16 @@ static uint64_t send_heartbeat(struct client *client)
 static uint64_t silence_deadline(struct client *client)
 {
     uint64_t due_ms;
+    uint64_t unread_ms;
 
     /* While we do not read the connection, silence says nothing about the client. */
-    if (client->flow.stops != 0)
-        client->unread_ms = now_ms(client);
-    due_ms = websocket_keep_alive(&client->stream, client->unread_ms);
+    unread_ms = client->flow.stops != 0 ? now_ms(client) : client->unread_ms;
+    if (!client->awaits_resume) /* else it tells when the waiting frame was last tried */
+        client->unread_ms = unread_ms;
+    due_ms = websocket_keep_alive(&client->stream, unread_ms);
     if (client->silence_ms == 0)
         return due_ms;
-    return MIN(due_ms,
-               MAX(client->stream.last_received_ms, client->unread_ms) + client->silence_ms);
+    return MIN(due_ms, MAX(client->stream.last_received_ms, unread_ms) + client->silence_ms);
 }
 
 static void keep_alive(struct client *client)

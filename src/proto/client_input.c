@@ -284,16 +284,21 @@ static void on_resume(struct flow *flow)
     client_schedule(client);
 }
 
+/* A frame that waits for room on the disk is large, so it is not parsed again more often than this. */
+#define REPEAT_MS 200U
+
 static bool is_paused(const struct flow *flow)
 {
-    if (LIKELY(!CONTAINER_OF(flow, const struct client, flow)->awaits_resume))
+    const struct client *client = CONTAINER_OF(flow, const struct client, flow);
+
+    if (LIKELY(!client->awaits_resume))
         return false;
     if (!(flow->stops & STOP_CONGESTION))
         return true; /* stop even if the pause has just ended: only on_resume parses the frame again */
     LIST_FOR_EACH (link, &flow->connection->sessions)
         if (throttle_is_paused(CONTAINER_OF(link, struct session, link)))
             return true;
-    return false;
+    return client->broker->shard->now_ms < client->unread_ms + REPEAT_MS;
 }
 
 static bool is_congested(const struct flow *flow)

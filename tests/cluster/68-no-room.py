@@ -60,6 +60,12 @@ def a_full_disk_and_a_full_database():
         b.declare("kept")
         b.publish("kept", b"one")
 
+        with a.visit() as channel:
+            channel.rpc("tx.select")
+            for _ in range(150):
+                channel.publish("", "kept", bytes(1_000_000), {"delivery_mode": 2})
+            channel.refused(406, re.compile("the transaction does not fit on the disk of another node"), "tx.commit")
+
         # etcd needs room to start, and one of two voters is no majority.
         until(lambda: len(a.status()["online_etcd_voters"]) == 2, "two voters", 3 * PATIENCE)
         if not any(restart_fails_on_a_full_disk(b, mount) for _ in range(2)):

@@ -26,6 +26,7 @@ if not TOKKI:
 
 MQTT_PORT, STREAM_PORT = free_port(), free_port()
 SIZE = 200_000
+TO_WORK = {"destination": "/amq/queue/work", "persistent": "true"}
 
 
 def body(number):
@@ -254,6 +255,75 @@ def paged_messages_that_found_no_room_are_delivered():
         for name in names:
             site.ch.rpc("queue.delete", queue=name)
         site.is_served_again()
+
+
+@check
+def what_is_larger_than_the_disk_is_refused():
+    with small_volume("disk_free_limit.absolute = 0", "max_message_size = 100000000", options="size=64m") as site:
+        piece, count, text = bytes(500_000), 135, "does not fit on the disk"
+        ch = site.amqp()
+        ch.rpc("tx.select")
+        for _ in range(count):
+            ch.publish("", "work", piece, PERSISTENT)
+        ch.refused(406, re.compile(f"the transaction {text}"), "tx.commit")
+
+        ch = site.amqp()
+        ch.publish("", "work", piece * count, PERSISTENT)
+        ch.closed(406, re.compile(f"the message {text}"), "basic.publish")
+
+        stomp = site.client()
+        stomp.send("BEGIN", transaction="t")
+        for _ in range(count):
+            stomp.send("SEND", piece.replace(b"\0", b"x"), transaction="t", **TO_WORK)
+        stomp.send("COMMIT", transaction="t")
+        assert text.encode() in stomp.wait("ERROR").body
+
+        streams.declare(site.ch, "s")
+        stream = stream_client.Client(stomp_client.dial(STREAM_PORT)).greet().authenticate().open()
+        stream.declare("s")
+        stream.send_entries([stream_client.entry(piece)] * count)
+        eq(len(stream.errors()), count)
+        eq(site.ch.count("work"), 0)
+        site.is_served_again()
+
+
+@check
+def large_writes_that_fit_take_turns():
+    """A write counts twice until the disk is measured again, so most of these have to wait."""
+    with small_volume("disk_free_limit.absolute = 0", "stomp.max_frame_size = 9000000", options="size=96m") as site:
+        large, ch, stomp = b"x" * 8_000_000, site.amqp(), site.client()
+        ch.rpc("tx.select")
+        for _ in range(2):
+            ch.publish("", "work", large, PERSISTENT)
+        ch.rpc("tx.commit")
+        stomp.call("SEND", large, **TO_WORK)
+        stomp.send("BEGIN", transaction="t")
+        stomp.send("SEND", large, transaction="t", **TO_WORK)
+        stomp.call("COMMIT", transaction="t")
+        eq([one.body == large for one in take(site.ch, "work")], [True] * 4)
+
+
+@check
+def a_close_does_not_overtake_a_message_that_waits_for_room():
+    with small_volume("disk_free_limit.absolute = 0", "max_message_size = 100000000", options="size=96m") as site:
+        ch = site.amqp()
+        for size in 24_000_000, 10_000_000:
+            ch.publish("", "work", bytes(size), PERSISTENT)
+        ch.c.end()
+        eq(site.ch.count("work"), 2)
+
+
+@check
+def the_deletion_of_a_file_of_a_stream_is_logged():
+    with Mount("tmpfs", "size=256m") as mount, Site(mount) as site:
+        streams.declare(site.ch, "s")
+        site.put("s", [body(0)] * 50)
+        file = until(lambda: next(Path(mount.outside, "data").glob("stream-*"), None), "a file of the stream")
+        until(lambda: body(0) in file.read_bytes(), "a message in the file")
+        file.unlink()
+        site.put("s", [body(1)] * 50)
+        until(lambda: b"a stream's file was deleted" in site.broker.log(), "the error in the log")
+        site.ch.c.end()
 
 
 @check

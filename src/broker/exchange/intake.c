@@ -8,6 +8,7 @@
 #include "broker/exchange/delayed_entry.h"
 #include "broker/exchange/delivery_delay.h"
 #include "broker/exchange/interceptors.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
 #include "broker/state/connection.h"
@@ -130,6 +131,28 @@ static enum intake_verdict check_throttle(struct session *session, enum throttli
     return INTAKE_REFUSED;
 }
 
+/* A client's transaction has got room for all its messages before it began. Those of MQTT are the broker's own. */
+static bool is_being_committed(const struct session *session)
+{
+    return session->broker->stage.transaction != 0 && !session->events->is_mqtt;
+}
+
+/* Only clients can wait. The other origins are refused only if the message would not fit by itself. */
+static COLD enum intake_verdict check_disk(struct session *session, enum publish_origin origin,
+                                           const struct message *message, struct refusal *refusal)
+{
+    struct disk_need need = {0};
+    enum disk_verdict verdict;
+
+    if (is_being_committed(session))
+        return INTAKE_ADMITTED;
+    disk_need_add(&need, session, message);
+    verdict = disk_budget_take(session->broker->node, need, "message", refusal);
+    if (origin == ORIGIN_CLIENT && (verdict == DISK_LATER || verdict == DISK_ALARMED))
+        return INTAKE_PAUSED;
+    return verdict == DISK_GRANTED || verdict == DISK_LATER ? INTAKE_ADMITTED : INTAKE_REFUSED;
+}
+
 enum intake_verdict intake_check(struct session *session, struct intake *intake,
                                  struct message *message, struct refusal *refusal)
 {
@@ -160,8 +183,14 @@ enum intake_verdict intake_check(struct session *session, struct intake *intake,
         if (intake->without_queue)
             return INTAKE_NEEDS_QUEUE;
     }
-    return UNLIKELY(session->is_throttled) ? check_throttle(session, rules->throttling, refusal)
-                                           : INTAKE_ADMITTED;
+    if (UNLIKELY(session->is_throttled)) {
+        enum intake_verdict verdict = check_throttle(session, rules->throttling, refusal);
+        if (verdict != INTAKE_ADMITTED)
+            return verdict;
+    }
+    return UNLIKELY(message->body_bytes > DISK_BUDGET_SMALL_BYTES)
+               ? check_disk(session, intake->origin, message, refusal)
+               : INTAKE_ADMITTED;
 }
 
 /* ---- publishing ---- */

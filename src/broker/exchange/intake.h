@@ -62,7 +62,7 @@ enum intake_verdict {
     INTAKE_ADMITTED,
     INTAKE_REFUSED, /* the refusal says why; REFUSAL_LATER and REFUSAL_SYNTAX_ERROR are possible */
     /* Only ORIGIN_CLIENT gets these two. The client waits, and then checks the message again. */
-    INTAKE_PAUSED,      /* publishing to one of its queues is paused (limits/throttle.h) */
+    INTAKE_PAUSED,      /* one of its queues is paused, or it waits for room on the disk */
     INTAKE_NEEDS_QUEUE, /* call delayed_queue_declare (ops/internal_queues.h) */
 };
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/open_files.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/stats/forecast.h"
 #include "storage/log/room.h"
 
@@ -71,6 +72,7 @@ static void look(struct disk_watch *watch)
 {
     struct volume_state volume;
     int rc = volumes_look(watch->node, &watch->paths, &volume);
+    bool is_watched = !atomic_load(&watch->node->ignores_disk);
 
     if (rc != 0) {
         if (!watch->has_complained)
@@ -78,11 +80,14 @@ static void look(struct disk_watch *watch)
                      "disk",
                      "path=%s error='%s'", watch->paths.data, err_text(rc));
         watch->has_complained = true;
+        disk_budget_renew(watch->node, DISK_BUDGET_UNLIMITED);
         return;
     }
     atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
-    if (!atomic_load(&watch->node->ignores_disk))
+    if (is_watched)
         set_alarm(watch, &volume);
+    disk_budget_renew(watch->node,
+                      is_watched && volume.is_counted ? volume.free_bytes : DISK_BUDGET_UNLIMITED);
 }
 
 /* The two stores share a disk, so each gives back what it can when either lacks room. */

@@ -14,6 +14,7 @@
 #include "broker/exchange/exchange_memory.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/lease.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share.h"
@@ -221,7 +222,7 @@ static const struct service services[] = {
     {.init = clock_watch_init, .free = clock_watch_free},
     {.init = message_sizes_init},
     {.init = setting_changes_init},
-    {.init = transactions_init, .free = transactions_free},
+    {.node_init = disk_budget_node_init, .init = transactions_init, .free = transactions_free},
     {.free = queue_names_free},
     {.node_free = node_free_limits},
 };

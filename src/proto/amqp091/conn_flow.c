@@ -2,12 +2,23 @@
 /* What AMQP adds to flow control: connection.blocked, parked frames, gets under way. */
 #include "broker/limits/alarm.h"
 #include "broker/stats/sampler.h"
+#include "broker/limits/throttle.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/conn_internal.h"
 
 static void resume(struct flow *flow)
 {
     conn_take_leftover(CONTAINER_OF(flow, struct amqp_conn, flow));
+}
+
+bool conn_awaits_room(const struct amqp_conn *conn)
+{
+    LIST_FOR_EACH (link, &conn->channels) {
+        const struct amqp_channel *channel = conn_channel_at(link);
+        if (timer_is_running(&channel->pause_timer) && !throttle_is_paused(&channel->session))
+            return true;
+    }
+    return false;
 }
 
 static bool is_congested(const struct flow *flow)
@@ -19,7 +30,8 @@ static bool is_congested(const struct flow *flow)
         if (channel->parked_len - channel->parked_start > CHANNEL_PARKED_HIGH)
             return true;
     }
-    return conn->gets >= CONN_GETS_MAX;
+    return conn->gets >= CONN_GETS_MAX ||
+           ((flow->stops & STOP_CONGESTION) && conn_awaits_room(conn));
 }
 
 static void tell_alarms(struct flow *flow, uint32_t alarms)

@@ -173,6 +173,12 @@ static size_t parse_frame(struct amqp_conn *conn, const uint8_t *p, size_t n)
         frame_error(conn, &frame, status, used);
         return n;
     }
+    /* A connection.close would drop the messages that wait. */
+    if (UNLIKELY(frame.channel == 0) && frame.type == AMQP_FRAME_METHOD &&
+        conn->state == CONN_OPEN && !conn->base.has_departed && conn_awaits_room(conn)) {
+        flow_stop(&conn->flow, STOP_CONGESTION);
+        return 0;
+    }
     conn_frame(conn, &frame);
     return conn->is_moving || conn->inquiry ? 0 : used;
 }

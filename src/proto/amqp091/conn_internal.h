@@ -50,4 +50,7 @@ void conn_drop_secret(struct amqp_conn *conn);
 /* conn_move.c: leave for the shard that conn_move chose. */
 void conn_move_now(struct amqp_conn *conn);
 
+/* Does a message or a commit wait for room on the disk? */
+bool conn_awaits_room(const struct amqp_conn *conn);
+
 #endif

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/share.h"
 #include "broker/ops/transaction.h"
 #include "proto/amqp091/channel.h"
@@ -27,6 +28,7 @@ struct transaction {
     size_t settle_count;
     size_t settle_capacity;
     struct share_claim claim;  /* of the publishes */
+    struct disk_need need;     /* likewise */
     enum queue_settle_how how; /* for the runs that keep_settle gets */
 };
 
@@ -71,6 +73,7 @@ int transaction_publish(struct amqp_channel *channel, const struct message *mess
 
     if (rc != 0)
         return rc;
+    disk_need_add(&tx->need, &channel->session, message);
     ARRAY_RESERVE(tx->publishes, tx->publish_capacity, tx->publish_count + 1, 16);
     channel->conn->base.safety.held_back += tx->publish_count == 0;
     tx->publishes[tx->publish_count++] = (struct kept_publish){*message, mandatory};
@@ -89,6 +92,7 @@ static size_t take_publishes(struct amqp_channel *channel)
 
     channel->conn->base.safety.held_back -= count > 0;
     channel->transaction->publish_count = 0;
+    channel->transaction->need = (struct disk_need){0};
     share_give_back(&channel->transaction->claim);
     return count;
 }
@@ -165,6 +169,32 @@ static void on_committed(struct operation *operation, struct broker_shard *here)
     channel_operation_done(channel);
 }
 
+static COLD void repeat_commit_later(struct amqp_channel *channel)
+{
+    uint8_t method[sizeof(uint32_t)];
+
+    store_u32(method, AMQP_TX_COMMIT);
+    channel_repeat(channel, &(struct amqp_frame){.type = AMQP_FRAME_METHOD,
+                                                 .channel = channel->number,
+                                                 .payload = str_of(method, sizeof method)});
+    channel_await_resume(channel);
+}
+
+/* False: the commit is refused, or is repeated later. */
+static bool take_room(struct amqp_channel *channel)
+{
+    struct refusal refusal;
+    enum disk_verdict verdict = disk_budget_take(
+        channel->session.broker->node, channel->transaction->need, "transaction", &refusal);
+
+    if (verdict == DISK_REFUSED) {
+        channel_refuse(channel, &refusal, AMQP_TX_COMMIT);
+    } else if (verdict != DISK_GRANTED) {
+        repeat_commit_later(channel);
+    }
+    return verdict == DISK_GRANTED;
+}
+
 /* Publishes first, then acks, as RabbitMQ does. commit-ok is sent when every shard has done its
  * part. */
 void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint32_t id)
@@ -174,7 +204,7 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
     size_t count;
 
     (void)args;
-    if (!is_in_tx(channel, id))
+    if (!is_in_tx(channel, id) || !take_room(channel))
         return;
     /* A refusal in between ends the channel, which must not drop them twice. */
     count = take_publishes(channel);

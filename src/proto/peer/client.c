@@ -112,11 +112,12 @@ static HOT enum link_progress on_deliver(struct peer_client *client, struct curs
     return LINK_TAKEN;
 }
 
-static void on_state(struct peer_client *client, uint32_t state)
+static void on_state(struct peer_client *client, uint32_t state, uint32_t room)
 {
     uint32_t changed = client->state ^ state;
 
     client->state = state;
+    client->room = room;
     peer_set_disk_alarm(client->links->node, client->home, state & PEER_LOW_DISK);
     if (changed & PEER_LOW_MEMORY)
         alarm_log(client->name, ALARM_FAR_MEMORY, state & PEER_LOW_MEMORY);
@@ -137,7 +138,7 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
     if (type == PEER_CONFIRM)
         return on_confirm(client, &note);
     if (type == PEER_STATE) {
-        on_state(client, note.how);
+        on_state(client, note.how, note.count);
         return LINK_TAKEN;
     }
     if (type == PEER_EPHEMERAL_COPY)
@@ -259,7 +260,7 @@ static void on_lost(struct peer_link *link)
         outstanding_refuse(&client->outstanding, tell_publisher, client);
         questions_refuse(client);
         cancel_consumers(client);
-        on_state(client, 0);
+        on_state(client, 0, 0);
     }
     try_again(client);
 }

@@ -40,6 +40,7 @@ struct peer_client {
     uint64_t place;    /* that the home was told */
     uint64_t seen;     /* likewise */
     uint32_t state;    /* enum peer_state bits of the home */
+    uint32_t room;     /* the disk_budget_report of the home */
     struct outstanding outstanding;
     /* What sessions here call the position of a delivery is its tag on the link, plus this: so tags of an older link are none
      * of this one's. */

@@ -23,7 +23,7 @@
  *                     monotonic clock in ms. Before version 9 they are 0, and ignored
  *       PLACE     ->  number: what follows was decided when the catalog was there
  *       SEEN      ->  number: clients of the other node see all that was decided up to there
- *       STATE     <-  how: enum peer_state bits
+ *       STATE     <-  how: enum peer_state bits; count: MiB of room in the store, or 0 for plenty
  *       CONFIRM   <-  how: enum confirm_answer, number: of a PUBLISH_SAFELY, counted from 1
  *       LEND      ->  consumer, count: it may get so many more deliveries; how: consumer.keeps_turn, ignored before version 9
  *       RECALL    ->  consumer: give back what it does not need

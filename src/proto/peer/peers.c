@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/state/names.h"
 #include "cluster/net/authority.h"
 #include "io/tls.h"
@@ -62,13 +63,17 @@ void links_look_at_output(struct peer_links *links)
     bool must_wait = false;
     bool had_alarm;
     uint32_t state = 0;
+    uint32_t room = 0;
 
     LIST_FOR_EACH (link, &links->clients) {
         const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
         has_full |= is_full(client, was_full);
         must_wait |= has_full || (client->is_up && (client->state & PEER_IS_BEHIND));
         state |= client->state;
+        if (client->room != 0 && (room == 0 || client->room < room))
+            room = client->room;
     }
+    disk_budget_set_remote(links->node, room);
     had_alarm = node_alarms(links->node) != 0;
     if (must_wait && !was_behind)
         atomic_fetch_or(&links->node->shards_behind, bit);

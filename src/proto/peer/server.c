@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/ops/transaction.h"
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/exchange_memory.h"
@@ -432,14 +433,16 @@ static uint32_t state_of(const struct peer_server *server)
 static void look_at(struct peer_server *server)
 {
     struct peer_link *wire = &server->wire;
+    uint32_t room = disk_budget_report(server->node);
     uint32_t state;
 
     if (!link_is_open(wire) || !wire->is_greeted)
         return;
     state = state_of(server);
-    if (state != server->state)
-        link_send_note(wire, PEER_STATE, &(struct peer_note){.how = (uint8_t)state});
+    if (state != server->state || room != server->room)
+        link_send_note(wire, PEER_STATE, &(struct peer_note){.how = (uint8_t)state, .count = room});
     server->state = state;
+    server->room = room;
     if (session_fills_rings(&server->session)) {
         stream_pause(&wire->stream);
         shard_poke(wire->stream.shard); /* nobody tells when there is room again */

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/share.h"
 #include "broker/ops/transaction.h"
 
@@ -28,6 +29,7 @@ struct stomp_transaction {
     struct str id; /* heap */
     struct ring actions;
     struct share_claim claim; /* of its messages */
+    struct disk_need need;    /* of those that are checked */
     uint32_t checked;         /* so many actions were found possible by COMMIT */
 };
 
@@ -172,10 +174,26 @@ static int check_send(struct stomp_conn *conn, struct stomp_transaction *transac
     int rc = client_check(&conn->client, &conn->session, message, refusal);
     uint32_t further = rc == 0 ? conn->session.route->copies - 1 : 0;
 
+    if (rc == 0)
+        disk_need_add(&transaction->need, &conn->session, message);
     if (further == 0)
         return rc;
     return share_take_for_transaction(&transaction->claim, conn->session.vhost,
                                       further * entry_bytes(message), refusal);
+}
+
+static int take_room(struct stomp_conn *conn, struct disk_need need, struct refusal *refusal)
+{
+    enum disk_verdict verdict =
+        disk_budget_take(conn->client.broker->node, need, "transaction", refusal);
+
+    if (verdict == DISK_GRANTED)
+        return 0;
+    if (verdict == DISK_REFUSED)
+        return ERR_REFUSED;
+    conn->client.flow.has_published = true;
+    conn->client.awaits_resume = true;
+    return ERR_AGAIN;
 }
 
 /* Before anything is applied: may every message be published? Errors as of client_check. */
@@ -190,7 +208,7 @@ static int check(struct stomp_conn *conn, struct stomp_transaction *transaction,
         if (rc != 0)
             return rc;
     }
-    return 0;
+    return take_room(conn, transaction->need, refusal);
 }
 
 /* It fails only when an exchange or a permission has gone since the check. */

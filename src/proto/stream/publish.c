@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/log.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
 #include "core/image.h"
@@ -146,6 +147,25 @@ static COLD void publish_public_part(struct rsp_conn *conn, const struct rsp_req
     mem_free(w.start);
 }
 
+/* False: the batch is refused, or its frame is repeated later. The stream may have replicas on any node. */
+static COLD bool take_room(struct rsp_conn *conn, struct rsp_batch *batch, uint64_t bytes)
+{
+    const struct disk_need need = {.bytes = bytes, .is_remote = true};
+    struct refusal refusal;
+    enum disk_verdict verdict =
+        disk_budget_take(conn->client.broker->node, need, "batch", &refusal);
+
+    if (verdict == DISK_REFUSED) {
+        client_log(&conn->client, LOG_WARN, "%s", refusal.text);
+        rsp_refuse_batch(conn, batch, RSP_PRECONDITION_FAILED);
+    } else if (verdict != DISK_GRANTED) {
+        conn->client.flow.has_published = true;
+        conn->client.awaits_resume = true;
+        conn->current.must_repeat = true;
+    }
+    return verdict == DISK_GRANTED;
+}
+
 HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request)
 {
     struct rsp_batch batch = {.entries = request->batch.count, .publisher = request->id};
@@ -161,7 +181,8 @@ HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request
         rsp_refuse_batch(conn, &batch, code);
     } else if (facts.plain_bytes_max > conn->settings->plain_batch_max_bytes) {
         rsp_refuse_batch(conn, &batch, RSP_PRECONDITION_FAILED);
-    } else {
+    } else if (LIKELY(request->batch.bytes.len <= DISK_BUDGET_SMALL_BYTES) ||
+               take_room(conn, &batch, request->batch.bytes.len)) {
         batch.records = facts.records;
         if (UNLIKELY(facts.has_private_annotations))
             publish_public_part(conn, request, &batch);

@@ -59,6 +59,24 @@ uint64_t log_sure_room_bytes(struct log *log)
     return is_low ? 0 : reserve_usual_bytes(&log->reserve, RESERVE_WRITER) / 2;
 }
 
+/* A batch that does not fit into a segment begins the next one, which wastes at most half of the two. */
+uint64_t log_room_bytes(struct log *log, uint64_t free_bytes)
+{
+    uint64_t each = log->settings.segment_bytes;
+    uint64_t usable = each - MIN(each / 2, (uint64_t)BATCH_BYTES);
+    uint64_t bytes = log_sure_room_bytes(log);
+
+    pthread_mutex_lock(&log->mutex);
+    /* The reserve gets its file for compaction when the second segment begins. */
+    if (log->position.segment <= 1)
+        free_bytes -= MIN(free_bytes, each);
+    bytes += (free_bytes / each + log->spare_count) * usable;
+    if (log->current && log->current->header.bytes >= each)
+        bytes += usable - MIN(usable, log->position.offset);
+    pthread_mutex_unlock(&log->mutex);
+    return bytes;
+}
+
 uint64_t log_unwritten_bytes(const struct log *log)
 {
     uint64_t bytes = 0;

@@ -25,6 +25,9 @@ uint64_t log_volume_bytes(const struct log *log);
 /* So many bytes may be on their way to the log, and a full disk still leaves it the files to free room. It is 0 while
  * only those files are left. Any thread. */
 uint64_t log_sure_room_bytes(struct log *log);
+/* So many bytes of records fit into the log's files and `free_bytes` of the disk, and leave it the files to free room.
+ * Any thread. */
+uint64_t log_room_bytes(struct log *log, uint64_t free_bytes);
 /* The bytes that all streams have submitted, and that are not durable yet. Any thread. */
 uint64_t log_unwritten_bytes(const struct log *log);
 

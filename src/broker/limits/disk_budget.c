@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The budget is the store's room at the last measurement, less recent writes and grants. */
+#include "broker/limits/disk_budget.h"
+
+#include "broker/state/service.h"
+#include "storage/log/room.h"
+
+#define MEBIBYTE (1024ULL * 1024)
+/* More room than this is not reported, so that idle links stay quiet. */
+#define PLENTY_BYTES (4096 * MEBIBYTE)
+/* Each queue writes about so much for a message, besides the message itself. */
+#define ENTRY_OVERHEAD_BYTES 64U
+/* Grants and alarms count for so many more measurements, since mail and the reports of other nodes take time. */
+#define REMEMBERED_LOOKS 2U
+#define ANY_DISK_ALARM (ALARMS_OF_DISK | ALARM_FAR_DISK)
+
+/* Owner: the node. Thread: any, but only the disk watch touches `grants`. */
+struct disk_budget {
+    _Atomic uint64_t room_bytes;
+    _Atomic uint64_t written_bytes; /* by the store, when the room was measured */
+    _Atomic uint64_t granted_bytes;
+    _Atomic uint32_t remote_mebibytes;
+    _Atomic uint32_t alarm_looks;      /* not 0: there was a disk alarm a moment ago */
+    uint64_t grants[REMEMBERED_LOOKS]; /* between the last measurements, oldest first */
+};
+
+static struct disk_budget *budget_of(const struct node *node)
+{
+    return node->services[SERVICE_TRANSACTIONS];
+}
+
+void disk_budget_node_init(struct node *node)
+{
+    node_service_new(node, SERVICE_TRANSACTIONS, sizeof(struct disk_budget));
+    budget_of(node)->room_bytes = DISK_BUDGET_UNLIMITED;
+}
+
+/* ---- measurements ---- */
+
+static void expire_grants(struct disk_budget *budget)
+{
+    uint64_t newest =
+        atomic_fetch_sub(&budget->granted_bytes, budget->grants[0]) - budget->grants[0];
+
+    for (uint32_t i = 1; i < REMEMBERED_LOOKS; i++) {
+        newest -= budget->grants[i];
+        budget->grants[i - 1] = budget->grants[i];
+    }
+    budget->grants[REMEMBERED_LOOKS - 1] = newest;
+}
+
+void disk_budget_renew(struct node *node, uint64_t free_bytes)
+{
+    struct disk_budget *budget = budget_of(node);
+    uint64_t written_bytes;
+
+    if (!node->log)
+        return;
+    if (node_alarms(node) & ANY_DISK_ALARM)
+        budget->alarm_looks = REMEMBERED_LOOKS;
+    else if (budget->alarm_looks > 0)
+        budget->alarm_looks--;
+    written_bytes = log_write_counts(node->log).bytes;
+    budget->room_bytes =
+        free_bytes == DISK_BUDGET_UNLIMITED ? free_bytes : log_room_bytes(node->log, free_bytes);
+    budget->written_bytes = written_bytes;
+    expire_grants(budget);
+}
+
+uint32_t disk_budget_report(const struct node *node)
+{
+    uint64_t bytes = budget_of(node)->room_bytes;
+
+    return bytes > PLENTY_BYTES ? 0 : (uint32_t)MAX(bytes / MEBIBYTE, 1ULL);
+}
+
+void disk_budget_set_remote(struct node *node, uint32_t mebibytes)
+{
+    if (budget_of(node)->remote_mebibytes != mebibytes)
+        budget_of(node)->remote_mebibytes = mebibytes;
+}
+
+/* ---- publishers ---- */
+
+static bool is_persistent(const struct message *message)
+{
+    struct content_props props;
+
+    return content_props_parse(message_properties(message), &props) == 0 &&
+           content_is_persistent(&props);
+}
+
+/* A transient message in classic queues needs no room: it is delivered from memory if it cannot be paged out. */
+void disk_need_add(struct disk_need *need, const struct session *session,
+                   const struct message *message)
+{
+    const struct node *node = session->broker->node;
+    const struct route_cache *route = session->route;
+    bool is_remote = route->replicated_in != NULL || route->is_leaderless;
+    bool is_always_stored = false;
+
+    for (uint32_t i = 0; i < route->count; i++) {
+        is_remote |= route->targets[i].shard == node_link_shard(node);
+        is_always_stored |= route->targets[i].type != QUEUE_CLASSIC;
+    }
+    if (!is_always_stored && !is_persistent(message))
+        return;
+    need->is_remote |= is_remote;
+    need->bytes += entry_bytes(message) * route_count_copies(node, route->targets, route->count) +
+                   (uint64_t)route->count * ENTRY_OVERHEAD_BYTES;
+}
+
+static bool try_grant(struct node *node, uint64_t bytes, uint64_t room_bytes)
+{
+    struct disk_budget *budget = budget_of(node);
+    uint64_t granted = budget->granted_bytes;
+    uint64_t measured = budget->written_bytes;
+    uint64_t used = log_unwritten_bytes(node->log);
+
+    used += log_write_counts(node->log).bytes - measured;
+    while (used + granted + bytes <= room_bytes)
+        if (atomic_compare_exchange_weak(&budget->granted_bytes, &granted, granted + bytes))
+            return true;
+    return false;
+}
+
+enum disk_verdict disk_budget_take(struct node *node, struct disk_need need, const char *what,
+                                   struct refusal *refusal)
+{
+    const struct disk_budget *budget = budget_of(node);
+    uint64_t remote_bytes;
+    uint64_t room_bytes;
+
+    if (LIKELY(need.bytes <= DISK_BUDGET_SMALL_BYTES) || !node->log)
+        return DISK_GRANTED;
+    room_bytes = budget->room_bytes;
+    remote_bytes = need.is_remote ? budget->remote_mebibytes * MEBIBYTE : 0;
+    if (remote_bytes != 0)
+        room_bytes = MIN(room_bytes, remote_bytes);
+    if (need.bytes <= room_bytes)
+        return try_grant(node, need.bytes, room_bytes) ? DISK_GRANTED : DISK_LATER;
+    refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+           "the %s does not fit on the disk%s: it needs %llu bytes, and there is room for %llu",
+           what, remote_bytes != 0 && room_bytes == remote_bytes ? " of another node" : "",
+           (unsigned long long)need.bytes, (unsigned long long)room_bytes);
+    return budget->alarm_looks > 0 || (node_alarms(node) & ANY_DISK_ALARM) ? DISK_ALARMED
+                                                                           : DISK_REFUSED;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A large message or transaction enters the broker only if the disk has room for all of it. */
+#ifndef TOKKI_BROKER_DISK_BUDGET_H
+#define TOKKI_BROKER_DISK_BUDGET_H
+
+#include "broker/session/session.h"
+
+/* The store writes in order, so a record without room would also hold up the acknowledgements and purges that free
+ * room. For writes up to this size, the disk alarm and the store's reserve prevent that. */
+#define DISK_BUDGET_SMALL_BYTES (1024U * 1024U)
+#define DISK_BUDGET_UNLIMITED UINT64_MAX
+
+/* What a message or a transaction will store. It begins as zeros. */
+struct disk_need {
+    uint64_t bytes;
+    bool is_remote; /* other nodes store some of it */
+};
+
+enum disk_verdict {
+    DISK_GRANTED,
+    DISK_LATER,   /* recent writes are in the way, so a client waits */
+    DISK_ALARMED, /* it does not fit during a disk alarm: a client waits, others get the refusal */
+    DISK_REFUSED, /* it would not fit by itself; the refusal says so */
+};
+
+/* Adds the message that the session has just routed. */
+void disk_need_add(struct disk_need *need, const struct session *session,
+                   const struct message *message);
+/* Call it before anything is staged. A grant is not given back: it expires when measurements include the write.
+ * `what` names the write in the refusal. Any thread. */
+MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_need need,
+                                              const char *what, struct refusal *refusal);
+
+/* The free space was measured, or is DISK_BUDGET_UNLIMITED. Thread: the disk watch's. */
+void disk_budget_renew(struct node *node, uint64_t free_bytes);
+/* The room that this node reports to others, in MiB. 0 stands for plenty, and is what older versions send. */
+uint32_t disk_budget_report(const struct node *node);
+/* Sets the lowest report of the other nodes. Thread: the link shard's. */
+void disk_budget_set_remote(struct node *node, uint32_t mebibytes);
+
+void disk_budget_node_init(struct node *node);
+
+#endif
