@@ -26,12 +26,12 @@ struct disk_budget {
 
 static struct disk_budget *budget_of(const struct node *node)
 {
-    return node->services[SERVICE_TRANSACTIONS];
+    return node->services[SERVICE_DISK_BUDGET];
 }
 
 void disk_budget_node_init(struct node *node)
 {
-    node_service_new(node, SERVICE_TRANSACTIONS, sizeof(struct disk_budget));
+    node_service_new(node, SERVICE_DISK_BUDGET, sizeof(struct disk_budget));
     budget_of(node)->room_bytes = DISK_BUDGET_UNLIMITED;
 }
 

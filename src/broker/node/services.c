@@ -222,7 +222,8 @@ static const struct service services[] = {
     {.init = clock_watch_init, .free = clock_watch_free},
     {.init = message_sizes_init},
     {.init = setting_changes_init},
-    {.node_init = disk_budget_node_init, .init = transactions_init, .free = transactions_free},
+    {.node_init = disk_budget_node_init},
+    {.init = transactions_init, .free = transactions_free},
     {.free = queue_names_free},
     {.node_free = node_free_limits},
 };
