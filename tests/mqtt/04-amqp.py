@@ -39,6 +39,16 @@ def from_mqtt():
 
 
 @check
+def no_local_lets_a_dead_letter_return_to_its_publisher():
+    root = unique()
+    arguments = {"x-message-ttl": 0, "x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": f"{root}.out"}
+    ch.bind(ch.queue(arguments=arguments), "amq.topic", f"{root}.in")
+    c = b.client().subscribe(f"{root}/+", 1 | NO_LOCAL)
+    c.publish(f"{root}/in")
+    eq(c.receive().topic, f"{root}/out")
+
+
+@check
 def to_mqtt():
     root, body = unique(), os.urandom(400_000)
     c = b.client().subscribe(f"{root}/+")

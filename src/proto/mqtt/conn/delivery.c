@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/state/drops.h"
+#include "core/table.h"
 #include "proto/mqtt/codec/long_topic.h"
 #include "proto/mqtt/conn/conn.h"
 
@@ -18,9 +19,13 @@ static struct str whole_key(const struct mqtt_delivery *delivery)
     return long_key_whole(message_routing_key(delivery->message), delivery->props.hidden);
 }
 
+/* A dead letter is published by the broker, so No Local does not hold it back. */
 static bool is_own(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
 {
-    return str_equals(delivery->marks.publisher, conn->session_key);
+    struct table_value deaths;
+
+    return str_equals(delivery->marks.publisher, conn->session_key) &&
+           !(table_find(delivery->props.headers, STR("x-death"), &deaths) && deaths.tag == 'A');
 }
 
 /* Has this matching subscription brought the message into its queue? */
