@@ -2,7 +2,7 @@
 # Every kind of destination, and how messages cross to AMQP 0-9-1 and back.
 from codec import Tagged
 from harness import *
-from stomp_client import Server
+from stomp_client import Server, frame
 
 
 def exists(queue):
@@ -24,6 +24,18 @@ def a_queue_is_declared_once_with_its_arguments():
     other = server.client()
     other.send("SEND", destination=f"/queue/{name}%2Fx")
     other.error("precondition_failed", "inequivalent arg")
+
+
+@check
+def an_auto_delete_queue_can_be_subscribed_to_again_at_once():
+    if not TOKKI:
+        skip("RabbitMQ declares a queue only once for each connection")
+    for durable in ["false", "true"] * 6:  # The outcome depends on the shards of the client and the queue.
+        terms = {"destination": f"/queue/{unique()}", "id": 1, "durable": durable, "auto_delete": "true"}
+        client = server.client()
+        client.sock.sendall((frame("SUBSCRIBE", **terms) + frame("UNSUBSCRIBE", id=1)) * 3)
+        client.subscribe(**terms).publish(terms["destination"], b"a")
+        eq(client.bodies(1), [b"a"])
 
 
 @check

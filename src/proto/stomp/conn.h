@@ -38,6 +38,8 @@ struct stomp_progress {
     struct str receipt;     /* its header, for an ERROR; borrowed while the handler runs */
     struct stomp_consumer_options consumer; /* that it starts */
     bool has_new_queue;                     /* it has created `queue` for a subscription */
+    bool has_skipped_declare;               /* an earlier frame has declared its /queue/ */
+    bool has_missed_queue;                  /* its first attempt to consume found no queue */
     struct refusal *refusal;                /* heap: its first one; or NULL */
 };
 
@@ -173,9 +175,10 @@ void stomp_end_receipts(struct client *client);
 enum stomp_result stomp_read_destination(struct stomp_conn *conn, const struct stomp_frame *frame,
                                          struct stomp_destination *out);
 bool stomp_is_durable(const struct stomp_frame *frame);
-/* The queue of a /queue/ destination, unless this connection has declared it before. `must_exist`: also when it is gone since. */
+/* The queue of a /queue/ destination, unless this connection has declared it before. It is declared again when the
+ * frame has missed it. */
 enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct stomp_frame *frame,
-                                       struct str name, bool must_exist);
+                                       struct str name);
 /* The queue of a subscription to a topic or exchange, and its binding. progress.queue names it. */
 enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stomp_frame *frame,
                                       const struct stomp_destination *destination);

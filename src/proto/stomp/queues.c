@@ -116,17 +116,15 @@ static struct queue_declare shared_defaults(const struct stomp_conn *conn,
 }
 
 enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct stomp_frame *frame,
-                                       struct str name, bool must_exist)
+                                       struct str name)
 {
     uint64_t hash = str_hash(name, conn->client.base.id);
     size_t at;
     bool is_known = find_declared(&conn->declared, hash, &at);
 
-    if (conn->progress.stage < STAGE_DECLARED &&
-        (!is_known ||
-         (must_exist &&
-          !view_find_queue(broker_view(conn->client.broker, conn->session.vhost), name))))
+    if (conn->progress.stage < STAGE_DECLARED && (!is_known || conn->progress.has_missed_queue))
         return declare(conn, frame, shared_defaults(conn, frame, name));
+    conn->progress.has_skipped_declare = conn->progress.stage == STAGE_NEW;
     if (!is_known) {
         insert_declared(&conn->declared, hash, at);
         stomp_keep(conn, sizeof hash);

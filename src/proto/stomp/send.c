@@ -23,7 +23,7 @@ static enum stomp_result make_message(struct stomp_conn *conn, const struct stom
     enum stomp_result result = wrong ? stomp_reject_header(conn, wrong->name) : FRAME_DONE;
 
     if (result == FRAME_DONE && destination->kind == STOMP_TO_QUEUE)
-        result = stomp_declare_shared(conn, frame, destination->key, false);
+        result = stomp_declare_shared(conn, frame, destination->key);
     if (result == FRAME_DONE && str_starts_with(props.reply_to, STR(STOMP_TEMP_QUEUE)))
         result = stomp_resolve_reply_queue(conn, &props.reply_to);
     if (result != FRAME_DONE)

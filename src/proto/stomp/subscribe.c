@@ -46,13 +46,28 @@ static void attach_consumer(struct stomp_conn *conn, struct subscription *subscr
     subscription->context = consumer;
 }
 
+/* A frame that has skipped its declaration starts again if its queue is gone. The catalog cannot tell that beforehand,
+ * because it still lists an auto-delete queue whose last consumer has just left. */
+static void retry_if_queue_is_gone(struct stomp_progress *progress, struct refusal *refusal)
+{
+    if (refusal->code != REFUSAL_NOT_FOUND || !progress->has_skipped_declare ||
+        progress->stage != STAGE_NEW)
+        return;
+    refusal->code = REFUSAL_NONE;
+    progress->has_missed_queue = true;
+    progress->next_stage = STAGE_NEW;
+}
+
 static void on_consuming(struct operation *operation, struct broker_shard *here)
 {
+    struct stomp_conn *conn = STOMP_OF((struct client *)operation->context, client);
     struct subscription *subscription =
         CONTAINER_OF(operation, struct consume, operation)->subscription;
 
     if (subscription)
-        attach_consumer(STOMP_OF(subscription->session, session), subscription);
+        attach_consumer(conn, subscription);
+    else
+        retry_if_queue_is_gone(&conn->progress, &operation->refusal);
     stomp_operation_done(operation, here);
 }
 
@@ -174,7 +189,7 @@ enum stomp_result stomp_on_subscribe(struct stomp_conn *conn, const struct stomp
         read_options(conn, frame, &arguments, &request) != FRAME_DONE)
         return FRAME_ANSWERED;
     if (destination.kind == STOMP_TO_QUEUE)
-        result = stomp_declare_shared(conn, frame, destination.key, true);
+        result = stomp_declare_shared(conn, frame, destination.key);
     else if (destination.kind != STOMP_TO_EXISTING_QUEUE)
         result = stomp_declare_bound(conn, frame, &destination);
     conn->progress.consumer.is_of_topic = destination.kind == STOMP_TO_TOPIC;
