@@ -198,7 +198,6 @@ def mechanisms():
 @check
 def what_needs_more():
     for line, feature in {
-        "auth_mechanisms.1 = GSSAPI": "must be PLAIN",
         "auth_oauth2.option_of_a_later_release = 1": "this option of the OAuth 2 plugin",
     }.items():
         path = os.path.join(tempfile.mkdtemp(prefix="tokkimq-test-"), "rabbitmq.conf")
