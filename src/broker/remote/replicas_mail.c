@@ -4,6 +4,10 @@
 #include "broker/session/far.h"
 #include "broker/remote/replicas_internal.h"
 #include "broker/session/mail.h"
+#include "cluster/replica/cache_hints.h"
+
+/* A round of one message has about so many notes. */
+#define NOTES_AHEAD 8U
 
 struct batched_note *note_batch_add(struct note_batch **place)
 {
@@ -72,11 +76,28 @@ void replicas_flush(struct replicas *replicas)
 
 /* ---- from other nodes ---- */
 
+static struct queue *find_queue(struct broker_shard *here, const struct batched_note *item)
+{
+    return queue_find(&here->queues,
+                      (struct queue_ref){.incarnation = item->note.queue, .slot = item->slot});
+}
+
+/* `item` must have a note before it. */
+static void look_ahead(struct broker_shard *here, const struct batched_note *item)
+{
+    const struct queue *queue;
+
+    if (item->note.queue == item[-1].note.queue || !note_is_from_leader(&item->note))
+        return;
+    queue = find_queue(here, item);
+    if (queue && replica_of(queue))
+        cache_hint_follower(queue);
+}
+
 /* A note may come before the catalog shard's word that there is a new copy. */
 static struct replica *find_replica(struct broker_shard *here, const struct batched_note *item)
 {
-    struct queue *queue = queue_find(
-        &here->queues, (struct queue_ref){.incarnation = item->note.queue, .slot = item->slot});
+    struct queue *queue = find_queue(here, item);
 
     if (queue && UNLIKELY(item->note.kind == NOTE_HELLO))
         replicas_update(here, queue);
@@ -90,6 +111,8 @@ static HOT void receive_notes(struct broker_shard *here, void *moving)
     for (uint32_t i = 0; i < batch->count; i++) {
         struct batched_note *item = &batch->notes[i];
         struct message *message = note_has_message(&item->note) ? &item->message : NULL;
+        if (i + NOTES_AHEAD < batch->count)
+            look_ahead(here, item + NOTES_AHEAD);
         if (message)
             message_import(&here->queues.descriptors, message);
         replica_host_receive(replicas_host(here), batch->node, find_replica(here, item),

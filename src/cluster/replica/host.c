@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What concerns all replicas of a shard: other nodes, beats, proofs, and waiting for the log. */
 #include "base/mem.h"
+#include "cluster/replica/cache_hints.h"
 #include "cluster/replica/replica_internal.h"
 
 /* A link that has ended gets so long to come back, unless a new one fails sooner. */
@@ -247,8 +248,11 @@ void replica_host_turn(struct replica_host *host)
     struct list *link;
 
     follow_log(host);
-    for (uint32_t i = 0; i < LOOKS_PER_TURN && (link = list_pop_front(&host->dirty)); i++)
+    for (uint32_t i = 0; i < LOOKS_PER_TURN && (link = list_pop_front(&host->dirty)); i++) {
+        if (!list_is_empty(&host->dirty))
+            cache_hint_leader(CONTAINER_OF(host->dirty.next, struct replica, dirty));
         replica_look(CONTAINER_OF(link, struct replica, dirty));
+    }
 }
 
 void host_add(struct replica_host *host, struct replica *replica)
