@@ -203,7 +203,7 @@ int main(int count, char **words)
     int timeout_ms = count == 3 && strcmp(words[2], "poll") == 0 ? 0 : -1;
     int listener;
 
-    if (port == 0 || listener_open_socket("127.0.0.1", port, &listener, &port) != 0 ||
+    if (port == 0 || listener_open_socket("127.0.0.1", port, NULL, &listener, &port) != 0 ||
         listen(listener, 1024) != 0) {
         (void)fprintf(stderr, "usage: bench-relay PORT [poll | sync], with a port that is free\n");
         return 2;
