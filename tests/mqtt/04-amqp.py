@@ -49,6 +49,14 @@ def no_local_lets_a_dead_letter_return_to_its_publisher():
 
 
 @check
+def a_copy_has_the_identifier_of_its_subscription():
+    root = unique()
+    c = b.client().subscribe(f"{root}/copy/+", ids=[4])
+    ch.publish("amq.topic", f"{root}.main", b"x", {"headers": {"CC": ["other", f"{root}.copy.a", f"{root}.copy.b"]}})
+    eq(c.receive().props.get("ids"), [4])
+
+
+@check
 def to_mqtt():
     root, body = unique(), os.urandom(400_000)
     c = b.client().subscribe(f"{root}/+")

@@ -155,15 +155,35 @@ static void put_subscription_id(void *context, const struct mqtt_filter *filter)
         mqtt_property_put_number(match->ids, MQTT_SUBSCRIPTION_ID, filter->options.id);
 }
 
+/* The message may have come by a key in its CC header. Only the first key that gives identifiers counts, so that none is
+ * written twice. */
+static void put_ids_of_cc_keys(struct match *match)
+{
+    size_t len = writer_len(match->ids);
+    struct table_value value;
+    struct table_iter keys;
+
+    if (!table_find(match->delivery->props.headers, STR("CC"), &value) || value.tag != 'A')
+        return;
+    table_iter_init(&keys, value.bytes);
+    while (writer_len(match->ids) == len && array_next(&keys, &value))
+        if (value.tag == 'S' && value.bytes.len <= UINT8_MAX)
+            mqtt_filters_match(&match->conn->filters, value.bytes, put_subscription_id, match);
+}
+
 static void put_subscription_ids(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery,
                                  struct writer *w)
 {
+    struct match match = {.conn = conn, .delivery = delivery, .ids = w};
+    size_t len = writer_len(w);
+
     if (delivery->source->options.id != 0)
         mqtt_property_put_number(w, MQTT_SUBSCRIPTION_ID, delivery->source->options.id);
     if (delivery->source->is_shared || conn->filters.with_id == 0)
         return;
-    mqtt_filters_match(&conn->filters, whole_key(delivery), put_subscription_id,
-                       &(struct match){.conn = conn, .delivery = delivery, .ids = w});
+    mqtt_filters_match(&conn->filters, whole_key(delivery), put_subscription_id, &match);
+    if (writer_len(w) == len)
+        put_ids_of_cc_keys(&match);
 }
 
 static void put_properties(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery,
