@@ -2,6 +2,7 @@
 """The applications of a small shop. Each is a thread that sends or receives numbered messages at one broker."""
 import collections
 import contextlib
+import math
 import threading
 import time
 
@@ -13,6 +14,7 @@ from proton.utils import BlockingConnection
 
 PACE_S = 0.1
 REPLY_S = 20
+PUBACK_S = 5
 RETRIES = 2
 Endpoint = collections.namedtuple("Endpoint", "amqp_port mqtt_port queue_prefix is_rabbitmq", defaults=[False])
 
@@ -185,7 +187,9 @@ class Device(Application):
 
         def publish():
             receipt = client.publish("shelf/weight", str(self.sent), qos=1)
-            while not receipt.is_published():
+            # MQTT 3 has no nack, so RabbitMQ stays silent in its place. The other queues must have the message.
+            deadline = time.monotonic() + (PUBACK_S if endpoint.is_rabbitmq else math.inf)
+            while not receipt.is_published() and time.monotonic() < deadline:
                 listen()
             self.count_sent()
 
