@@ -395,6 +395,21 @@ def conversions_are_counted():
 
 
 @check
+def a_probe_does_not_use_up_the_last_delivery():
+    here, there = sites()
+    for site in here, there:
+        site.queue("q", x_queue_type="quorum", x_delivery_limit=10)
+    there.fill("q", ["worn"])
+    for _ in range(10):
+        tag = until(lambda: there.ch.get("q", no_ack=False)).delivery_tag
+        there.ch.send("basic.reject", delivery_tag=tag, requeue=True)
+    there.fill("q", ["fresh"])
+    move(there, here, "q", detect_amqp10=True)
+    until(lambda: here.ch.count("q"))
+    eq(here.ch.get("q").body, b"worn")
+
+
+@check
 def a_shovel_that_is_deleted_over_amqp10_leaves_nothing():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

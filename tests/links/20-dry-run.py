@@ -107,11 +107,12 @@ def a_live_system_is_described():
 def clients_that_will_notice_the_move_are_named():
     move = Move("import-from", ours, remote)
     move.old.ch.get(move.old.queue("polled"))
-    move.old.queue("expiring", x_expires=10**8)
+    move.old.ch.bind(move.old.queue("expiring", x_expires=10**8), "amq.topic", "#")
     until(lambda: named(move.report(), "clients", "have polled") == ["polled"])
     eq(named(move.report(), "clients", "do not expire"), ["expiring"])
+    eq([named(move.report(), "clients", words) for words in ("nacks a forwarded", "is unbound")], [["amq.topic"]] * 2)
     said = move.run("--follow")
-    eq([words for words in ("'polled'", "'expiring'", "if-unused") if words not in said], [], said)
+    eq([words for words in ("'polled'", "'expiring'", "'amq.topic'", "if-unused") if words not in said], [], said)
     move.run("--stop")
 
 

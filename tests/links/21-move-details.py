@@ -234,6 +234,28 @@ def mixed_queues_keep_the_fields_of_both_protocols():
 
 
 @check
+def fields_are_kept_when_their_publisher_has_left():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    move = Move("import-from", ours, remote)
+    old, connection = move.old, amqp10(move.old)
+    plain_ahead = {old.queue("returned", x_queue_type="quorum"): 0, old.queue("deep"): 1100}
+    for queue, count in plain_ahead.items():
+        old.fill(queue, numbers(count))
+        connection.create_sender(f"/queues/{queue}").send(Message(b"own", inferred=True, subject="kept"))
+    connection.close()
+    old.ch.send("basic.reject", delivery_tag=old.ch.get("returned", no_ack=False).delivery_tag, requeue=True)
+    until(lambda: old.ch.count("returned") == 1 and not named(move.report(), "clients", "A client of AMQP 1.0"))
+    said = move.run()
+    connection = amqp10(move.new)
+    for queue, count in plain_ahead.items():
+        eq([move.new.ch.get(queue).body.decode() for _ in range(count)], numbers(count))
+    eq([connection.create_receiver(f"/queues/{queue}").receive().subject for queue in plain_ahead], ["kept"] * 2)
+    connection.close()
+    assert "unless --mixed names it" in said, said
+
+
+@check
 def queues_come_and_go_between_the_steps():
     move = Move("import-from", ours, remote)
     old, new = move.old, move.new

@@ -20,6 +20,16 @@ static struct str annotated_name(const struct amqp10_sections *sections, struct 
     return amqp10_is_text(&value) ? long_key_shorten(value.bytes, room) : STR("");
 }
 
+static uint32_t failed_deliveries(const struct amqp10_sections *sections)
+{
+    struct amqp10_value list = amqp10_decode(sections->header);
+    struct amqp10_value fields[AMQP10_HEADER_FIELDS];
+    const struct amqp10_value *count = &fields[AMQP10_DELIVERY_COUNT];
+
+    amqp10_fields(&list, fields, ARRAY_LEN(fields));
+    return count->type == AMQP10_UINT ? (uint32_t)count->number : 0;
+}
+
 bool amqp10_parcel_init(struct amqp10_parcel *out, const struct end *source,
                         struct amqp10_sections sections, struct str more_headers)
 {
@@ -38,6 +48,7 @@ bool amqp10_parcel_init(struct amqp10_parcel *out, const struct end *source,
             annotated_name(&sections, STR("x-routing-key"), short_names + UINT8_MAX),
         .message.properties = writer_text(&w),
         .message.body = sections.body,
+        .failed_deliveries = failed_deliveries(&sections),
         .needs_amqp10 = amqp10_fields_need_protocol(&sections),
     };
     return !w.failed;

@@ -28,6 +28,7 @@ struct parcel {
     struct message_draft message;
     struct stream_mark mark;            /* set by a shovel */
     const struct intake_router *router; /* If set, it finds the queues of a local destination. */
+    uint32_t failed_deliveries;         /* from the header of AMQP 1.0 */
     bool is_redelivered;
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */

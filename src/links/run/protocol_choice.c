@@ -11,7 +11,13 @@ enum message_kind { KIND_PLAIN, KIND_AMQP10, KIND_UNKNOWN };
 
 static bool can_sample_queue(const struct protocol_choice *choice)
 {
-    return choice->is_classic && !choice->is_source_local && choice->may_switch;
+    return choice->is_classic && !choice->is_source_local && choice->may_switch &&
+           (choice->samples_backlog || choice->has_seen_amqp10);
+}
+
+static bool is_known_to_hide_amqp10(const struct protocol_choice *choice)
+{
+    return choice->hides_amqp10 && choice->has_seen_amqp10 && !choice->is_run_amqp10;
 }
 
 static bool needs_care(const struct protocol_choice *choice)
@@ -25,7 +31,7 @@ static bool needs_care(const struct protocol_choice *choice)
         (choice->plain_ahead > 0 ||
          (!choice->has_seen_amqp10 && (choice->wants_amqp10 || !choice->may_probe))))
         return false;
-    if (choice->checks_each && !choice->is_classic)
+    if (!choice->is_classic && (choice->checks_each || is_known_to_hide_amqp10(choice)))
         return true;
     return choice->has_seen_amqp10 ? choice->run_length < LONG_RUN
                                    : choice->run_length == 0 && !choice->is_head_plain;
@@ -80,11 +86,19 @@ static void note_kind(struct protocol_choice *choice, bool is_amqp10)
     choice->has_seen_amqp10 |= is_amqp10;
 }
 
-/* Other returned messages may wait behind this one, and RabbitMQ would put it behind them. */
-static bool return_would_reorder(const struct protocol_choice *choice, const struct parcel *parcel)
+/* The queue drops a message that goes back too often. A probe needs two returns, and one is kept for a failure. */
+static bool is_near_delivery_limit(const struct protocol_choice *choice,
+                                   const struct parcel *parcel)
 {
-    return !choice->is_classic && parcel->is_redelivered && !choice->has_returned_head &&
-           !choice->has_seen_amqp10 && !choice->expects_amqp10;
+    uint64_t returns = choice->wants_amqp10 ? 2 : 3;
+    uint64_t count = parcel->failed_deliveries;
+    struct content_props props;
+
+    if (choice->is_classic || !choice->is_careful)
+        return false;
+    if (parcel->is_redelivered && content_props_parse(parcel->message.properties, &props) == 0)
+        count = table_number(props.headers, STR("x-delivery-count"));
+    return count + returns > choice->delivery_limit;
 }
 
 /* Is a message of unknown kind worth reading again over AMQP 1.0? */
@@ -94,8 +108,7 @@ static bool wants_to_know(const struct protocol_choice *choice)
         return false;
     if (choice->is_careful || !can_sample_queue(choice))
         return choice->is_careful;
-    return choice->has_seen_amqp10 || choice->checks_each ||
-           (choice->backlog > 0 && choice->expects_amqp10);
+    return choice->has_seen_amqp10 || choice->checks_each || choice->backlog > 0;
 }
 
 static bool accepts_from_queue(struct protocol_choice *choice, const struct parcel *parcel,
@@ -108,8 +121,10 @@ static bool accepts_from_queue(struct protocol_choice *choice, const struct parc
     is_wrong = (kind != KIND_PLAIN) != choice->wants_amqp10;
     if (kind != KIND_UNKNOWN)
         note_kind(choice, kind == KIND_AMQP10);
-    if (return_would_reorder(choice, parcel))
+    if (is_near_delivery_limit(choice, parcel)) {
+        choice->has_returned_head = choice->is_head_plain = false;
         return true;
+    }
     choice->has_returned_head =
         is_wrong ? choice->may_switch && (choice->is_careful || choice->is_classic)
                  : choice->is_careful && !needs_care(choice);

@@ -13,24 +13,26 @@
  *
  * A quorum queue counts each such delivery, and RabbitMQ's may reorder returned messages. So the
  * shovel is careful at first: it takes one message at a time until the queue has shown a long run of
- * one kind. After that, it changes the protocol only for a classic queue.
+ * one kind. After that, it changes the protocol only for a classic queue. A remote quorum queue that has shown both
+ * kinds is never read at full speed over AMQP 0-9-1. The fields of a redelivered message matter more than its place.
  *
  * A remote classic queue keeps its order, so its messages are sampled over AMQP 1.0 up to the next one that needs it.
- * That covers the first SAMPLES_MAX, the whole backlog if such messages are expected, and all once one was seen.
+ * That covers the backlog, and all messages once such a one was seen.
  *
  * A remote stream can be read twice for free. Its first messages are sampled over AMQP 1.0, and if one
  * of them needs that protocol, the whole stream moves in it. */
 struct protocol_choice {
     /* The owner sets these before each connection. */
     bool may_switch;
-    bool may_probe;      /* It may read a message over AMQP 1.0 just to learn its kind. */
-    bool expects_amqp10; /* The fields of a redelivered message matter more than its place. */
+    bool may_probe;       /* It may read a message over AMQP 1.0 just to learn its kind. */
+    bool samples_backlog; /* Otherwise only the first message is probed. */
     bool
         checks_each; /* The operator says that the queue has both kinds, so speed does not count. */
     bool is_classic;
     bool is_stream;
     bool hides_amqp10; /* Over AMQP 0-9-1, the source does not show what a message has lost. */
     bool is_source_local;
+    uint64_t delivery_limit;
 
     bool wants_amqp10;
     bool is_careful;

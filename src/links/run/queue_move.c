@@ -29,6 +29,8 @@
 /* Each queue needs a whole connection for AMQP 1.0, so the queues of a shard take turns. */
 #define AMQP10_MOVES_MAX 2U
 #define AMQP10_TURN_MS 5000U
+/* RabbitMQ 4 has this default, whatever the compatibility level is here. */
+#define REMOTE_DELIVERY_LIMIT 20U
 
 enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
 
@@ -134,9 +136,12 @@ static void prepare_choice(struct queue_move *self)
     bool stores_amqp10 = remote_end(&self->bridge.mover)->stores_amqp10;
 
     choice->is_source_local = self->bridge.mover.source->is_local;
-    choice->expects_amqp10 = definition_flag(self->bridge.plan.definition, "detect-amqp10");
+    choice->samples_backlog = definition_flag(self->bridge.plan.definition, "detect-amqp10");
     choice->checks_each = !choice->is_source_local &&
                           definition_flag(self->bridge.plan.definition, "mixed-protocols");
+    choice->delivery_limit = effective.delivery_limit;
+    if (choice->delivery_limit == UINT64_MAX && !choice->is_source_local)
+        choice->delivery_limit = REMOTE_DELIVERY_LIMIT;
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
@@ -479,8 +484,8 @@ static void on_failed(struct bridge *bridge)
     if (!has_turn(self) || bridge->mover.has_source)
         return;
     end_turn(self);
-    self->choice.may_probe = false;
-    self->choice.wants_amqp10 = self->choice.has_seen_amqp10;
+    self->choice.may_probe = self->choice.checks_each;
+    self->choice.wants_amqp10 = self->choice.has_seen_amqp10 || self->choice.checks_each;
 }
 
 static void fini(struct bridge *bridge)

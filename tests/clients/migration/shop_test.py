@@ -47,7 +47,8 @@ class Accounts:
                 got = set(receiver.got)
                 first = min(got, default=goal - 1) if receiver.is_subscriber else 0
                 if lacking := set(range(first, goal)) - got:
-                    missing[receiver.name] = sorted(lacking)[:10], receiver.errors[-1:], receiver.sender.errors[-1:]
+                    errors = receiver.errors[-1:] + receiver.sender.errors[-1:]
+                    missing[receiver.name] = sorted(lacking)[:10], f"{receiver.sender.sent} sent", errors
             return not missing
 
         until(is_complete, missing, PATIENCE_S)
@@ -128,8 +129,6 @@ def run(version):
         if not application.sender:
             application.start(old)
     accounts.check("the shop runs on RabbitMQ")
-    if version == "4":  # The move looks for clients of AMQP 1.0, which RabbitMQ lists only after some seconds.
-        until(lambda: any("AMQP 1" in row.get("protocol", "") for row in old_api.get("/connections")))
 
     command, api = ["import-from", *addresses], Api(nodes[0].http_port())
     with subprocess.Popen(ctl_command(nodes[0], *command, "--follow"), stdout=subprocess.DEVNULL) as tool:

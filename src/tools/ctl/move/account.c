@@ -169,8 +169,7 @@ static void print_queue(const struct queue_account *each, const struct move *mov
         printf("  %lld entries have an unknown format or compression, so each became the body of "
                "one message\n",
                each->raw_entries);
-    if (each->unchecked > 0 &&
-        (is_stream || each->converted > 0 || move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH))
+    if (each->unchecked > 0)
         printf(
             "  %lld of them were read over AMQP 0-9-1, without any fields that only AMQP 1.0 has\n",
             each->unchecked);

@@ -78,21 +78,6 @@ static bool is_forwarded(const json_t *binding, const json_t *exchange)
                         json_text(json_object_get(binding, "source")));
 }
 
-/* links/run/forwarding_retries.c decides which queues get a nacked message again. */
-static void announce_retries(struct move *move)
-{
-    if (side_is_tokkimq(move_remote_side(move))) {
-        report_note(&move->report, PART_CLIENTS, NULL,
-                    "If the other TokkiMQ nacks a forwarded message because a queue is full or has "
-                    "failed, all of its queues may get it twice. That includes subscribers, and "
-                    "queues that are declared later");
-        return;
-    }
-    report_note(&move->report, PART_CLIENTS, NULL,
-                "RabbitMQ nacks a forwarded message if a queue is full, fails or is being deleted. "
-                "Its other queues may then get it twice, including those that are declared later");
-}
-
 /* Names the queues that are likely to get a nacked message again. */
 static void check_queues_beside_subscribers(struct move *move, const json_t *queues,
                                             const json_t *subscribed_exchanges)
@@ -124,6 +109,37 @@ static void note_source(json_t *exchanges, const json_t *binding)
     json_decref(exchange);
 }
 
+/* Any exchange may get a subscriber during the move. links/run/forwarding_retries.c has the rules. */
+static void announce_forwarding(struct move *move, const json_t *exchange)
+{
+    const struct side *remote = move_remote_side(move);
+
+    MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
+                  "If %s nacks a forwarded message because a queue is full, fails or is being "
+                  "deleted, its other queues may get it twice. A queue that is unbound there may "
+                  "miss the messages that are on their way. %sThis concerns exchanges with "
+                  "bindings, including those that are declared later",
+                  side_is_tokkimq(remote) ? "the other TokkiMQ" : "RabbitMQ",
+                  side_stores_amqp10(remote) ? "What is published there reaches subscribers here "
+                                               "without the fields that only AMQP 1.0 has. "
+                                             : "");
+}
+
+static void check_forwarded_exchanges(struct move *move, const json_t *exchanges)
+{
+    json_t *seen = json_object();
+
+    announce_forwarding(move, NULL);
+    FOR_EACH_OBJECT (binding, move->survey.bindings) {
+        if (objects_find(seen, binding, "source") ||
+            !is_forwarded(binding, objects_find(exchanges, binding, "source")))
+            continue;
+        note_source(seen, binding);
+        announce_forwarding(move, objects_find(seen, binding, "source"));
+    }
+    json_decref(seen);
+}
+
 static void check_subscribers(struct move *move, const json_t *queues)
 {
     json_t *exchanges = objects_index(move_defined(move, "exchanges"));
@@ -152,7 +168,7 @@ static void check_subscribers(struct move *move, const json_t *queues)
                 "the reply_to of a request. Move other senders %s the owners of these queues",
                 move->options.is_export ? "after" : "before");
     if (move->options.follows || move->options.is_dry_run) {
-        announce_retries(move);
+        check_forwarded_exchanges(move, exchanges);
         check_queues_beside_subscribers(move, queues, subscribed);
     }
     json_decref(subscribed);
@@ -246,8 +262,8 @@ void move_check_clients(struct move *move)
                 "Clients that are not connected now, the configuration files, and whether the "
                 "nodes reach the URI's port, are not checked");
     if (move->options.follows || move->options.is_dry_run)
-        (move->options.is_dry_run ? report_note : report_warn)(
-            &move->report, PART_CLIENTS, NULL,
+        MOVE_ANNOUNCE(
+            move, PART_CLIENTS, NULL,
             "With --follow, the move consumes from a queue whose consumers are at the other "
             "broker, "
             "and from an old one with messages but no consumer. Such a queue counts one consumer "

@@ -186,28 +186,32 @@ static const char *converted_messages(const struct move *move, const json_t *que
         return "in the queue of an MQTT session";
     if (shovels_check_each_message(move, queue))
         return NULL;
-    if (object_says(queue, "type", "classic") && move->survey.amqp10_search != AMQP10_SEARCH_NONE)
-        return move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH
-                   ? "in a classic queue where the first of them arrives during the move, unless "
-                     "--mixed names it"
-                   : "in a classic queue whose first 1,000 messages have none of them, unless "
-                     "--mixed names it";
-    return "in a queue where they wait behind messages that have none of them, unless --mixed "
-           "names it";
+    if (object_says(queue, "type", "classic") && move->survey.samples_backlogs)
+        return "in a classic queue whose backlog has none of them, or if the nodes cannot connect "
+               "over AMQP 1.0, unless --mixed names it";
+    return "in a queue that also has messages without them, or if the nodes cannot connect over "
+           "AMQP 1.0, unless --mixed names it";
 }
 
-/* A conversion needs attention only where clients are likely to use such fields. */
+/* A dry run asks for attention only where clients are likely to use such fields. */
 static void check_conversion(struct move *move, const json_t *queue)
 {
     const char *which = converted_messages(move, queue);
-    bool is_likely = move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH ||
+    bool moves_now = move->options.with_messages && !move->options.is_dry_run;
+    bool is_likely = move->survey.has_amqp10_client ||
                      (!move->options.is_export && object_says(queue, "type", "stream") &&
                       side_speaks(&move->source, "stream"));
 
     if (which)
-        (is_likely ? report_warn : report_note)(
+        (is_likely || moves_now ? report_warn : report_note)(
             &move->report, PART_CHANGES, queue,
             "Messages may lose the fields that only AMQP 1.0 has, such as subject, %s", which);
+    if (move->options.with_messages && object_says(queue, "type", "quorum") &&
+        side_stores_amqp10(&move->source))
+        MOVE_ANNOUNCE(move, PART_CHANGES, queue,
+                      "Redelivered messages of a quorum queue may change places with each other. "
+                      "They may be converted between AMQP 1.0 and 0-9-1 if they are of both "
+                      "protocols, or near their delivery limit");
 }
 
 static void check_queue(struct move *move, const json_t *queue, struct move_totals *totals)
@@ -285,10 +289,6 @@ struct move_totals move_check_messages(struct move *move)
     FOR_EACH_OBJECT (queue, move->survey.queues)
         check_queue(move, queue, &totals);
     check_retained(move);
-    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE && side_stores_amqp10(&move->source))
-        report_warn(&move->report, PART_CHANGES, NULL,
-                    "Many queues have messages and no client of AMQP 1.0 is connected, so messages "
-                    "keep the fields of AMQP 1.0 only in the queues that --mixed names");
     check_publishing_there(move);
     totals.disk_bytes = STORE_FACTOR * (totals.bytes + totals.messages * MESSAGE_OVERHEAD_BYTES);
     report_note(&move->report, PART_MOVES, NULL,

@@ -21,9 +21,6 @@ struct move_options {
     bool with_links;
 };
 
-/* How shovels look for messages of AMQP 1.0, which must move in that protocol to keep their fields. */
-enum amqp10_search { AMQP10_SEARCH_USUAL, AMQP10_SEARCH_THOROUGH, AMQP10_SEARCH_NONE };
-
 /* What was read (survey.h), of the source unless a field says otherwise. Every object names its vhost. A list that could not be read is NULL. */
 struct survey {
     json_t *definitions; /* The checks remove what will not move. */
@@ -32,7 +29,9 @@ struct survey {
     json_t *bindings;    /* of all those queues */
     json_t *connections;
     json_t *consumers;
-    enum amqp10_search amqp10_search;
+    bool
+        has_amqp10_client; /* False proves nothing, since a client may be away or not listed yet. */
+    bool samples_backlogs; /* Shovels search the whole backlog of a classic queue for AMQP 1.0. */
 
     json_t *target_queues; /* an index (objects.h) */
     json_t *target_vhosts;

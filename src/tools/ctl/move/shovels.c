@@ -120,15 +120,12 @@ static void add_stream_keys(const struct move *move, const json_t *stream, json_
 
 static void add_queue_keys(const struct move *move, const json_t *queue, json_t *shovel)
 {
-    enum amqp10_search search = move->survey.amqp10_search;
+    bool checks_each = shovels_check_each_message(move, queue);
 
-    if (shovels_check_each_message(move, queue)) {
+    if (checks_each)
         json_object_set_new(shovel, MIXED_PROTOCOLS, json_true());
-        search = AMQP10_SEARCH_THOROUGH;
-    }
-    if (search != AMQP10_SEARCH_USUAL)
-        json_object_set_new(shovel, "detect-amqp10",
-                            json_boolean(search == AMQP10_SEARCH_THOROUGH));
+    if (checks_each || move->survey.samples_backlogs)
+        json_object_set_new(shovel, "detect-amqp10", json_true());
 }
 
 int shovels_start(struct move *move, const json_t *queue)

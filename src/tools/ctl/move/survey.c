@@ -12,7 +12,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
-/* The search for messages of AMQP 1.0 costs a short connection for each queue that is not empty. */
+/* The search for messages of AMQP 1.0 reads a backlog twice, and only two queues at a time. */
 #define AMQP10_SEARCH_QUEUES_MAX 100U
 #define QUEUE_COLUMNS                                                                              \
     "vhost,name,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,"   \
@@ -176,17 +176,15 @@ static bool read_target(struct move *move)
     return true;
 }
 
-static enum amqp10_search choose_amqp10_search(const struct move *move)
+static void choose_amqp10_search(struct survey *survey)
 {
     size_t filled = 0;
 
-    FOR_EACH_OBJECT (connection, move->survey.connections)
-        if (survey_is_amqp10(connection))
-            return AMQP10_SEARCH_THOROUGH;
-    FOR_EACH_OBJECT (queue, move->survey.queues)
+    FOR_EACH_OBJECT (connection, survey->connections)
+        survey->has_amqp10_client |= survey_is_amqp10(connection);
+    FOR_EACH_OBJECT (queue, survey->queues)
         filled += object_number(queue, "messages") > 0;
-    return filled > AMQP10_SEARCH_QUEUES_MAX && !move->options.is_export ? AMQP10_SEARCH_NONE
-                                                                         : AMQP10_SEARCH_USUAL;
+    survey->samples_backlogs = survey->has_amqp10_client || filled <= AMQP10_SEARCH_QUEUES_MAX;
 }
 
 int survey_take(struct move *move)
@@ -214,7 +212,7 @@ int survey_take(struct move *move)
                     "needs the tag monitoring");
     normalize_definitions(move);
     reconcile_queues(move);
-    survey->amqp10_search = choose_amqp10_search(move);
+    choose_amqp10_search(survey);
     if (move->target.overview && !read_target(move))
         return side_complain(&move->target, "read the queues of");
     if (move_own_side(move)->overview)
