@@ -289,6 +289,30 @@ def retry_counts_go_on():
 
 
 @check
+def dead_letters_of_both_protocols_can_be_read_after_the_way_back():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    here, there = sites()
+    there.queue("q")
+    # A letter for a stream gets a hidden header at every compatibility level.
+    for queue in here.queue("q"), here.queue("log", x_queue_type="stream"):
+        here.ch.bind(queue, "amq.fanout")
+    here.queue("dies", x_dead_letter_exchange="amq.fanout", x_message_ttl=0)
+    here.fill("dies", ["plain"], headers={"nested": [1]})
+    old, new = amqp10(here), amqp10(there)
+    sender = old.create_sender("/queues/dies")
+    for _ in range(2):
+        sender.send(Message(b"own", inferred=True, subject="kept", ttl=600))
+    move(here, there, "q")
+    here.status("q", forwarded=3)
+    plain, own = (there.ch.get("q").props["headers"] for _ in range(2))
+    [death] = new.create_receiver("/queues/q").receive().annotations["x-opt-deaths"]
+    order = "ttl queue reason count first-time last-time exchange routing-keys".split()
+    eq((plain.get("nested"), own["x-death"][0]["count"], list(death)), ([1], 1, order))
+    old.close(), new.close()
+
+
+@check
 def each_protocol_keeps_its_fields_there_and_back():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

@@ -83,13 +83,30 @@ static uint32_t put_death_field(struct writer *w, struct str name, const struct 
     amqp10_put_symbol(w, name);
     if (field->tag == 'S' && str_equals(name, STR("reason")))
         amqp10_put_symbol(w, field->bytes);
-    else if (field->tag == 'l' && str_equals(name, STR("count")))
+    else if (table_tag_is_integer(field->tag) && str_equals(name, STR("count")))
         amqp10_put_number(w, AMQP10_ULONG, (uint64_t)field->integer);
     else if (field->tag == 'A' && str_equals(name, STR("routing-keys")))
         put_routing_keys(w, field->bytes);
     else
         amqp10_put_field(w, field);
     return 2;
+}
+
+/* RabbitMQ 4 closes the connection of a consumer of AMQP 0-9-1 if a death has its fields in another order. */
+static const struct str death_fields[] = {STR("original-expiration"),
+                                          STR("queue"),
+                                          STR("reason"),
+                                          STR("count"),
+                                          STR("time"),
+                                          STR("exchange"),
+                                          STR("routing-keys")};
+
+static bool is_death_field(struct str name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(death_fields); i++)
+        if (str_equals(name, death_fields[i]))
+            return true;
+    return false;
 }
 
 static void put_death(struct writer *w, struct str death, struct death_time time)
@@ -100,9 +117,13 @@ static void put_death(struct writer *w, struct str death, struct death_time time
     struct str name;
     uint32_t count = 0;
 
+    for (size_t i = 0; i < ARRAY_LEN(death_fields); i++)
+        if (table_find(death, death_fields[i], &field))
+            count += put_death_field(w, death_fields[i], &field, time);
     table_iter_init(&iter, death);
     while (table_next(&iter, &name, &field))
-        count += put_death_field(w, name, &field, time);
+        if (!is_death_field(name))
+            count += put_death_field(w, name, &field, time);
     amqp10_end_item(w, mark, count);
 }
 

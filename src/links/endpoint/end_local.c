@@ -94,6 +94,15 @@ static struct str whole_body(const struct message *message, struct message_copy 
     return (*copy)->body;
 }
 
+/* A message of any protocol may have hidden headers, which content_origin_len counts too. */
+static bool has_origin(struct str properties)
+{
+    struct content_props props;
+
+    return content_origin_len(properties) > 0 && content_props_parse(properties, &props) == 0 &&
+           props.origin.len > 0;
+}
+
 static void hand_over(struct local_end *self, const struct message *message, uint64_t tag)
 {
     struct message_copy *copy;
@@ -103,7 +112,7 @@ static void hand_over(struct local_end *self, const struct message *message, uin
         .message.properties = message_properties(message),
         .message.body = whole_body(message, &copy),
         .is_redelivered = message->flags & MESSAGE_REDELIVERED,
-        .needs_amqp10 = content_origin_len(message_properties(message)) > 0,
+        .needs_amqp10 = has_origin(message_properties(message)),
     };
 
     self->end.owner.events->delivered(self->end.owner.context, &parcel, tag);
