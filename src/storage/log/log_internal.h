@@ -91,7 +91,8 @@ struct segment_reader {
     uint64_t checked; /* part whose checksum was looked at last */
     bool is_checked_damaged;
     uint64_t capacity;
-    uint8_t *data;
+    struct disk_buffer buffer;
+    uint8_t *data; /* of `buffer` */
 };
 
 /* Where the cleaner writes (cold_segment.c). */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reading a segment as far as needed: a new node does not read 64 MiB of zeros. */
 #include "base/err.h"
-#include "base/mem.h"
 #include "storage/log/log_internal.h"
 
 #include <errno.h>
@@ -60,8 +59,9 @@ int segment_reader_open(struct segment_reader *reader, struct log *log, uint64_t
         return rc;
     capacity = (reader->size / READ_BYTES + 1) * READ_BYTES;
     if (capacity > reader->capacity) {
-        mem_free(reader->data);
-        reader->data = mem_alloc_aligned(DISK_ALIGN, capacity);
+        disk_buffer_fini(&reader->buffer);
+        disk_buffer_init(&reader->buffer, capacity, READ_BYTES);
+        reader->data = reader->buffer.data;
         reader->capacity = capacity;
     }
     reader->number = number;
@@ -141,6 +141,6 @@ int segment_reader_write_back(struct segment_reader *reader, uint64_t offset)
 void segment_reader_close(struct segment_reader *reader)
 {
     disk_close(reader->file);
-    mem_free(reader->data);
+    disk_buffer_fini(&reader->buffer);
     *reader = (struct segment_reader){0};
 }
