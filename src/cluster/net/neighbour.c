@@ -32,7 +32,8 @@
 
 struct neighbours {
     const struct cookie *cookie;
-    struct http_client *http;
+    pthread_mutex_t mutex;
+    struct http_client *http; /* under the mutex; NULL until the first request */
 };
 
 enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_AT_DOOR };
@@ -89,21 +90,31 @@ static bool equip(void *context, struct ssl_ctx_st *ssl)
     return authority_equip(neighbours->cookie, ssl) && tls_ask_for(ssl, DOOR_TOOLS);
 }
 
-struct neighbours *neighbours_new(const struct cookie *cookie, char error[NEIGHBOUR_ERROR_MAX])
+/* Loading libcurl takes a quarter of a start, and a single node never needs it for this. Returns NULL if it is missing. */
+static struct http_client *client_of(struct neighbours *neighbours, char error[NEIGHBOUR_ERROR_MAX])
 {
-    struct neighbours *neighbours = mem_alloc_zero(sizeof *neighbours);
     const struct http_client_settings settings = {
         .connect_ms = CONNECT_MS,
         .total_ms = CONNECT_MS,
         .equip = equip,
         .equip_context = neighbours,
     };
+    struct http_client *client = NULL;
+
+    pthread_mutex_lock(&neighbours->mutex);
+    if (neighbours->http || http_client_new(&settings, &neighbours->http, error) == 0)
+        client = neighbours->http;
+    pthread_mutex_unlock(&neighbours->mutex);
+    return client;
+}
+
+struct neighbours *neighbours_new(const struct cookie *cookie)
+{
+    struct neighbours *neighbours = mem_alloc_zero(sizeof *neighbours);
 
     neighbours->cookie = cookie;
-    if (http_client_new(&settings, &neighbours->http, error) == 0)
-        return neighbours;
-    mem_free(neighbours);
-    return NULL;
+    pthread_mutex_init(&neighbours->mutex, NULL);
+    return neighbours;
 }
 
 void neighbours_free(struct neighbours *neighbours)
@@ -111,6 +122,7 @@ void neighbours_free(struct neighbours *neighbours)
     if (!neighbours)
         return;
     http_client_free(neighbours->http);
+    pthread_mutex_destroy(&neighbours->mutex);
     mem_free(neighbours);
 }
 
@@ -160,10 +172,13 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
     struct http_reply got = {.most = ANSWER_MAX};
     char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
     struct liveness liveness = {neighbours, neighbour, clock_mono_ms(), false};
-    struct place place;
+    struct place place = {.directory = -1};
+    struct http_client *client;
 
     *reply = (struct neighbour_reply){0};
-    if (find_place(neighbour, request->path, manner != ASK_AT_DOOR, &place, reply->error) == 0) {
+    client = client_of(neighbours, reply->error);
+    if (client &&
+        find_place(neighbour, request->path, manner != ASK_AT_DOOR, &place, reply->error) == 0) {
         const struct http_request http = {
             .url = place.url,
             .socket = place.socket[0] ? place.socket : NULL,
@@ -173,7 +188,7 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
             .goes_on = manner == ASK_UNLESS_HUNG ? is_alive : NULL,
             .context = &liveness,
         };
-        if (http_client_send(neighbours->http, &http, &got) == 0)
+        if (http_client_send(client, &http, &got) == 0)
             read_reply(&got, reply);
         else
             snprintf(reply->error, sizeof reply->error, "%s",

@@ -18,8 +18,8 @@
 /* Keeps connections for the next request. Owner: the program. Thread: any. Freed by: neighbours_free. */
 struct neighbours;
 
-/* `cookie` stays as long. NULL: libcurl is missing; `error` says so. */
-struct neighbours *neighbours_new(const struct cookie *cookie, char error[NEIGHBOUR_ERROR_MAX]);
+/* `cookie` stays as long. If libcurl is missing, each reply says so. */
+struct neighbours *neighbours_new(const struct cookie *cookie);
 void neighbours_free(struct neighbours *neighbours);
 
 /* A node of this machine leaves a note of its name, and is asked by its own socket. */

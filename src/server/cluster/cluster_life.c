@@ -48,13 +48,8 @@ int cluster_life_init(struct cluster_life *life, struct lines *errors)
 
 void cluster_life_set_door(struct cluster_life *life, struct door *door)
 {
-    char error[NEIGHBOUR_ERROR_MAX] = "";
-
-    life->neighbours = door ? neighbours_new(life->cookie, error) : NULL;
-    if (door && !life->neighbours)
-        log_warn("clustering is unavailable on this node; remove the cause and restart the node",
-                 "error='%s'", error);
-    life->door = life->neighbours ? door : NULL;
+    life->neighbours = door ? neighbours_new(life->cookie) : NULL;
+    life->door = door;
 }
 
 void cluster_life_fini(struct cluster_life *life)
