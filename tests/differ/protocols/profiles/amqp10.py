@@ -61,6 +61,7 @@ KNOWN = [
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
     Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
+    Known(r"/dead quorum/\d+/application/n: 'uint.*'uint", "RabbitMQ reverses what a limit drops", "3.13", ends=True),
     Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
     Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
     Known(r"resource-limit-exceeded' \| 'refused with amqp:precondition-failed", "both refuse beyond max-queues"),
