@@ -211,8 +211,8 @@ def both_readmes_repeat_the_measured_rates():
         cells = re.search(rf"^\| `{name}` \|.*", measured, re.M)[0].split("|")
         wanted += [round(float(re.search(r"([\d.]+) k/s", cells[column])[1]) * 1000) for column in (3, 5)]
     for readme in READMES:
-        rates = re.findall(r"([\d,]+)(?:/s|건) \|", readme.read_text())
-        eq([int(rate.replace(",", "")) for rate in rates if "," in rate], wanted, readme.name)
+        rates = re.findall(r"\| (?:초당 )?([\d,]+)(?:/s|건)(?= \|)", readme.read_text())
+        eq([int(rate.replace(",", "")) for rate in rates], wanted, readme.name)
 
 
 @check
