@@ -21,6 +21,45 @@ def set_bound(size):
     broker.ctl("set_vm_memory_high_watermark", "absolute", str(16 * size))
 
 
+# The checks of undo come first, because the low watermark of the others ends undo for a while.
+@check
+def declarations_of_deleted_queues():
+    def delete_one():
+        channel.rpc("queue.delete", queue=tenant.queue(A_TENTH))
+        return tenant.api.get(f"/deleted-queues/{tenant.name}")
+
+    if SANITIZED:
+        skip("a sanitizer's memory may raise the alarm, which ends undo")
+    set_bound(4 * MIB)
+    tenant = Tenant(broker)
+    channel = tenant.channel(None)
+    for _ in range(42):
+        channel.rpc("queue.delete", queue=tenant.queue(A_TENTH))
+    kept = delete_one()
+    eq(len(kept), 41)
+    tenant.api.delete(f"/deleted-queues/{tenant.name}/{kept[0]['name']}")
+    until(lambda: len(delete_one()) == 41, "room for another deleted queue")
+
+
+@check
+def the_churn_of_one_vhost_leaves_undo_to_the_others():
+    set_bound(256 * MIB)
+    busy, quiet = Tenant(broker, None), Tenant(broker, None)
+    first = busy.channel(None)
+    channels = [first, *(first.c.channel(number) for number in range(2, 101))]
+    for _ in range(21):
+        for channel in channels:
+            channel.send("queue.declare", queue=f"q{channel.number}", durable=True, nowait=True)
+            channel.publish("", f"q{channel.number}", b"")
+            channel.send("queue.delete", queue=f"q{channel.number}")
+        for channel in channels:
+            channel.wait("queue.delete-ok")
+    channel, queue = quiet.channel(), quiet.queue()
+    eq(offer(channel, "", queue, b"precious"), "ack")
+    channel.rpc("queue.delete", queue=queue)
+    eq([row["messages"] for row in quiet.api.get(f"/deleted-queues/{quiet.name}")], [1])
+
+
 @check
 def consumers():
     set_bound(MIB)
@@ -78,43 +117,6 @@ def offline_mqtt_sessions():
     visit(tenant, "device-0").disconnect()
     for number in range(11):
         visit(unlimited, f"device-{number}").disconnect(4)
-
-
-@check
-def declarations_of_deleted_queues():
-    def delete_one():
-        channel.rpc("queue.delete", queue=tenant.queue(A_TENTH))
-        return tenant.api.get(f"/deleted-queues/{tenant.name}")
-
-    if SANITIZED:
-        skip("a sanitizer's memory may raise the alarm, which ends undo")
-    set_bound(4 * MIB)
-    tenant = Tenant(broker)
-    channel = tenant.channel(None)
-    for _ in range(43):
-        kept = delete_one()
-    eq(len(kept), 41)
-    tenant.api.delete(f"/deleted-queues/{tenant.name}/{kept[0]['name']}")
-    until(lambda: len(delete_one()) == 41, "room for another deleted queue")
-
-
-@check
-def the_churn_of_one_vhost_leaves_undo_to_the_others():
-    set_bound(256 * MIB)
-    busy, quiet = Tenant(broker, None), Tenant(broker, None)
-    first = busy.channel(None)
-    channels = [first, *(first.c.channel(number) for number in range(2, 101))]
-    for _ in range(21):
-        for channel in channels:
-            channel.send("queue.declare", queue=f"q{channel.number}", durable=True, nowait=True)
-            channel.publish("", f"q{channel.number}", b"")
-            channel.send("queue.delete", queue=f"q{channel.number}")
-        for channel in channels:
-            channel.wait("queue.delete-ok")
-    channel, queue = quiet.channel(), quiet.queue()
-    eq(offer(channel, "", queue, b"precious"), "ack")
-    channel.rpc("queue.delete", queue=queue)
-    eq([row["messages"] for row in quiet.api.get(f"/deleted-queues/{quiet.name}")], [1])
 
 
 @check
