@@ -100,12 +100,12 @@ static const struct peer_client *informed_link(const struct machine *machine,
     return client && client->ephemeral.has_applied_any ? client : NULL;
 }
 
-/* The home may still take a node for stopped that has never reached it. */
+/* The home may still take a node for stopped that has never reached it. Nobody tells a forgotten node anything. */
 static bool must_know(const struct machine *machine, const struct machine *home)
 {
     const struct peer_client *client = informed_link(machine, home);
 
-    return client && client->version != 0;
+    return client && client->version != 0 && !machine_is_forgotten(machine);
 }
 
 void subscribers_check_starts(const struct machine *machine)
