@@ -10,9 +10,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* By default, the counts in a listing are at most this old. */
-#define RABBITMQ_STATISTICS_MS 6000U
-#define TOKKIMQ_STATISTICS_MS 1000U
 #define POLL_US 500000U
 
 static json_t *index_of(const struct account *account)

@@ -8,6 +8,10 @@
 /* The consumer tags and client ids of a move begin with this. */
 #define MOVE_MARK "tokkimq.migration"
 
+/* By default, the counts in a listing are at most this old. */
+#define RABBITMQ_STATISTICS_MS 6000U
+#define TOKKIMQ_STATISTICS_MS 1000U
+
 /* Fills move->survey, or renews it, and reports what could not be read. Returns the exit code; errors are printed. */
 MUST_CHECK int survey_take(struct move *move);
 void survey_fini(struct survey *survey);

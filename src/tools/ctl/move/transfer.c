@@ -3,6 +3,7 @@
 #include "tools/ctl/move/transfer.h"
 
 #include "base/clock.h"
+#include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/shovels.h"
 
 #include <stdlib.h>
@@ -284,9 +285,30 @@ static void poll_shovels(struct transfer *transfer)
     }
 }
 
+/* A queue confirms a message that its limit drops, so a shovel would not notice the loss. */
+static int keep_endangered_backlogs(struct move *move, struct account *account)
+{
+    json_t *found = json_object();
+    int code = move_find_endangered_backlogs(move, found);
+
+    for (size_t i = 0; i < account->count && code == EXIT_SUCCESS; i++) {
+        struct queue_account *each = &account->queues[i];
+        const json_t *row = objects_find(found, each->queue, "name");
+        if (!row || each->outcome != OUTCOME_OPEN)
+            continue;
+        each->outcome = OUTCOME_FAILED;
+        each->left = object_number(row, "messages");
+        each->why = arena_copy(&move->source.arena, json_text(json_object_get(row, "why"))).data;
+        code = shovels_delete(move, each->queue);
+    }
+    json_decref(found);
+    return code;
+}
+
 int transfer_run(struct move *move, struct account *account)
 {
-    struct transfer transfer = {.move = move, .account = account};
+    struct transfer transfer = {
+        .move = move, .account = account, .code = keep_endangered_backlogs(move, account)};
     uint64_t told_ms = clock_mono_ms();
 
     for (;;) {

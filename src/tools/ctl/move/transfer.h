@@ -6,7 +6,7 @@
 #include "tools/ctl/move/account.h"
 
 /* Works on the open queues of the account until each has an outcome. It always ends, whatever clients do. The exit code is an
- * error only if our node could not be asked. */
+ * error only if a broker could not be asked. */
 MUST_CHECK int transfer_run(struct move *move, struct account *account);
 
 #endif
