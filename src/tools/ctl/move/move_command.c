@@ -124,6 +124,7 @@ static struct move_totals check(struct move *move)
     struct move_totals totals;
 
     topology_prepare(move);
+    topology_report_left_out(move);
     totals = move_check_messages(move);
     move_check_clients(move);
     move_check_limits(move, &totals);
