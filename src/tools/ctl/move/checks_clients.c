@@ -140,6 +140,29 @@ static void check_forwarded_exchanges(struct move *move, const json_t *exchanges
     json_decref(seen);
 }
 
+#define FRESH_BINDINGS                                                                             \
+    "A new binding takes a second or more to reach the other broker. So a caller that binds a "    \
+    "new "                                                                                         \
+    "reply queue to an exchange loses replies, unless it moves together with its server"
+
+/* An exchange for replies has temporary queues, or no bindings between two calls. */
+static void check_reply_exchanges(struct move *move, const json_t *subscribed)
+{
+    json_t *bound = json_object();
+
+    FOR_EACH_OBJECT (binding, move->survey.bindings) {
+        const json_t *exchange = objects_find(subscribed, binding, "source");
+        if (exchange && !objects_find(bound, binding, "source"))
+            report_warn(&move->report, PART_CLIENTS, exchange, FRESH_BINDINGS);
+        note_source(bound, binding);
+    }
+    FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
+        if (json_string_in(exchange, "name")[0] && !objects_find(bound, exchange, "name"))
+            MOVE_ANNOUNCE(move, PART_CLIENTS, exchange, FRESH_BINDINGS);
+    MOVE_ANNOUNCE(move, PART_CLIENTS, NULL, FRESH_BINDINGS);
+    json_decref(bound);
+}
+
 static void check_subscribers(struct move *move, const json_t *queues)
 {
     json_t *exchanges = objects_index(move_defined(move, "exchanges"));
@@ -170,6 +193,10 @@ static void check_subscribers(struct move *move, const json_t *queues)
     if (move->options.follows || move->options.is_dry_run) {
         check_forwarded_exchanges(move, exchanges);
         check_queues_beside_subscribers(move, queues, subscribed);
+        check_reply_exchanges(move, subscribed);
+        MOVE_ANNOUNCE(move, PART_CLIENTS, NULL,
+                      "A message with a BCC header may miss the subscribers of the other broker. "
+                      "Move them together with its publishers");
     }
     json_decref(subscribed);
     json_decref(exchanges);

@@ -248,6 +248,10 @@ static void check_retained(struct move *move)
 {
     if (!side_speaks(&move->source, "mqtt"))
         return;
+    if (move->options.follows || move->options.is_dry_run)
+        MOVE_ANNOUNCE(move, PART_STAYS, NULL,
+                      "--retained copies once. If a retained message is changed or cleared at the "
+                      "old broker afterwards, the new broker keeps the earlier one");
     if (move->options.retained_file || !move->options.with_definitions)
         report_note(
             &move->report, PART_STAYS, NULL,
@@ -263,14 +267,17 @@ static void check_publishing_there(struct move *move)
 {
     enum report_part part = move->options.is_export ? PART_STAYS : PART_CHANGES;
 
-    report_note(&move->report, part, NULL,
-                "A queued message that goes to RabbitMQ keeps its routing key, but not the name of "
-                "its exchange");
+    if (!move->options.is_export && !move->options.follows && !move->options.is_dry_run)
+        return;
+    MOVE_ANNOUNCE(
+        move, part, NULL,
+        "A queued message that goes to RabbitMQ keeps its routing key, but not the name of "
+        "its exchange");
     if (!shovels_keep_user_id(move))
-        report_note(&move->report, part, NULL,
-                    "A message that goes to RabbitMQ loses the user_id of another user, unless "
-                    "'%s' has the tag impersonator there",
-                    move->address.uri.user);
+        MOVE_ANNOUNCE(move, part, NULL,
+                      "A message that goes to RabbitMQ loses the user_id of another user, unless "
+                      "'%s' has the tag impersonator there",
+                      move->address.uri.user);
 }
 
 struct move_totals move_check_messages(struct move *move)
