@@ -6,6 +6,7 @@
 #include "broker/session/outbox.h"
 #include "links/run/bridge.h"
 #include "links/run/component.h"
+#include "links/run/forwarding_names.h"
 #include "links/run/topology.h"
 #include "links/run/topology_route.h"
 
@@ -21,12 +22,6 @@ extern const struct bridge_kind outbound_kind;
 #define MIGRATION_KIND                                                                             \
     .title = "Shovel", .log = LOG_DEFAULT, .source_key = "src-uri", .destination_key = "dest-uri", \
     .shared_title = "TokkiMQ migration", .drains_patiently = true, .check = shovel_check
-
-/* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
-#define FORWARDING_TAP MIGRATION_NAME ".tap"
-#define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
-/* This exchange is on this broker (forwarding_history.c). */
-#define FORWARDING_HISTORY MIGRATION_NAME ".history"
 
 #define FORWARDING_RECENT_CALLERS 4096U
 /* An answer is judged by the snapshots from before and after it (forwarding_retries.c). */

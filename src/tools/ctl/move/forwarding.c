@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "broker/session/outbox.h"
+#include "links/run/forwarding_names.h"
 #include "tools/ctl/client/client.h"
 
 #include <stdio.h>
@@ -26,6 +27,7 @@ struct watch {
     long status;               /* of the last answer */
     char reason[1000];
     char obstacle[400]; /* the queue for which forwarded messages wait, as a sentence */
+    unsigned listed;
     unsigned running;
     bool is_ready;
     uint64_t requests;
@@ -48,13 +50,14 @@ static void watch_init(struct watch *watch, const struct invocation *invocation,
 }
 
 /* The caller owns the answer. */
-static json_t *ask(struct watch *watch, const char *kind, const char *name, const json_t *body)
+static json_t *ask(struct watch *watch, const char *method, const char *kind, const char *name,
+                   const json_t *body)
 {
     char path[SEGMENT_MAX + 100];
     struct answer answer = {0};
 
     snprintf(path, sizeof path, "/api/%s/%s%s", kind, watch->segment, name);
-    client_request(watch->invocation, body ? "PUT" : "GET", path, body, false, &answer);
+    client_request(watch->invocation, method, path, body, false, &answer);
     watch->status = answer.status;
     if (answer.status / 100 != 2)
         snprintf(watch->reason, sizeof watch->reason, "%.900s",
@@ -65,14 +68,14 @@ static json_t *ask(struct watch *watch, const char *kind, const char *name, cons
 
 static json_t *get_parameter(struct watch *watch)
 {
-    return ask(watch, "parameters/shovel", "/" MIGRATION_NAME, NULL);
+    return ask(watch, "GET", "parameters/shovel", "/" MIGRATION_NAME, NULL);
 }
 
 /* Takes `parameter`. */
 static bool put_parameter(struct watch *watch, json_t *parameter, const char *role)
 {
     json_object_set_new(json_object_get(parameter, "value"), "migration", json_string(role));
-    json_decref(ask(watch, "parameters/shovel", "/" MIGRATION_NAME, parameter));
+    json_decref(ask(watch, "PUT", "parameters/shovel", "/" MIGRATION_NAME, parameter));
     json_decref(parameter);
     return watch->status / 100 == 2;
 }
@@ -83,14 +86,15 @@ static void read_status(struct watch *watch)
 
     watch->reason[0] = '\0';
     snprintf(watch->obstacle, sizeof watch->obstacle, "it makes no progress");
-    watch->running = 0;
+    watch->listed = watch->running = 0;
     watch->is_ready = false;
     watch->requests = watch->forwarded = 0;
-    rows = ask(watch, "shovels", "", NULL);
+    rows = ask(watch, "GET", "shovels", "", NULL);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
         if (!forwarding_owns(json_string_in(row, "name")))
             continue;
+        watch->listed++;
         watch->running += strcmp(json_string_in(row, "state"), "running") == 0;
         watch->is_ready |= json_is_true(json_object_get(row, "ready"));
         watch->requests += json_count(row, "bindings_changed");
@@ -156,6 +160,64 @@ bool forwarding_start(struct invocation *invocation, const char *vhost,
            complain(&watch, "start", "Do not move applications yet");
 }
 
+/* The first round of a forwarding binds its outbox. Before that, the outbox has only the default binding. */
+static bool is_outbox_unused(const struct watch *watch)
+{
+    struct watch probe = *watch;
+    json_t *outbox = ask(&probe, "GET", "queues", "/" OUTBOX_QUEUE, NULL);
+    bool is_unused = probe.status == 404;
+
+    if (probe.status == 200 && json_is_integer(json_object_get(outbox, "messages")) &&
+        json_count(outbox, "messages") == 0) {
+        json_t *bindings = ask(&probe, "GET", "queues", "/" OUTBOX_QUEUE "/bindings", NULL);
+        is_unused = probe.status == 200 && json_array_size(bindings) <= 1;
+        json_decref(bindings);
+    }
+    json_decref(outbox);
+    return is_unused;
+}
+
+static bool has_tried_to_start(struct watch *watch)
+{
+    return watch->reason[0] || watch->is_ready;
+}
+
+static bool has_never_started(struct watch *watch, const json_t *parameter)
+{
+    const char *role = json_string_in(json_object_get(parameter, "value"), "migration");
+
+    return strcmp(role, "forwarding") == 0 && is_outbox_unused(watch) &&
+           await(watch, has_tried_to_start) && is_outbox_unused(watch);
+}
+
+static bool has_no_shovels(struct watch *watch)
+{
+    return watch->status == 200 && watch->listed == 0;
+}
+
+static bool delete_object(struct watch *watch, const char *kind, const char *name)
+{
+    json_decref(ask(watch, "DELETE", kind, name, NULL));
+    return watch->status / 100 == 2 || watch->status == 404;
+}
+
+/* The orderly end would fail for the same reason as the start, and there is nothing to drain. */
+static bool discard(struct watch *watch)
+{
+    if (!delete_object(watch, "parameters/shovel", "/" MIGRATION_NAME) ||
+        !await(watch, has_no_shovels) || !is_outbox_unused(watch) ||
+        !delete_object(watch, "queues", "/" OUTBOX_QUEUE) ||
+        !delete_object(watch, "exchanges", "/" OUTBOX_REMOTE_QUEUES) ||
+        !delete_object(watch, "exchanges", "/" OUTBOX_COMMON_EXCHANGES) ||
+        !delete_object(watch, "exchanges", "/" FORWARDING_HISTORY))
+        return complain(watch, "remove", "Run the command with --follow, and then with --stop");
+    escape_print_line(stdout,
+                      "The forwarding of vhost '%s' had not started, and is removed. The other "
+                      "broker may still have its queue '" FORWARDING_TAP "'",
+                      watch->vhost);
+    return true;
+}
+
 bool forwarding_end(struct invocation *invocation, const char *vhost)
 {
     struct watch watch;
@@ -166,6 +228,10 @@ bool forwarding_end(struct invocation *invocation, const char *vhost)
     if (watch.status != 200) {
         json_decref(parameter);
         return watch.status == 404 || complain(&watch, "find", "Run the command again");
+    }
+    if (has_never_started(&watch, parameter)) {
+        json_decref(parameter);
+        return discard(&watch);
     }
     return (put_parameter(&watch, parameter, "forwarding-end") && await(&watch, has_ended)) ||
            complain(&watch, "end",

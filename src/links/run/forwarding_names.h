@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The names of what a forwarding declares, beside its outbox. The tools need them too. */
+#ifndef TOKKI_LINKS_RUN_FORWARDING_NAMES_H
+#define TOKKI_LINKS_RUN_FORWARDING_NAMES_H
+
+#include "broker/session/outbox.h"
+
+/* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
+#define FORWARDING_TAP MIGRATION_NAME ".tap"
+#define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
+/* This exchange is on this broker (forwarding_history.c). */
+#define FORWARDING_HISTORY MIGRATION_NAME ".history"
+
+#endif
