@@ -192,14 +192,32 @@ static void bind_at(struct forwarding *self, struct end *end,
         end_try(end, AMQP_QUEUE_BIND, &to_queue, then);
 }
 
-static void unbind_at(struct end *end, const struct topology_binding *binding)
+static void declare_again(struct end *end, const struct exchange *exchange)
 {
+    const struct amqp_exchange_declare request = {
+        .exchange = exchange->name,
+        .type = str_from_c(exchange_type_name(exchange->type)),
+        .durable = exchange->durable,
+        .auto_delete = true,
+        .internal = exchange->internal,
+        .arguments = exchange->arguments};
+
+    end_try(end, AMQP_EXCHANGE_DECLARE, &request, NULL);
+}
+
+/* An auto-delete exchange goes with its last subscriber, but must outlive the end of the forwarding. */
+static void unbind_at(struct forwarding *self, struct end *end,
+                      const struct topology_binding *binding)
+{
+    const struct exchange *exchange = view_find_exchange(view_of(self), binding->source);
     const struct amqp_queue_unbind request = {.queue = binding->destination,
                                               .exchange = binding->source,
                                               .routing_key = binding->key,
                                               .arguments = binding->arguments};
 
     end_try(end, AMQP_QUEUE_UNBIND, &request, forwarding_note_reply);
+    if (self->stage != FORWARDING_RUNS && exchange && exchange->auto_delete)
+        declare_again(end, exchange);
 }
 
 /* ---- the other broker ---- */
@@ -214,7 +232,7 @@ static void unbind_tap(struct forwarding *self, const struct binding_set *bound,
 {
     for (uint32_t i = 0; i < bound->count; i++)
         if (is_of_tap(&bound->all[i]) && !binding_set_has(wanted, &bound->all[i]))
-            unbind_at(self->bridge.mover.source, &bound->all[i]);
+            unbind_at(self, self->bridge.mover.source, &bound->all[i]);
 }
 
 /* If the last step restored a deleted binding, the messages that have missed its queue would seem to have arrived. */
@@ -338,7 +356,7 @@ void forwarding_reconcile(struct forwarding *self)
             bind_at(self, here, &wanted.all[i]);
     for (uint32_t i = 0; i < bound.count; i++)
         if (!binding_set_has(&wanted, &bound.all[i]) && !is_of_recent_caller(self, &bound.all[i]))
-            unbind_at(here, &bound.all[i]);
+            unbind_at(self, here, &bound.all[i]);
     binding_set_clear(&listed);
     binding_set_clear(&bound);
     binding_set_clear(&wanted);
