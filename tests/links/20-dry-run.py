@@ -117,6 +117,29 @@ def clients_that_will_notice_the_move_are_named():
 
 
 @check
+def what_forwarding_loses_is_named_before_anything_moves():
+    move = Move("import-from", ours, remote)
+    move.old.ch.bind(move.old.ch.queue("caller", exclusive=True), "amq.direct", "reply")
+    move.old.ch.exchange("replies", "direct", durable=True)
+    until(lambda: named(move.report(), "clients", "loses replies") == ["amq.direct", "replies"])
+    for said in move.run("--dry-run", code=1), move.run("--follow"):
+        eq([words for words in ("'replies'", "BCC header", "user_id", "or cleared") if words not in said], [], said)
+    move.run("--stop")
+
+
+@check
+def late_users_and_permissions_are_named():
+    rights = {"vhost": "/", "configure": "", "write": "", "read": ""}
+    definitions = Site(ours).api.get("/definitions")
+    definitions["users"].append({**definitions["users"][0], "name": "late"})
+    definitions["permissions"].append({"user": "late", **rights})
+    words = *import_from_mock({"definitions": definitions}), "--no-definitions"
+    report = json.loads(ctl(ours, *words, "--dry-run", "--formatter", "json", code=1))
+    eq([named(report, "stays", f"These {kind} are missing") for kind in ("users", "permissions")], [["late"]] * 2)
+    assert "'late' in vhost '/'" in ctl(ours, *words, "--no-messages")
+
+
+@check
 def extensions_are_named_and_left_out_on_the_way_back():
     move = Move("export-to", ours, remote)
     old, vhost = move.old, move.old.vhost

@@ -276,6 +276,76 @@ def queues_come_and_go_between_the_steps():
 
 
 @check
+def a_backlog_that_the_new_broker_would_drop_stays():
+    for command, options in ("import-from", []), ("export-to", ["--follow"]):
+        move, kept = Move(command, ours, remote), ["brief", "capped", "heavy", "short"]
+        old, new = move.old, move.new
+        for name in *kept, "roomy":
+            old.fill(old.queue(name), numbers(20))
+        old.fill(old.queue("same", x_max_length=20, x_message_ttl=10**8), numbers(20))
+        new.queue("short", x_max_length=3)
+        new.queue("heavy", x_max_length_bytes=3)
+        new.queue("roomy", x_max_length=20)
+        new.api.put(f"/policies/{new.vhost}/ttl", {"pattern": "ief$", "definition": {"message-ttl": 1}})
+        cap = {"pattern": "^cap", "apply-to": "queues", "definition": {"max-length": 3}}
+        new.api.put(f"/operator-policies/{new.vhost}/cap", cap)
+        until(lambda: {row.get("messages") for row in old.api.get(f"/queues/{old.vhost}")} == {20})
+        eq(named(move.report(), "limits", "drop the backlog"), kept)
+        said = move.run(*options, code=69)
+        for name in kept:
+            assert f"'{name}' in vhost '{old.vhost}' has failed: 0 messages moved, 20 left" in said, said
+        eq([new.bodies(name, 20) for name in ("roomy", "same")], [numbers(20)] * 2)
+        eq([old.ch.count(name) for name in kept], [20] * 4)
+        move.run("--stop")
+
+
+@check
+def late_routes_move_and_late_policies_are_named():
+    for command in "import-from", "export-to":
+        move, session = Move(command, ours, remote), {"clean": False, "session_expiry": 600}
+        old, new = move.old, move.new
+        old.ch.bind(old.queue("work"), "amq.topic", "early")
+        old.api.put(f"/policies/{old.vhost}/early", {"pattern": "^none", "definition": {"max-length": 9}})
+        device = mqtt(old, "device", **session).subscribe("early", 1)
+        move.run("--follow")
+        old.ch.bind("work", "amq.topic", "late")
+        device.subscribe("late", 1).disconnect()
+        old.ch.exchange("unbound", "fanout", durable=True)
+        old.api.put(f"/policies/{old.vhost}/later", {"pattern": "^none", "definition": {"max-length": 9}})
+        said = move.run("--no-definitions")
+        assert "'later'" in said and "'unbound'" in said and "'early'" not in said, said
+        new.fill("late", ["arrives"], "amq.topic")
+        eq((new.bodies("work", 1), "unbound" in new.names("exchanges")), (["arrives"], True))
+        mqtt(new, "device", **session).gets("arrives")
+
+
+@check
+def a_forwarding_that_never_started_is_stopped():
+    for full in "new", "old":
+        move = Move("import-from", ours, remote)
+        new, management = move.new, {"uri": f"http://guest:guest@127.0.0.1:{remote.http_port()}"}
+        getattr(move, full).api.put(f"/vhost-limits/{new.vhost}/max-queues", {"value": 0})
+        ends = {"src_uri": move.old.uri, "dest_uri": new.local, "dest_protocol": "local"}
+        new.set("shovel", "tokkimq.migration", migration="forwarding", management=management, **ends)
+        assert "had not started" in move.run("--stop")
+        left = new.names("parameters/shovel") + new.names("queues") + new.names("exchanges")
+        eq([name for name in left if "migration" in name], [])
+
+
+@check
+def an_auto_delete_exchange_outlives_the_forwarding():
+    for command in "import-from", "export-to":
+        move = Move(command, ours, remote)
+        old, new = move.old, move.new
+        old.ch.exchange("news", "fanout", durable=True, auto_delete=True)
+        move.run("--follow")
+        new.ch.bind(new.ch.queue("own", exclusive=True), "news")
+        until(lambda: old.api.get(f"/exchanges/{old.vhost}/news/bindings/source"))
+        move.run("--stop")
+        eq(old.api.get(f"/exchanges/{old.vhost}/news")["auto_delete"], True)
+
+
+@check
 def links_move_in_a_step_of_their_own():
     move = Move("import-from", ours, remote)
     move.old.set("shovel", "theirs", src_uri=move.old.local, src_queue="a", dest_uri=move.old.local, dest_queue="b")
