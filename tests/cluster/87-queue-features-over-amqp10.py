@@ -91,7 +91,7 @@ def a_running_consumer_gets_the_timeout_of_a_quorum_queue():
 @check
 def times_within_one_second_are_different_keys():
     name = "x-deduplication-header"
-    for rule in {"last_value_key": name}, {"deduplication_window": HOUR_MS}:
+    for rule in {"last_value_key": name}, {"deduplication_window": HOUR_MS}, {"message_deduplication": True}:
         for session, queue in crossings("classic", **rule):
             for section, ms in itertools.product(("application", "annotations"), (1, 2)):
                 key = {name: Typed("timestamp", HOUR_MS + ms)}
