@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Dead letters and due messages pass a disk alarm, but go no faster than the disk has room for them. */
+/* A disk alarm does not block dead letters and delayed messages, so the free disk space limits their rate. */
 #ifndef TOKKI_BROKER_LETTER_PACE_H
 #define TOKKI_BROKER_LETTER_PACE_H
 

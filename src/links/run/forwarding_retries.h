@@ -48,7 +48,7 @@ MUST_CHECK bool retries_note_message(struct retries *self, const struct forwardi
 /* mover.take_answer */
 bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
                          enum mover_answer answer);
-/* Returns true until a whole round of the forwarding has passed in which no message had to wait. */
+/* Returns true if a message has had to wait since the previous listing of the other broker's bindings began. */
 bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding);
 /* Adds the queue for which the oldest message waits to a row of the status. */
 void retries_describe(const struct retries *self, struct writer *row);

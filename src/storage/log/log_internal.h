@@ -114,7 +114,7 @@ struct log_room {
     bool wants_fill;   /* the reserve may lack something */
     int write_error;   /* the writer waits for room, after this error; or 0 */
     uint64_t retry_ns; /* no file is prepared before this time */
-    /* The writer waits for a file on a full disk. Meanwhile it touches no unwritten part, so the reader may. */
+    /* The writer thread is blocked by a full disk, so the reader thread may copy unwritten records from memory. */
     bool lacks_file;
 };
 

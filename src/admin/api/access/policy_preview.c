@@ -90,7 +90,7 @@ static bool may_stream_drop(struct preview *preview, const struct queue_record *
             (!row || row->counts.ready_bytes > after->max_bytes));
 }
 
-/* As core/queue/classic/classic_length.c does it. A time to live counts for new messages only. */
+/* Counts what the new limits would drop, as classic_length.c does. A TTL applies only to new messages. */
 static void count_loss(struct preview *preview, const struct queue_record *record,
                        const struct queue_length *row, struct match *match)
 {

@@ -27,7 +27,7 @@ void move_check_differences(struct move *move);
 /* checks_steps.c: the steps of docs/move-in.md that this system needs */
 void move_list_steps(struct move *move);
 
-/* Reports a risk of which the survey shows no sign. It leaves a dry run's verdict alone, but a real run prints it. */
+/* Reports a risk that the API can neither show nor rule out. A dry run stays "ready", and a real run warns. */
 #define MOVE_ANNOUNCE(move, ...)                                                                   \
     ((move)->options.is_dry_run ? report_note : report_warn)(&(move)->report, __VA_ARGS__)
 

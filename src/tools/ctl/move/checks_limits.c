@@ -205,7 +205,7 @@ struct queue_limits {
     bool asks_to_drop;
 };
 
-/* These are indexes (objects.h). Freed by: policies_fini. */
+/* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
 struct policy_indexes {
     json_t *of_users;
     json_t *of_operators;

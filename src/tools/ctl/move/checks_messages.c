@@ -209,7 +209,7 @@ static void check_conversion(struct move *move, const json_t *queue)
     if (move->options.with_messages && object_says(queue, "type", "quorum") &&
         side_stores_amqp10(&move->source))
         MOVE_ANNOUNCE(move, PART_CHANGES, queue,
-                      "Redelivered messages of a quorum queue may change places with each other. "
+                      "Redelivered messages of a quorum queue may be reordered among themselves. "
                       "They may be converted between AMQP 1.0 and 0-9-1 if they are of both "
                       "protocols, or near their delivery limit");
 }

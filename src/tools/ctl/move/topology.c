@@ -46,7 +46,7 @@ static bool is_lasting_queue(void *context, json_t *queue)
            !(move->options.is_export && survey_mqtt_extension(queue));
 }
 
-/* These are indexes (objects.h). */
+/* The queues and exchanges are indexed by vhost and name (objects.h). */
 struct ends {
     json_t *queues;
     json_t *exchanges;
