@@ -2,8 +2,6 @@
 /* A key is a hash of the value of the header x-deduplication-header. */
 #include "core/message_key.h"
 
-#include "core/amqp10/exact_time.h"
-#include "core/content.h"
 #include "core/message.h"
 #include "core/table.h"
 
@@ -41,19 +39,4 @@ struct message_key message_key_of(const struct table_value *value, struct str sc
     return (struct message_key){{str_hash(bytes, FIRST_SEED ^ (bytes.data == (char *)number)) | 1,
                                  str_hash(bytes, second_seed)},
                                 0};
-}
-
-bool message_key_read(const struct message *message, struct message_key *out)
-{
-    const struct str name = STR("x-deduplication-header");
-    struct content_props props;
-    struct table_value value;
-
-    *out = (struct message_key){{0, 0}, 0};
-    if (content_props_parse(message_properties(message), &props) != 0 ||
-        !table_find(props.headers, name, &value))
-        return false;
-    amqp10_restore_exact_time(props.origin, name, &value);
-    *out = message_key_of(&value, STR(""));
-    return true;
 }

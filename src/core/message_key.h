@@ -20,7 +20,5 @@ struct message_key {
 
 /* Returns the key of any value. Keys with different `scope` differ; deduplication uses the empty one. */
 struct message_key message_key_of(const struct table_value *value, struct str scope);
-/* Read the key of `message`, whose bytes are in memory. False: it has none. */
-bool message_key_read(const struct message *message, struct message_key *out);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/seq_ring.h"
+#include "core/queue/index/header_key.h"
 #include "core/recovery/recovery.h"
 #include "core/recovery/state.h"
 #include "core/table.h"

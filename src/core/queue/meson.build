@@ -36,6 +36,7 @@ sources += files(
   'index/entries.c',
   'index/entries_bytes.c',
   'index/expiry.c',
+  'index/header_key.c',
   'index/holds.c',
   'index/key_table.c',
   'index/message_keys.c',

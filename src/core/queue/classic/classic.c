@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/index/header_key.h"
 #include "core/queue/lane/arrivals.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/lane/dead.h"

@@ -5,6 +5,7 @@
 #include "core/memory_record.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/features/last_value.h"
+#include "core/queue/index/header_key.h"
 
 /* A lower limit takes effect in steps of so many records, so that no turn becomes long. */
 #define DROPPED_AT_ONCE 4096U
