@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 # What works on one node also works when a request, a queue or a subscriber is on another. timeout: 120
-import signal
-
 import amqp10_client
 import codec
 from cluster import await_cluster
@@ -62,14 +60,14 @@ def a_message_from_a_queue_of_another_node_has_its_expiry():
 def a_will_waits_for_the_links_of_a_node_that_starts():
     b.lasting("heir").subscribe("will").disconnect()
     lost = a.lasting("lost", will=("will", "gone", 1, False, {}))
-    a.kill()
+    a.power_off()
     lost.drop()
-    b.process.send_signal(signal.SIGSTOP)
+    b.freeze()
     try:
         a.start()
         resume(a, "latecomer").ping()
     finally:
-        b.process.send_signal(signal.SIGCONT)
+        b.thaw()
     resume(b, "heir").gets("gone")
 
 

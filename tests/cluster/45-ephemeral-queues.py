@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Exclusive queues with generated names are shared without etcd, and work like all others. timeout: 240
-import os
 import signal
-import subprocess
 
 from cluster import Node
 from harness import check, eq, main, unique, until
@@ -36,8 +34,7 @@ def reaches(channel, queue, exchange, senders=nodes):
 
 def signal_etcd(number):
     for node in nodes:
-        for child in subprocess.run(["pgrep", "-P", str(node.pid)], capture_output=True, check=True).stdout.split():
-            os.kill(int(child), number)
+        node.signal_etcd(number)
 
 
 def new_exchange(kind="fanout", **flags):

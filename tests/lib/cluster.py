@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 from broker import SLOW, TokkiMQ, free_port
@@ -58,6 +59,22 @@ class Node(TokkiMQ):
         """kill -9, and its disk is lost."""
         self.power_off()
         shutil.rmtree(self.data)
+
+    def signal_etcd(self, number):
+        for child in subprocess.run(["ps", "-o", "pid=", "--ppid", str(self.pid)], capture_output=True).stdout.split():
+            os.kill(int(child), number)
+
+    def freeze(self):
+        """SIGSTOP for the node and its etcd, as when a virtual machine is suspended.
+
+        An etcd that runs on behind a stopped node loses some of its connections without noticing. It may then lead with
+        heartbeats alone, so that the others can neither commit nor elect."""
+        self.process.send_signal(signal.SIGSTOP)
+        self.signal_etcd(signal.SIGSTOP)
+
+    def thaw(self):
+        self.signal_etcd(signal.SIGCONT)
+        self.process.send_signal(signal.SIGCONT)
 
     def connect(self, **options):
         return connect(port=self.port, **options)

@@ -10,7 +10,6 @@ The test is the router between the hosts, so its own clients reach every host at
 ports 4369 and 25672 pass from host to host. The kernel removes all processes and devices when the test ends."""
 import atexit
 import os
-import signal
 import string
 import subprocess
 import sys
@@ -138,17 +137,3 @@ class Host(Node):
         """Letters of the nodes in its cluster, and of those that run."""
         status = self.status()
         return tuple("".join(sorted(name[-1] for name in status[key])) for key in ("disk_nodes", "running_nodes"))
-
-    # -- what happens to a host; kill() is kill -9, which takes the node's etcd with it
-    def signal_etcd(self, number):
-        for child in subprocess.run(["ps", "-o", "pid=", "--ppid", str(self.pid)], capture_output=True).stdout.split():
-            os.kill(int(child), number)
-
-    def freeze(self):
-        """SIGSTOP for the node and its etcd, as when a virtual machine is suspended."""
-        self.process.send_signal(signal.SIGSTOP)
-        self.signal_etcd(signal.SIGSTOP)
-
-    def thaw(self):
-        self.signal_etcd(signal.SIGCONT)
-        self.process.send_signal(signal.SIGCONT)
