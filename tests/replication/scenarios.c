@@ -325,6 +325,10 @@ static const struct scenario scenarios[] = {
     {"unsynced-restore",
      .script =
          "always 0 manual; backup 0, send 0; add 0 1; wait 1000; kill 0; wait 12000; resumes 1"},
+    /* A mirror that has just rescued an unconfirmed message leads, and must not take its own disk for an old one. */
+    {"rescuer-leads",
+     .script = "synced 01; publish 0; hold 0 1, publish 0; kill 01, free 0 1; heal 1, leads 1, "
+               "mute 1, publish 1; heal 0, rescued, kill 1; serves; heal 1; wait 6000"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

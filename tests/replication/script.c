@@ -276,6 +276,16 @@ static void await_history(struct sim *sim, const struct sim_copy *copy)
     }
 }
 
+static void await_rescue(struct sim *sim)
+{
+    uint64_t before = totals.rescued;
+
+    for (uint32_t ms = 0; totals.rescued == before; ms++) {
+        CHECK(sim, ms < FOUNDING_MS, "no copy rescues a message");
+        sim_wait(sim, 1);
+    }
+}
+
 static void await_lead(struct sim *sim, const struct sim_copy *copy)
 {
     for (uint32_t ms = 0; !copy_leads(copy); ms++) {
@@ -306,6 +316,8 @@ static void play(struct sim *sim, const char *step)
         await_confirm(sim);
     else if (is(verb, "recorded"))
         await_history(sim, &sim->nodes[*nodes - '0'].copies[0]);
+    else if (is(verb, "rescued"))
+        await_rescue(sim);
     else if (is(verb, "leads"))
         await_lead(sim, &sim->nodes[*nodes - '0'].copies[0]);
     else if (is(verb, "convert"))

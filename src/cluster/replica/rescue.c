@@ -174,17 +174,19 @@ void rescue_cancel(struct replica *replica)
 }
 
 /* Without its commit point the copy is like any other that has too much. A leader that has come meanwhile may lack
- * more than the one that gave the order, so it must see the history. */
+ * more than the one that gave the order, so it must see the history. A commit point outside the gaps stays valid:
+ * without it the copy would look like an old disk. */
 static void finish(struct replica *replica)
 {
     bool is_same_leader = replica->rescue->epoch == replica->epoch;
+    bool is_committed = replica->rescue->is_committed;
 
-    replica->host->events->rescued(replica, replica->rescue->saved, replica->rescue->is_committed);
+    replica->host->events->rescued(replica, replica->rescue->saved, is_committed);
     rescue_cancel(replica);
-    if (is_same_leader) {
+    if (is_same_leader)
         replica->following.rescued_epoch = replica->epoch;
+    if (is_same_leader && is_committed)
         copy_history_forget(replica->queue);
-    }
     (void)replica_sync_log(replica);
     if (replica->following.feed != 0)
         follower_describe(replica);
