@@ -160,6 +160,7 @@ sources += files(
   'session/mail.c',
   'session/message_sizes.c',
   'session/outbox.c',
+  'session/outbox_confirms.c',
   'session/overflow.c',
   'session/pair_counts.c',
   'session/places.c',

@@ -9,6 +9,7 @@
 #include "broker/commit/operation.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
+#include "broker/session/outbox_confirms.h"
 #include "broker/state/service.h"
 #include "storage/log/room.h"
 
@@ -109,8 +110,16 @@ void durable_committed(struct queue *queue, uint64_t number, bool has_failed)
     struct broker_shard *broker = broker_of(queue->host->shard);
     struct durable_wait wait;
 
+    if (UNLIKELY(queue->is_outbox) && has_failed)
+        outbox_end_confirms(queue, true);
+    else if (UNLIKELY(queue->is_outbox))
+        outbox_note_messages(queue);
     while (commit_waits_pop(queue->commits, number, &wait)) {
         wait.run.is_refused = has_failed;
+        if (UNLIKELY(queue->is_outbox) && !has_failed && !wait.operation) {
+            outbox_hold_confirms(queue, &wait.run);
+            continue;
+        }
         if (!wait.operation) {
             confirm(broker, &wait.run);
             continue;
@@ -127,6 +136,8 @@ void durable_end_queue(struct broker_shard *broker, struct queue *queue)
 {
     struct durable_wait wait;
 
+    if (queue->is_outbox)
+        outbox_end_confirms(queue, false);
     if (queue->commits == &broker->commits)
         return;
     while (commit_waits_pop(queue->commits, UINT64_MAX, &wait)) {

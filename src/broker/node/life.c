@@ -21,6 +21,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/ops/undo.h"
+#include "broker/session/outbox_confirms.h"
 #include "broker/session/publish_part.h"
 #include "broker/state/drops.h"
 #include "broker/state/names.h"
@@ -143,6 +144,13 @@ static bool allow_hidden_headers(const struct queue_host *host)
     return hidden_headers_allow(broker_of(host->shard)->node);
 }
 
+static void on_queue_configured(struct queue *queue)
+{
+    meter_follow(queue);
+    if (queue->is_outbox && !queue->copy)
+        outbox_note_messages(queue);
+}
+
 static const struct queue_host_events host_events = {
     .idle = queue_delete_idle,
     .loaded = queue_get_again,
@@ -157,7 +165,7 @@ static const struct queue_host_events host_events = {
     .undo_window_ms = undo_window_ms,
     .disconnected_timeout_ms = disconnected_timeout_ms,
     .allow_hidden_headers = allow_hidden_headers,
-    .configured = meter_follow,
+    .configured = on_queue_configured,
     .traced = biography_in_queue,
 };
 

@@ -19,7 +19,7 @@ struct str outbox_parameter(const struct vhost_view *view)
 }
 
 /* The outbox takes nothing once its forwarding ends or is deleted, even if bindings are left. */
-static bool is_forwarding(const struct vhost_view *view)
+bool outbox_is_forwarding(const struct vhost_view *view)
 {
     struct str role;
 
@@ -52,7 +52,7 @@ void outbox_divert(const struct vhost_view *view, const struct exchange *exchang
         if (route->queues[i].incarnation != outbox->ref.incarnation)
             continue;
         route->reaches_exchanges = true; /* Any change of the vhost may change this route. */
-        if (is_forwarding(view) && other_broker_can_route(view, exchange, input)) {
+        if (outbox_is_forwarding(view) && other_broker_can_route(view, exchange, input)) {
             route->queues[0] = route->queues[i];
             route->count = 1;
             route->memories = 0;
@@ -71,7 +71,7 @@ void outbox_take_unroutable(const struct vhost_view *view, const struct publicat
 
     if (publication->exchange.len > 0 || out->count > 0 || publication->has_replies)
         return;
-    if (is_forwarding(view) &&
+    if (outbox_is_forwarding(view) &&
         (!publication->mandatory || str_starts_with(key, STR(REPLY_TO_PREFIX)) ||
          is_listed(view, STR(OUTBOX_REMOTE_QUEUES), key)))
         route(view, view_find_exchange(view, STR("")), &input, out);

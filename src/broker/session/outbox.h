@@ -17,6 +17,8 @@ struct publication;
 
 /* Returns the definition of the vhost's forwarding, which is empty if there is none. */
 struct str outbox_parameter(const struct vhost_view *view);
+/* Returns true if the vhost should have a forwarding that is not ending. */
+bool outbox_is_forwarding(const struct vhost_view *view);
 
 /* If `route` includes the outbox, this leaves either only the outbox or only the other queues.
  * One broker routes each message, so no queue gets it twice. */

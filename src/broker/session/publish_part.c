@@ -7,6 +7,7 @@
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
+#include "broker/session/outbox_confirms.h"
 #include "broker/session/overflow.h"
 
 /* ---- the answer ---- */
@@ -31,6 +32,9 @@ HOT void publish_part_answer(struct broker_shard *here, const struct publish_par
 HOT void publish_part_enqueued(struct broker_shard *here, const struct publish_part *part,
                                struct queue *queue, struct enqueue_result result)
 {
+    if (UNLIKELY(queue && queue->is_outbox) && queue_is_live(queue) && !result.is_refused &&
+        outbox_note_publish(queue, part, result.lsn))
+        return;
     if (part->seq == 0)
         return;
     if (UNLIKELY(result.is_full))

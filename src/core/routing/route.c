@@ -84,14 +84,19 @@ struct queue_ref route_memory_target(const struct route_result *result, uint64_t
                               .shard = (uint16_t)(incarnation % MAX(result->shards, 1U))};
 }
 
+void route_append(struct route_result *out, struct queue_ref target)
+{
+    if (out->count == out->capacity)
+        route_grow_queues(out);
+    out->queues[out->count++] = target;
+}
+
 COLD void route_add_memory(struct route_result *out, const struct exchange *exchange)
 {
     const struct queue_ref target = route_memory_target(out, exchange->incarnation);
 
     out->matches++;
-    if (out->count == out->capacity)
-        route_grow_queues(out);
-    out->queues[out->count++] = target;
+    route_append(out, target);
     out->memories |= 1ULL << target.shard;
 }
 

@@ -89,6 +89,9 @@ struct queue_ref route_memory_target(const struct route_result *result, uint64_t
 /* For exchange_ops.route(): the message goes to the memory of this exchange, as if that was a queue. */
 void route_add_memory(struct route_result *out, const struct exchange *exchange);
 
+/* Adds a target that the answer does not have yet. */
+void route_append(struct route_result *out, struct queue_ref target);
+
 /* For exchange_ops.route(): one matching destination. */
 void route_add(struct route_result *out, const struct destination *destination);
 

@@ -748,6 +748,7 @@ void classic_configure(struct queue *queue, const struct dispatch_policy *policy
                       !now->deduplicates && !now->is_paused && !policy && !observer;
     queue->forgets_acknowledged = !queue->is_hidden && !now->deduplicates && !policy && !observer &&
                                   !classic_of(queue)->has_weights && !effective_has_keys(now);
+    queue->forgets_acknowledged &= !queue->is_outbox;
     queue->groups_records = queue->copy || queue->is_memory || effective_has_keys(now);
     queue->is_plain &= !classic_of(queue)->stores_all;
     if (!queue->forgets_acknowledged)

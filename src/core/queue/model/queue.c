@@ -109,6 +109,7 @@ struct queue *queue_new(struct queue_host *host, struct queue_ref ref, struct st
     queue->settings = *settings;
     queue->is_hidden = queue_name_is_hidden(name);
     queue->is_memory = queue_name_is_memory(name);
+    queue->is_outbox = str_equals(name, STR(OUTBOX_QUEUE));
     queue->tells_consumers = str_starts_with(name, STR(DIVIDED_QUEUE_PREFIX));
     copy_effective(queue, &settings->effective);
     if (ops->configure)

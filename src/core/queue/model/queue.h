@@ -236,6 +236,7 @@ struct queue {
         is_plain; /* no time to live, length limit, priorities, keys, delays: enqueueing only appends */
     bool is_hidden;            /* an exchange owns it, and routes what is ready (DEATH_DUE) ... */
     bool is_memory;            /* ... or keeps its memory there (features/memory_queue.h) */
+    bool is_outbox;            /* of a migration (broker/session/outbox_confirms.h) */
     bool is_retained;          /* its messages outlive its deletion, and can still be paged out */
     bool sends_last_letters;   /* they are dead-lettered then (features/last_letters.h) */
     bool has_expired;          /* x-expires is the cause of its deletion */

@@ -69,6 +69,8 @@ void lane_copy_mark(struct lane *lane, uint64_t position);
 void lane_copy_flag(struct lane *lane, uint64_t position);
 /* Takes the flag from the messages [first, end) until the next lane_copy_flag or start. The mark stays. */
 void lane_copy_unflag(struct lane *lane, uint64_t first, uint64_t end);
+/* Flags the messages [first, end) of any lane, but stores no mark. */
+void lane_flag_redelivered(struct lane *lane, uint64_t first, uint64_t end);
 
 /* ---- reading for other copies (copy_read.c) ---- */
 

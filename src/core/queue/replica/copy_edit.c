@@ -200,6 +200,11 @@ static void flag_range(struct lane *lane, uint64_t first, uint64_t end, bool is_
         p = entries_next_live(&lane->entries, flag_some(lane, p, end, is_redelivered));
 }
 
+void lane_flag_redelivered(struct lane *lane, uint64_t first, uint64_t end)
+{
+    flag_range(lane, first, end, true);
+}
+
 void lane_copy_unflag(struct lane *lane, uint64_t first, uint64_t end)
 {
     flag_range(lane, first, end, false);
