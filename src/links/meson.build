@@ -39,6 +39,7 @@ sources += files(
   'run/forwarding_bindings.c',
   'run/forwarding_history.c',
   'run/forwarding_messages.c',
+  'run/forwarding_requests.c',
   'run/forwarding_retries.c',
   'run/host.c',
   'run/migrated_message.c',
@@ -48,12 +49,14 @@ sources += files(
   'run/protocol_choice.c',
   'run/queue_move.c',
   'run/retry_targets.c',
+  'run/seal.c',
   'run/shovel.c',
   'run/static_shovels.c',
   'run/stream_offset.c',
   'run/topology.c',
   'run/topology_fetch.c',
   'run/topology_route.c',
+  'run/unbindings.c',
   'run/vouchers.c',
 )
 

@@ -5,6 +5,7 @@ import os
 import time
 import uuid
 
+from codec import Tagged
 from forwarding import FORWARDING, OUTBOX, TAP, await_binding, forward, subscribe
 from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Cable, Site, keys, numbers, start_other, start_ours
@@ -12,7 +13,7 @@ from moving import amqp10
 from proton import Message, symbol, ulong
 
 ours, other = start_ours(), start_other()
-# A nack does not show which queue has failed, so each classic one gets the message again.
+# The nack of a full queue does not show which queue has failed, so each classic one gets the message again.
 COPIES = 2
 
 
@@ -84,6 +85,44 @@ def requests_follow_the_server_and_replies_find_the_caller():
         server.c.end()
     here.delete_shovel("rpc")
     eq([name for name in there.names("exchanges") if "migration" in name], [])
+
+
+@check
+def a_request_does_not_overtake_the_binding_for_its_reply():
+    here, there = sites()
+    here.queue("rpc"), there.queue("rpc")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    for serving, calling, queue in (there, here, OUTBOX), (here, there, TAP):
+        server = subscribe(serving, "amq.topic", queue)
+        server.consume("rpc", no_ack=True)
+        await_binding(calling, queue, queue)
+        move(there, here, "rpc", "followed-queue")
+        for exchange, key in [("", "rpc"), ("amq.topic", queue)] * 2:
+            caller = subscribe(calling, "amq.direct", address := str(uuid.uuid4()))
+            caller.publish(exchange, key, "question", {"reply_to": address})
+            server.publish("amq.direct", server.delivery().props["reply_to"], "answer")
+            eq(caller.delivery().body, b"answer")
+        server.c.end()
+
+
+@check
+def a_user_id_comes_back_and_cannot_be_forged():
+    here, there = sites()
+    there.api.put("/users/mover", {"password": "guest", "tags": ""})
+    there.api.put(f"/permissions/{there.vhost}/mover", dict.fromkeys(("configure", "write", "read"), ".*"))
+    there.uri = there.uri.replace("guest:", "mover:")
+    near, far = (subscribe(site, "amq.direct", "k") for site in (here, there))
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    props = {"user_id": "guest", "headers": {"b": 1, "a": "2"}}
+    near.publish("amq.direct", "k", "true", props)
+    eq(near.delivery().props, props)
+    headers = far.delivery().props["headers"]
+    headers["x-tokki-seal"] = Tagged("x", headers["x-tokki-seal"])
+    for body, changed, user in ("true", {}, "guest"), ("false", {}, None), ("true", {"b": 2}, None):
+        far.publish("amq.direct", "k", body, {"headers": headers | changed})
+        eq(near.delivery().props.get("user_id"), user)
 
 
 @check
@@ -175,14 +214,18 @@ def subscribers_that_leave_rabbitmq_cause_no_loss():
         skip("only RabbitMQ nacks for a queue that is being deleted")
     here, there = sites()
     there.ch.bind(there.queue("work"), "amq.fanout")
+    staying = subscribe(there, "amq.fanout", "")
     leaving = [subscribe(there, "amq.fanout", "") for _ in range(10)]
     forward(here, there)
     here.status(FORWARDING, ready=True)
     for turn, channel in enumerate(leaving):
-        here.fill("", numbers(100, 100 * turn), "amq.fanout")
+        for body in numbers(100, 100 * turn):
+            here.ch.publish("amq.fanout", "", body, {"delivery_mode": 2})
         channel.deliveries(100 * turn + 1)
         channel.c.close()
     here.status(FORWARDING + ".out", forwarded=1000, pending=0)
+    eq([m.body.decode() for m in staying.deliveries(1000)], numbers(1000))
+    staying.quiet()
     got = there.bodies("work", there.ch.count("work"))
     print(f"{len(got) - 1000} messages were nacked and came twice")
     eq((list(dict.fromkeys(got)), [body for body in got if got.count(body) > COPIES]), (numbers(1000), []))

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from broker import free_port
-from forwarding import FORWARDING, OUTBOX, await_binding, forward, subscribe
+from forwarding import FORWARDING, OUTBOX, TAP, await_binding, forward, subscribe
 from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Cable, Site, ctl, start_other, start_ours
 
@@ -77,6 +77,70 @@ def bindings_are_deleted_while_messages_are_on_their_way():
     finish(here, there)
     eq([there.ch.count(queue) for queue in ("alone", "leaves", "stays")] + [here.ch.count("common")], [2] * 4)
     eq(there.ch.get("alone").routing_key, "returned")
+
+
+@check
+def a_queue_that_is_unbound_just_after_the_confirm_has_the_message():
+    here, there = sites()
+    for queue in "leaves", "stays":
+        there.ch.bind(there.queue(queue), "amq.direct", "k")
+    cable = start_over_cable(here, there)
+    cable.flows.set()
+    here.fill("k", ["first"], "amq.direct")
+    here.status(OUTBOUND, forwarded=1, pending=0)
+    there.take("leaves", 1)
+    cable.latency = 0.07
+    here.fill("k", ["kept"], "amq.direct")
+    unbind(there, "leaves", "k")
+    eq(until(lambda: there.ch.get("leaves")).body, b"kept")
+
+
+@check
+def a_subscriber_that_is_unbound_here_gets_what_was_in_the_tap():
+    here, there = sites()
+    for queue in "leaves", "stays":
+        here.ch.bind(here.queue(queue), "amq.direct", "k")
+    cable = start_over_cable(here, there)
+    there.fill("k", ["kept"], "amq.direct")
+    unbind(here, "leaves", "k")
+    cable.flows.set()
+    records = f"/exchanges/{here.vhost}/{FORWARDING}.history/bindings/source"
+    until(lambda: "leaves" not in [row["routing_key"] for row in here.api.get(records)])
+    there.fill("k", ["later"], "amq.direct")
+    eq((here.bodies("stays", 2), here.bodies("leaves", 1)), (["kept", "later"], ["kept"]))
+
+
+@check
+def a_queue_that_becomes_common_gets_what_was_in_the_tap():
+    here, there = sites()
+    here.ch.bind(here.queue("late"), "amq.direct", "k")
+    start(here, there)
+    holder = there.channel()
+    holder.consume(TAP, arguments={"x-priority": 1})
+    there.fill("k", ["kept"], "amq.direct")
+    holder.delivery()
+    await_binding(there, there.queue("late"), "k")
+    holder.c.end()
+    eq(here.bodies("late", 1), ["kept"])
+
+
+@check
+def a_reply_finds_its_caller_after_a_lost_connection():
+    here, there = sites()
+    server, caller = subscribe(there, "amq.direct", "k"), here.channel()
+    cable = start_over_cable(here, there)
+    cable.flows.set()
+    caller.consume(address := caller.queue(exclusive=True), no_ack=True)
+    caller.publish("amq.direct", "k", "question", {"reply_to": address})
+    proxy = server.delivery().props["reply_to"]
+    here.status(OUTBOUND, forwarded=1, pending=0)
+    cable.cut()
+    caller.bind(address, "amq.direct", "reconnected")
+    await_binding(there, TAP, "reconnected")
+    server.publish("", proxy, "answer")
+    eq(caller.delivery().body, b"answer")
+    finish(here, there)
+    eq([name for name in there.names("queues") if "migration" in name], [])
 
 
 @check

@@ -121,7 +121,12 @@ def what_forwarding_loses_is_named_before_anything_moves():
     move = Move("import-from", ours, remote)
     move.old.ch.bind(move.old.ch.queue("caller", exclusive=True), "amq.direct", "reply")
     move.old.ch.exchange("replies", "direct", durable=True)
-    until(lambda: named(move.report(), "clients", "loses replies") == ["amq.direct", "replies"])
+    move.old.ch.exchange("spread", "x-consistent-hash", durable=True)
+    move.old.ch.rpc("exchange.bind", source="spread", destination="amq.direct", routing_key="1")
+    until(lambda: named(move.report(), "clients", "by name only") == ["caller"])
+    report = move.report()
+    eq([named(report, "clients", words) for words in ("A new binding", "BCC")], [["amq.direct", "replies"]] * 2)
+    eq(named(report, "clients", "those publishers"), ["spread"])
     for said in move.run("--dry-run", code=1), move.run("--follow"):
         eq([words for words in ("'replies'", "BCC header", "user_id", "or cleared") if words not in said], [], said)
     move.run("--stop")

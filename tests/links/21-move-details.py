@@ -20,6 +20,16 @@ from stream_client import pack, sub_batch
 ours, remote = start_with_plugins(), start_remote()
 
 
+@check
+def mqtt_properties_come_back_from_the_other_broker():
+    move = Move("import-from", ours, remote)
+    far, near = (mqtt(site).subscribe("a", 1) for site in (move.old, move.new))
+    move.run("--follow")
+    mqtt(move.new).publish("a", "text", utf8=1)
+    eq((far.receive().props, near.receive().props), ({}, {"utf8": 1}))
+    move.run("--stop")
+
+
 def topics_file(text):
     """The file is saved as PowerShell does it."""
     with open(os.path.join(ours.directory, "topics"), "w", encoding="utf-16", newline="\r\n") as file:

@@ -28,8 +28,11 @@ struct parcel {
     struct message_draft message;
     struct stream_mark mark;            /* set by a shovel */
     const struct intake_router *router; /* If set, it finds the queues of a local destination. */
-    uint32_t failed_deliveries;         /* from the header of AMQP 1.0 */
+    uint64_t promised_ms; /* Its publisher gets no confirm from the outbox before this time. */
+    uint64_t gate; /* It and all later messages wait until mover_open_gate has reached this. */
+    uint32_t failed_deliveries; /* from the header of AMQP 1.0 */
     bool is_redelivered;
+    bool is_fence;     /* run/unbindings.h */
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */

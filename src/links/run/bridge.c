@@ -145,9 +145,19 @@ static bool awaits_answers(const struct bridge *bridge)
     return mover_in_flight(&bridge->mover) + bridge->mover.handed_over > 0;
 }
 
+/* If held messages went back to their queue, the next ends could hold them again, and use up their delivery limit. */
+static bool awaits_held_messages(const struct bridge *bridge)
+{
+    const struct mover *mover = &bridge->mover;
+
+    return bridge->stop == BRIDGE_SWITCHES && mover->unsent > 0 && mover->rest_ms == 0 &&
+           !mover->destination->is_full;
+}
+
 void bridge_stop_if_drained(struct bridge *bridge)
 {
-    if (bridge->state != BRIDGE_DRAINING || bridge->has_drained || awaits_answers(bridge))
+    if (bridge->state != BRIDGE_DRAINING || bridge->has_drained || awaits_answers(bridge) ||
+        awaits_held_messages(bridge))
         return;
     bridge->has_drained = true;
     if (bridge->plan.kind->drains_patiently) {
@@ -169,8 +179,8 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
         set_state(bridge, BRIDGE_DRAINING);
         bridge->has_drained = false;
         start_timer(bridge, DRAIN_MS);
-        bridge_stop_if_drained(bridge);
     }
+    bridge_stop_if_drained(bridge);
 }
 
 /* Even a patient bridge gives up at last: a broker in an alarm may confirm only after the bridge has turned round. */

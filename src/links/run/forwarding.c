@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/session/deliver.h"
+#include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
 #include "links/run/topology_fetch.h"
 
@@ -15,6 +16,9 @@
 /* After a slow listing, the other broker may rest this many times as long. */
 #define REST_FACTOR 4U
 #define REST_MAX_MS 30000U
+/* These two replace them while messages wait for a snapshot. */
+#define SHORT_REST_FACTOR 2U
+#define SHORT_REST_MIN_MS 50U
 /* A backlog of old requests may name a million reply queues that are long gone. */
 #define NEW_CALLERS_MAX 1000U
 #define PROXY_EXPIRES_MS (30 * 60 * 1000)
@@ -145,8 +149,7 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
 {
     uint8_t arguments[ARGUMENTS_BYTES];
     struct writer w = writer_of(arguments, sizeof arguments);
-    struct amqp_queue_declare declare = {
-        .queue = name, .durable = !is_proxy, .exclusive = is_proxy};
+    struct amqp_queue_declare declare = {.queue = name, .durable = true};
 
     table_put_longstr(&w, STR("x-internal-purpose"), STR("migration"));
     table_put_longstr(&w, STR("x-queue-type"), is_proxy ? STR("classic") : STR("quorum"));
@@ -166,7 +169,8 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
         end_ask(end, AMQP_QUEUE_DECLARE, &declare, NULL);
 }
 
-/* A proxy needs no consumer, since it dead-letters each reply into the tap at once. */
+/* A proxy needs no consumer, since it dead-letters each reply into the tap at once. It outlives the connection, as its
+ * request does. */
 void forwarding_declare_proxy(struct forwarding *self, struct bridge *carrier, struct str proxy)
 {
     if (note_caller(self, proxy))
@@ -176,7 +180,7 @@ void forwarding_declare_proxy(struct forwarding *self, struct bridge *carrier, s
     hold_until_answered(self, carrier, self->bridge.mover.source);
 }
 
-/* A proxy for direct reply-to stays until it expires. */
+/* A proxy for direct reply-to stays until it expires, or the forwarding ends. */
 static void delete_unused_proxies(struct forwarding *self)
 {
     const struct vhost_view *view = catalog_view(self->bridge.plan.vhost);
@@ -185,8 +189,9 @@ static void delete_unused_proxies(struct forwarding *self)
         const struct amqp_queue_delete request = {.queue = self->remote.queues.all[i].name};
         struct str caller = request.queue;
         if (text_skip(&caller, STR(FORWARDING_PROXY_PREFIX)) &&
-            !forwarding_knows_caller(self, request.queue) && !view_find_queue(view, caller) &&
-            !str_starts_with(caller, STR(REPLY_TO_PREFIX)))
+            (self->stage == FORWARDING_DELETES_QUEUES ||
+             (!forwarding_knows_caller(self, request.queue) && !view_find_queue(view, caller) &&
+              !str_starts_with(caller, STR(REPLY_TO_PREFIX)))))
             end_try(self->bridge.mover.source, AMQP_QUEUE_DELETE, &request, NULL);
     }
 }
@@ -252,9 +257,23 @@ static void clean_up(struct bridge *bridge)
         return;
     set_stage(self, FORWARDING_DELETES_QUEUES);
     forwarding_reconcile(self);
+    delete_unused_proxies(self);
 }
 
 /* ---- a round ---- */
+
+/* The bridge's timer runs only between two rounds. */
+void forwarding_want_snapshot(struct forwarding *self, uint64_t from_ms)
+{
+    struct shard *shard = bridge_broker(&self->bridge)->shard;
+    struct timer *timer = &self->bridge.timer;
+    uint64_t due_ms = MAX(self->earliest_round_ms, shard->now_ms + 1);
+
+    self->wanted_ms = MAX(self->wanted_ms, from_ms);
+    if (self->bridge.state == BRIDGE_RUNNING && self->wanted_ms > self->round_began_ms &&
+        timer_is_running(timer) && timer->due_ms > due_ms)
+        timer_start(&shard->timers, timer, due_ms);
+}
 
 static void on_outbox_counted(void *context, const struct end_reply *reply)
 {
@@ -274,6 +293,9 @@ static void on_outbox_counted(void *context, const struct end_reply *reply)
                 &(struct amqp_queue_delete){.queue = STR(FORWARDING_TAP)}, on_tap_deleted);
     else
         bridge_tick_in(bridge, ENDING_ROUND_MS);
+    self->applied_ms = self->remote.began_ms;
+    forwarding_want_snapshot(self, 0);
+    requests_release(self);
 }
 
 static void on_tap_counted(void *context, const struct end_reply *reply)
@@ -281,6 +303,18 @@ static void on_tap_counted(void *context, const struct end_reply *reply)
     forwarding_of(context)->tap = *reply;
     end_count(forwarding_of(context)->bridge.mover.destination, STR(OUTBOX_QUEUE),
               on_outbox_counted);
+}
+
+static bool has_lost_queue(const struct topology *before, const struct topology *after)
+{
+    for (size_t i = 0; i < before->queues.count; i++) {
+        const struct topology_object *queue = &before->queues.all[i];
+
+        if (!topology_find(&after->queues, queue->name) && !topology_queue_may_refuse(queue) &&
+            !str_starts_with(queue->name, STR(FORWARDING_PROXY_PREFIX)))
+            return true;
+    }
+    return false;
 }
 
 static void add_snapshot(struct forwarding *self, const struct topology *topology)
@@ -291,16 +325,21 @@ static void add_snapshot(struct forwarding *self, const struct topology *topolog
     self->remote = *topology;
     self->remote.began_ms = self->round_began_ms;
     self->remote.ended_ms = bridge_broker(&self->bridge)->shard->now_ms;
+    if (has_lost_queue(&self->earlier[0], &self->remote))
+        self->departure_ms = self->remote.ended_ms;
 }
 
-/* Without a new snapshot, messages go on flowing by the last one. */
+/* Without a new snapshot, messages go on flowing by the last one, until a request must wait. */
 static void on_fetched(void *context, const struct topology *topology, const char *error)
 {
     struct forwarding *self = context;
     struct bridge *bridge = &self->bridge;
     uint64_t took_ms = bridge_broker(bridge)->shard->now_ms - self->round_began_ms;
     bool ends = definition_says(bridge->plan.definition, "migration", "forwarding-end");
+    uint64_t short_rest_ms = MAX(SHORT_REST_FACTOR * took_ms, (uint64_t)SHORT_REST_MIN_MS);
 
+    self->earliest_round_ms = self->round_began_ms + took_ms +
+                              (error ? ROUND_MS : MIN(short_rest_ms, (uint64_t)ROUND_MS));
     if (error) {
         set_trouble(self, "cannot read the other broker's management API", str_from_c(error));
         bridge_tick_in(bridge, ROUND_MS);
@@ -329,6 +368,7 @@ void forwarding_hurry(struct forwarding *self)
     if (self->rest_ms > ROUND_MS && timer_is_running(&self->bridge.timer)) {
         self->rest_ms = ROUND_MS;
         bridge_tick_in(&self->bridge, ROUND_MS);
+        forwarding_want_snapshot(self, 0);
     }
 }
 
@@ -400,6 +440,7 @@ static void fini(struct bridge *bridge)
         topology_clear(&self->earlier[i]);
     binding_set_clear(&self->mirrored);
     binding_set_clear(&self->history);
+    unbindings_clear(&self->unbindings);
     mem_free(self->awaiting_local.items);
     mem_free(self->awaiting_remote.items);
 }

@@ -9,6 +9,7 @@
 #include "links/run/forwarding_names.h"
 #include "links/run/topology.h"
 #include "links/run/topology_route.h"
+#include "links/run/unbindings.h"
 
 /* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
  * both brokers current, and the other two carry messages. */
@@ -45,10 +46,16 @@ struct forwarding {
     struct binding_set mirrored;                       /* what the other broker was asked to bind */
     uint64_t mirrored_version;                         /* of the view that they were made from */
     struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
+    struct unbindings unbindings;
     bool has_deleted_bindings;
     bool has_local_detour; /* A route to a common queue passes an exchange that is only here. */
     uint64_t round_began_ms;
-    uint32_t rest_ms; /* between two rounds */
+    uint32_t rest_ms;           /* between two rounds */
+    uint64_t wanted_ms;         /* A message waits for a round that begins at this time or later. */
+    uint64_t earliest_round_ms; /* Even such a round does not begin before this time. */
+    uint64_t applied_ms; /* The outbox has the bindings of a round that began at this time. */
+    uint64_t
+        departure_ms; /* when a snapshot last showed that a queue without a limit was deleted */
     uint64_t rounds;
     uint64_t bindings_changed;
     uint32_t remote_binds;   /* that have no answer yet */
@@ -79,6 +86,8 @@ static inline const struct topology *forwarding_snapshot(const struct forwarding
 
 /* Shortens a long rest before the next snapshot. */
 void forwarding_hurry(struct forwarding *self);
+/* Asks for a snapshot that begins at `from_ms` or later, as soon as the other broker has had a short rest. */
+void forwarding_want_snapshot(struct forwarding *self, uint64_t from_ms);
 
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
@@ -91,6 +100,7 @@ MUST_CHECK bool forwarding_read_address(const struct message_draft *message,
 /* Routes as this broker would without an outbox. */
 void forwarding_route_here(const struct bridge *bridge, const struct publication *publication,
                            struct route_result *out);
+bool forwarding_route_has(const struct route_result *route, const struct queue_record *queue);
 
 /* Each of these three may hold back what `carrier` publishes, until a broker has answered. */
 
@@ -112,6 +122,8 @@ void forwarding_note_reply(void *context, const struct end_reply *reply);
 
 /* A queue that both brokers have gets its messages by its own shovel, and never by forwarding. */
 bool forwarding_is_common_queue(const struct forwarding *self, struct str name);
+/* Returns the bindings of this broker's applications, in the form of the history. */
+struct binding_set forwarding_collect_here(const struct forwarding *self);
 /* Passes changes of this broker's bindings on to the other broker. */
 void forwarding_mirror_changes(struct forwarding *self);
 /* Makes the bindings of the tap and of the outbox agree with a new snapshot. */
@@ -121,6 +133,11 @@ struct topology_targets forwarding_find_queues(const struct forwarding *forwardi
                                                const struct topology *topology,
                                                const struct message_draft *draft,
                                                bool doubts_dead_ends);
+/* This does the same for a message whose address has been read. */
+struct topology_targets forwarding_route_in(const struct forwarding *forwarding,
+                                            const struct topology *topology,
+                                            const struct publication *publication,
+                                            bool doubts_dead_ends);
 
 /* ---- forwarding_history.c ---- */
 

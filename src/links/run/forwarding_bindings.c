@@ -164,6 +164,26 @@ static struct binding_set collect_both(struct forwarding *self)
     return set;
 }
 
+struct binding_set forwarding_collect_here(const struct forwarding *self)
+{
+    struct binding_set set = {0};
+    const struct exchange *exchange;
+    struct hamt_iter exchanges;
+
+    hamt_iter_init(&exchanges, &view_of(self)->exchanges);
+    while ((exchange = view_next_exchange(&exchanges))) {
+        const struct binding *next;
+        struct hamt_iter bindings;
+
+        hamt_iter_init(&bindings, &exchange->bindings_from);
+        while ((next = view_next_binding(&bindings)))
+            if (!is_own_object(next->destination))
+                add_for_history(self, &set, from_catalog(next));
+    }
+    binding_set_sort(&set);
+    return set;
+}
+
 /* ---- asking ---- */
 
 static void on_remote_bound(void *context, const struct end_reply *reply)
@@ -248,6 +268,7 @@ static void mirror(struct forwarding *self, const struct binding_set *listed, bo
 {
     struct binding_set wanted = collect_local(self);
 
+    unbindings_update(self);
     self->mirrored_version = view_of(self)->version;
     for (uint32_t i = 0; i < wanted.count; i++) {
         const struct topology_binding *binding = &wanted.all[i];
@@ -379,16 +400,26 @@ struct topology_targets forwarding_find_queues(const struct forwarding *forwardi
                                                bool doubts_dead_ends)
 {
     struct publication publication;
+
+    if (!forwarding_read_address(draft, &publication))
+        return (struct topology_targets){0};
+    return forwarding_route_in(forwarding, topology, &publication, doubts_dead_ends);
+}
+
+struct topology_targets forwarding_route_in(const struct forwarding *forwarding,
+                                            const struct topology *topology,
+                                            const struct publication *publication,
+                                            bool doubts_dead_ends)
+{
     struct topology_question question = {.view = catalog_view(forwarding->bridge.plan.vhost),
                                          .policies = &bridge_broker(&forwarding->bridge)->policies,
-                                         .exchange = draft->exchange,
+                                         .exchange = publication->exchange,
                                          .doubts_dead_ends = doubts_dead_ends};
     struct topology_targets queues = {0};
     struct refusal refusal;
     uint32_t kept = 0;
 
-    if (!forwarding_read_address(draft, &publication) ||
-        publication_input(&publication, &question.input, &refusal) != 0)
+    if (publication_input(publication, &question.input, &refusal) != 0)
         return queues;
     topology_route(topology, &question, &queues);
     mem_free((void *)(uintptr_t)question.input.more_keys);

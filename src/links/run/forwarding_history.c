@@ -108,6 +108,7 @@ void forwarding_update_history(struct forwarding *self, struct binding_set curre
     for (uint32_t i = 0; i < bound->count; i++)
         if (read_record(&bound->all[i], &recorded))
             add_if_deleted(self, &current, &recorded, &deleted);
+    unbindings_recall(self, &deleted);
     for (uint32_t i = 0; keeps_deleted && i < self->history.count; i++)
         add_if_deleted(self, &current, &self->history.all[i], &deleted);
     if (!self->bridge.mover.source->is_tokkimq)
@@ -117,7 +118,8 @@ void forwarding_update_history(struct forwarding *self, struct binding_set curre
     for (uint32_t i = 0; i < deleted.count; i++) {
         binding_set_add(&current, deleted.all[i]);
         /* RabbitMQ may not list the bindings of a queue that is down. */
-        if (keeps_deleted || topology_is_down(&self->remote, deleted.all[i].destination))
+        if (keeps_deleted || binding_set_has(&self->unbindings.routes, &deleted.all[i]) ||
+            topology_is_down(&self->remote, deleted.all[i].destination))
             write_record(wanted, &deleted.all[i]);
     }
     binding_set_sort(&current);

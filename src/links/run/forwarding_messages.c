@@ -3,12 +3,16 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/exchange/intake.h"
-#include "links/run/forwarding.h"
+#include "links/run/forwarding_requests.h"
 #include "links/run/forwarding_retries.h"
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
 
 #include <stdlib.h>
+
+/* Each message of a backlog stays unacknowledged until the next snapshot. */
+#define OUTBOX_PREFETCH 10000U
+#define COUNT_MS 100U
 
 #define DEATH_HEADERS                                                                              \
     "x-death x-first-death-queue x-first-death-reason x-first-death-exchange "                     \
@@ -32,11 +36,13 @@ struct inbound {
     struct intake_router router;
     struct intake_router unlimited_router; /* It leaves out the subscribers that may refuse. */
     struct intake_router whole_router;     /* It leaves out only the outbox. */
-    struct subscriber *subscribers;        /* heap, sorted by incarnation */
+    struct intake_router fence_router; /* It notes a fence when all earlier messages are routed. */
+    struct subscriber *subscribers;    /* heap, sorted by incarnation */
     size_t subscriber_count;
     bool has_limited; /* One of them may refuse. */
     uint64_t version; /* of the view, and the forwarding's round, when these were collected */
     uint64_t round;
+    uint32_t fences; /* that were awaited then */
 };
 
 struct outbound {
@@ -48,7 +54,7 @@ static void consume(struct bridge *bridge, struct str queue)
 {
     const struct amqp_basic_consume request = {.queue = queue, .consumer_tag = STR(MIGRATION_NAME)};
 
-    bridge_set_prefetch(bridge, BRIDGE_PREFETCH, NULL);
+    bridge_set_prefetch(bridge, bridge->is_reversed ? OUTBOX_PREFETCH : BRIDGE_PREFETCH, NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_run);
 }
 
@@ -89,17 +95,20 @@ static void collect_subscribers(struct inbound *self, const struct forwarding *f
     const struct queue_record *queue;
     struct hamt_iter iter;
 
-    if (self->subscribers && self->version == view->version && self->round == forwarding->rounds)
+    if (self->subscribers && self->version == view->version && self->round == forwarding->rounds &&
+        self->fences == forwarding->unbindings.deleted.count)
         return;
     self->version = view->version;
     self->round = forwarding->rounds;
+    self->fences = forwarding->unbindings.deleted.count;
     self->subscribers =
         mem_resize(self->subscribers, (view->queues.count + 1) * sizeof *self->subscribers);
     self->subscriber_count = 0;
     self->has_limited = false;
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter)))
-        if (!forwarding_is_common_queue(forwarding, queue->name) &&
+        if ((!forwarding_is_common_queue(forwarding, queue->name) ||
+             unbindings_keep_subscriber(&forwarding->unbindings, queue->name)) &&
             !str_equals(queue->name, STR(OUTBOX_QUEUE)))
             add_subscriber(self, view, queue);
     qsort(self->subscribers, self->subscriber_count, sizeof *self->subscribers,
@@ -145,6 +154,25 @@ void forwarding_route_here(const struct bridge *bridge, const struct publication
     out->count = kept;
 }
 
+bool forwarding_route_has(const struct route_result *route, const struct queue_record *queue)
+{
+    for (uint32_t i = 0; i < route->count; i++)
+        if (route->queues[i].incarnation == queue->ref.incarnation)
+            return true;
+    return false;
+}
+
+static void route_fence(const struct intake_router *router, const struct publication *publication,
+                        struct route_result *out)
+{
+    const struct bridge *bridge = &CONTAINER_OF(router, const struct inbound, fence_router)->bridge;
+    struct forwarding *forwarding = forwarding_find(bridge->host, bridge->plan.vhost);
+
+    out->count = 0;
+    if (forwarding)
+        unbindings_pass_fence(&forwarding->unbindings, &publication->props);
+}
+
 static void route_to_all(const struct intake_router *router, const struct publication *publication,
                          struct route_result *out)
 {
@@ -157,9 +185,12 @@ static void route_to_subscribers(const struct intake_router *router,
                                  const struct publication *publication, struct route_result *out)
 {
     const struct inbound *self = CONTAINER_OF(router, const struct inbound, router);
+    struct forwarding *forwarding = forwarding_find(self->bridge.host, self->bridge.plan.vhost);
     uint32_t kept = 0;
 
     forwarding_route_here(&self->bridge, publication, out);
+    if (forwarding)
+        unbindings_route(forwarding, publication, out);
     for (uint32_t i = 0; i < out->count; i++)
         if (find_subscriber(self, &out->queues[i]))
             out->queues[kept++] = out->queues[i];
@@ -291,6 +322,18 @@ static void forward_retry(struct inbound *self, struct parcel parcel, uint64_t t
     str_free(properties);
 }
 
+/* Only a fence has a timestamp. */
+static void take_marker(struct inbound *self, struct parcel *parcel, uint64_t tag)
+{
+    struct content_props props;
+
+    parcel->router = &self->fence_router;
+    if (content_props_parse(parcel->message.properties, &props) == 0 && props.timestamp != 0)
+        mover_forward(&self->bridge.mover, parcel, tag);
+    else
+        mover_discard(&self->bridge.mover, tag);
+}
+
 static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
@@ -299,12 +342,15 @@ static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64
     if (!forwarding)
         return;
     collect_subscribers(self, forwarding);
-    if (readdress_reply(&parcel->message))
+    if (readdress_reply(&parcel->message)) {
         forward_to_subscribers(self, parcel, tag, &reply_changes);
-    else if (readdress_retry(&parcel->message))
+        return;
+    }
+    requests_set_gate(bridge, &(struct request_backlog){0}, parcel);
+    if (readdress_retry(&parcel->message))
         forward_retry(self, *parcel, tag);
     else if (is_marker(&parcel->message))
-        mover_discard(&bridge->mover, tag);
+        take_marker(self, parcel, tag);
     else
         forward_to_subscribers(self, parcel, tag, &usual_changes);
 }
@@ -315,6 +361,7 @@ static void prepare_inbound(struct bridge *bridge)
 
     self->router.route = route_to_subscribers;
     self->whole_router.route = route_to_all;
+    self->fence_router.route = route_fence;
     self->unlimited_router.route = route_to_unlimited;
     consume(bridge, STR(FORWARDING_TAP));
 }
@@ -365,10 +412,8 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
         parcel->is_mandatory = true;
         parcel->is_unroutable = !topology_find(&forwarding->remote.exchanges, message->exchange);
     }
-    if (!retries_note_message(retries_of(bridge), forwarding, message, tag))
+    if (!retries_note_message(retries_of(bridge), forwarding, parcel, tag))
         return;
-    if (message->exchange.len > 0)
-        forwarding_await_bindings(forwarding, bridge);
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
 }
 
@@ -390,6 +435,30 @@ static void clear_retries(struct bridge *bridge)
     retries_clear(retries_of(bridge));
 }
 
+static void send_fences(struct bridge *bridge)
+{
+    struct forwarding *forwarding = forwarding_find(bridge->host, bridge->plan.vhost);
+
+    if (forwarding)
+        (void)retries_send_fences(retries_of(bridge), forwarding);
+}
+
+static void on_outbox_counted(void *bridge, const struct end_reply *reply)
+{
+    retries_note_count(retries_of(bridge), reply->message_count);
+}
+
+static void tick_outbound(struct bridge *bridge)
+{
+    bridge_tick_in(bridge, COUNT_MS);
+    if (!bridge->mover.source->is_asking) {
+        retries_of(bridge)->asked_ms = bridge_broker(bridge)->shard->now_ms;
+        end_count(bridge->mover.source, STR(OUTBOX_QUEUE), on_outbox_counted);
+    }
+    if (bridge->state == BRIDGE_RUNNING)
+        send_fences(bridge);
+}
+
 static void prepare_outbound(struct bridge *bridge)
 {
     retries_start(retries_of(bridge), bridge);
@@ -405,6 +474,8 @@ const struct bridge_kind outbound_kind = {
     .drops_copies = true,
     .prepare = prepare_outbound,
     .forward = forward_outbound,
+    .catalog_changed = send_fences,
+    .tick = tick_outbound,
     .stopping = clear_retries,
     .failed = clear_retries,
     .describe = describe_outbound,

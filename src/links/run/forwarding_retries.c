@@ -6,14 +6,18 @@
 #include "base/mem.h"
 #include "broker/control/draft.h"
 #include "broker/session/deliver.h"
+#include "broker/session/outbox_confirms.h"
 #include "links/run/retry_targets.h"
 
 #define POLL_MS 100U
 #define REST_MAX_MS 5000U
 /* A replicated queue has this long after a nack to confirm a later message. */
 #define VOUCHER_MS 10000U
-/* If an answer takes longer, a binding may have been deleted while its message was on the way. */
-#define STALL_MS 200U
+/* RabbitMQ may list a queue for a moment after a nack that its deletion has caused, or nack a moment later. */
+#define DEPARTURE_MS 1000U
+/* A fence may have been refused or purged, so it is sent again after this time. */
+#define FENCE_MS 5000U
+#define JUDGED_PER_TURN 256U
 /* A forwarding that is not back after this time has probably moved to another node. */
 #define ORPHAN_MS 5000U
 
@@ -51,43 +55,58 @@ static void free_message(struct kept_message *message)
 
 /* ---- which queues may lack the message ---- */
 
-static void note_stall(struct retries *self)
+/* Returns true if a message may be under way whose publisher has its confirm. */
+static bool is_stalled(const struct retries *self)
 {
+    const struct mover *mover = &self->bridge->mover;
     uint64_t now_ms = shard_of(self)->now_ms;
 
-    if (self->bridge->mover.pending > 0 && now_ms > self->silent_since_ms + STALL_MS) {
-        self->stalled_ms = self->behind_ms = now_ms;
-        self->trusts_confirms = false;
-    }
+    return now_ms >= self->sent_after_ms + OUTBOX_PROMISE_MS ||
+           (mover->pending > 0 && now_ms >= mover_oldest(mover)->promised_ms);
+}
+
+/* Deliveries from before this answer may be handed over later in the turn, so only the count before it is proof. */
+void retries_note_count(struct retries *self, uint32_t ready)
+{
+    if (is_stalled(self) || (ready > 0 && !self->is_flowing))
+        self->behind_ms = shard_of(self)->now_ms;
+    self->is_flowing = false;
+    if (self->bridge->mover.source->is_paused)
+        return;
+    self->sent_after_ms = self->counted_ms;
+    self->counted_ms = self->asked_ms;
 }
 
 bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding)
 {
-    return forwarding_snapshot(forwarding, 1)->began_ms <= self->behind_ms;
+    return forwarding_snapshot(forwarding, 1)->began_ms <= self->behind_ms || is_stalled(self) ||
+           shard_of(self)->now_ms < self->behind_ms + OUTBOX_PROMISE_MS;
 }
 
 /* Routing by a snapshot is slow, so a confirm is checked only if there is a reason. */
-static bool has_reason_for_doubt(const struct retries *self, const struct forwarding *forwarding)
+static bool has_reason_for_doubt(const struct forwarding *forwarding)
 {
-    return forwarding->remote.began_ms <= self->stalled_ms || forwarding->remote.has_down_queue ||
-           forwarding->has_local_detour ||
-           (forwarding->has_deleted_bindings && retries_are_behind(self, forwarding));
+    for (unsigned age = 0; age < FORWARDING_SNAPSHOTS; age++)
+        if (forwarding_snapshot(forwarding, age)->has_down_queue)
+            return true;
+    return forwarding->has_local_detour;
 }
 
-static bool doubts_confirm(const struct retries *self, const struct message_draft *message)
+/* While the publisher has no confirm, a binding that was deleted is owed nothing. */
+static bool doubts_confirm(const struct retries *self, const struct parcel *parcel)
 {
     const struct forwarding *forwarding =
         forwarding_find(self->bridge->host, self->bridge->plan.vhost);
     struct retry_targets targets;
     bool has_targets;
 
+    if (shard_of(self)->now_ms >= parcel->promised_ms)
+        return true;
     if (!forwarding)
         return !self->trusts_confirms;
-    if (!has_reason_for_doubt(self, forwarding))
+    if (!forwarding->remote.has_down_queue && !forwarding->has_local_detour)
         return false;
-    if (forwarding->remote.began_ms <= self->stalled_ms)
-        return true;
-    targets = retry_targets_find(forwarding, message, MOVER_CONFIRMED, 0);
+    targets = retry_targets_find(forwarding, &parcel->message, MOVER_CONFIRMED, 0);
     has_targets = targets.count > 0;
     retry_targets_clear(&targets);
     return has_targets;
@@ -101,7 +120,8 @@ static bool find_targets(const struct forwarding *forwarding, struct kept_messag
     while (newer < FORWARDING_SNAPSHOTS &&
            forwarding_snapshot(forwarding, newer)->began_ms > message->answered_ms)
         newer++;
-    if (newer > 0)
+    if (newer > 0 && (message->answer != MOVER_CONFIRMED || newer > 1 ||
+                      forwarding->has_deleted_bindings || has_reason_for_doubt(forwarding)))
         message->targets =
             retry_targets_find(forwarding, &message->draft, message->answer, newer - 1);
     return newer > 0;
@@ -145,6 +165,24 @@ static enum testimony ask_vouchers(const struct retries *self, const struct forw
     return testimony == TESTIMONY_PENDING && is_overdue ? TESTIMONY_NONE : testimony;
 }
 
+/* On a single node, a classic queue without a limit misses a message only by a crash. If that crash would also have lost
+ * the message after a confirm, a confirm would promise no more than this nack. */
+static enum testimony ask_departures(const struct forwarding *forwarding,
+                                     const struct kept_message *message,
+                                     const struct topology_object *queue)
+{
+    struct content_props props;
+
+    if (forwarding->remote.nodes.count != 1 ||
+        content_props_parse(message->draft.properties, &props) != 0 ||
+        (queue->home.len > 0 && content_is_persistent(&props)))
+        return TESTIMONY_NONE;
+    if (forwarding->departure_ms + DEPARTURE_MS >= message->answered_ms)
+        return TESTIMONY_UNBROKEN;
+    return forwarding->remote.began_ms > message->answered_ms + DEPARTURE_MS ? TESTIMONY_NONE
+                                                                             : TESTIMONY_PENDING;
+}
+
 /* A classic queue, and any queue of a TokkiMQ, may have missed the message and still confirm the next one. */
 static enum testimony find_evidence(const struct retries *self, const struct forwarding *forwarding,
                                     const struct kept_message *message,
@@ -152,9 +190,11 @@ static enum testimony find_evidence(const struct retries *self, const struct for
 {
     const struct topology_object *queue = topology_find(&forwarding->remote.queues, target->queue);
 
-    if (!queue || queue->is_classic || self->bridge->mover.destination->is_tokkimq ||
+    if (!queue || self->bridge->mover.destination->is_tokkimq ||
         may_have_refused(forwarding, target->queue))
         return TESTIMONY_NONE;
+    if (queue->is_classic)
+        return ask_departures(forwarding, message, queue);
     if (str_equals(target->queue, STR(FORWARDING_TAP)))
         return ask_markers(self, message->tag);
     return ask_vouchers(self, forwarding, message, target->queue);
@@ -191,13 +231,41 @@ static void send_marker(struct retries *self)
     mover_forward(&self->bridge->mover, &marker, MOVER_NO_TAG);
 }
 
-bool retries_note_message(struct retries *self, const struct forwarding *forwarding,
-                          const struct message_draft *message, uint64_t tag)
+bool retries_send_fences(struct retries *self, struct forwarding *forwarding)
 {
+    const struct unbindings *unbindings = &forwarding->unbindings;
+    struct mover *mover = &self->bridge->mover;
+    uint64_t now_ms = shard_of(self)->now_ms;
+
+    unbindings_update(forwarding);
+    if (unbindings->deleted.count == 0 ||
+        (self->fence == unbindings->last_fence &&
+         (now_ms < self->fence_ms + FENCE_MS || is_stalled(self))))
+        return true;
+    self->fence = unbindings->last_fence;
+    self->fence_ms = now_ms;
+    forwarding_await_bindings(forwarding, self->bridge);
+    for (unsigned i = 0; i < FENCE_PRIORITIES && mover->has_destination; i++) {
+        uint8_t room[FENCE_BYTES];
+        struct parcel fence =
+            unbindings_make_fence(unbindings, i > 0, writer_of(room, sizeof room));
+
+        fence.promised_ms = self->sent_after_ms + OUTBOX_PROMISE_MS;
+        mover_forward(mover, &fence, MOVER_NO_TAG);
+    }
+    return mover->has_destination;
+}
+
+bool retries_note_message(struct retries *self, struct forwarding *forwarding,
+                          struct parcel *parcel, uint64_t tag)
+{
+    const struct message_draft *message = &parcel->message;
     const struct mover *mover = &self->bridge->mover;
 
-    if (mover->pending == 0)
-        self->silent_since_ms = shard_of(self)->now_ms;
+    parcel->promised_ms = parcel->is_redelivered ? 0 : self->sent_after_ms + OUTBOX_PROMISE_MS;
+    self->is_flowing = !parcel->is_redelivered;
+    if (!retries_send_fences(self, forwarding))
+        return false;
     if (mover->destination->is_tokkimq || message->exchange.len == 0)
         return true;
     if (self->first_marked_tag == UINT64_MAX && !self->awaits_marker && !self->in_flight)
@@ -300,6 +368,12 @@ static bool serve_target(struct retries *self, struct forwarding *forwarding,
     return true;
 }
 
+static void acknowledge(struct retries *self, struct kept_message *message)
+{
+    mover_ack_handed_over(&self->bridge->mover, &message->draft, message->tag);
+    free_message(message);
+}
+
 /* Sends one retry or marker, or acknowledges one message that all its queues have. */
 static void serve_oldest(struct retries *self, struct forwarding *forwarding)
 {
@@ -313,11 +387,28 @@ static void serve_oldest(struct retries *self, struct forwarding *forwarding)
             is_done &= message->targets.all[i].is_done;
         }
         if (is_done) {
-            mover_ack_handed_over(&self->bridge->mover, &message->draft, message->tag);
-            free_message(message);
+            acknowledge(self, message);
             run_in(self, 0);
-            bridge_stop_if_drained(self->bridge);
             return;
+        }
+    }
+}
+
+static void judge_answers(struct retries *self, struct forwarding *forwarding)
+{
+    for (unsigned i = 0; i < JUDGED_PER_TURN && !list_is_empty(&self->answered); i++) {
+        struct kept_message *oldest = message_of(self->answered.next);
+
+        if (!find_targets(forwarding, oldest)) {
+            forwarding_want_snapshot(forwarding, oldest->answered_ms + 1);
+            return;
+        }
+        run_in(self, 0);
+        if (oldest->targets.count == 0) {
+            acknowledge(self, oldest);
+        } else {
+            list_remove(&oldest->link);
+            list_push_back(&self->owed, &oldest->link);
         }
     }
 }
@@ -328,12 +419,8 @@ static void on_timer(struct timer *timer)
     struct forwarding *forwarding = forwarding_find(self->bridge->host, self->bridge->plan.vhost);
 
     run_in(self, POLL_MS);
-    note_stall(self);
-    if (self->bridge->mover.pending == 0)
-        self->silent_since_ms = shard_of(self)->now_ms;
-    if (!forwarding || forwarding->outbox.message_count > 0)
-        self->behind_ms = shard_of(self)->now_ms;
     if (!forwarding) {
+        self->behind_ms = shard_of(self)->now_ms;
         /* No snapshot will come, so the messages go back to the outbox for the next bridge. */
         if (self->bridge->mover.handed_over > 0 &&
             shard_of(self)->now_ms > self->forwarding_ms + ORPHAN_MS)
@@ -341,20 +428,12 @@ static void on_timer(struct timer *timer)
         return;
     }
     self->forwarding_ms = shard_of(self)->now_ms;
-    self->trusts_confirms = !has_reason_for_doubt(self, forwarding);
+    self->trusts_confirms = !has_reason_for_doubt(forwarding);
     vouchers_update(&self->vouchers, forwarding, &self->bridge->mover);
-    if (!list_is_empty(&self->answered)) {
-        struct kept_message *oldest = message_of(self->answered.next);
-        if (find_targets(forwarding, oldest)) {
-            list_remove(&oldest->link);
-            list_push_back(&self->owed, &oldest->link);
-            run_in(self, 0);
-        } else {
-            forwarding_hurry(forwarding);
-        }
-    }
+    judge_answers(self, forwarding);
     if (!self->in_flight && !self->awaits_marker)
         serve_oldest(self, forwarding);
+    bridge_stop_if_drained(self->bridge);
 }
 
 /* ---- answers ---- */
@@ -382,7 +461,7 @@ static void await_snapshot(struct retries *self, struct kept_message *message,
                            enum mover_answer answer)
 {
     message->answer = answer;
-    message->answered_ms = shard_of(self)->now_ms;
+    message->answered_ms = self->behind_ms = shard_of(self)->now_ms;
     list_push_back(&self->answered, &message->link);
 }
 
@@ -420,10 +499,10 @@ static void finish_retry(struct retries *self, enum mover_answer answer)
 bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
                          enum mover_answer answer)
 {
-    note_stall(self);
-    self->silent_since_ms = shard_of(self)->now_ms;
+    if (parcel->is_fence)
+        return true;
     if (tag != MOVER_NO_TAG) {
-        if (answer == MOVER_CONFIRMED && !doubts_confirm(self, &parcel->message))
+        if (answer == MOVER_CONFIRMED && !doubts_confirm(self, parcel))
             return false;
         keep_message(self, &parcel->message, tag, answer);
     } else if (self->awaits_marker) {
@@ -457,7 +536,8 @@ void retries_describe(const struct retries *self, struct writer *row)
 void retries_start(struct retries *self, struct bridge *bridge)
 {
     *self = (struct retries){.bridge = bridge, .first_marked_tag = UINT64_MAX};
-    self->stalled_ms = self->behind_ms = self->forwarding_ms = shard_of(self)->now_ms;
+    self->sent_after_ms = self->counted_ms = shard_of(self)->now_ms;
+    self->behind_ms = self->forwarding_ms = shard_of(self)->now_ms;
     list_init(&self->answered);
     list_init(&self->owed);
     timer_init(&self->timer, on_timer);

@@ -25,11 +25,15 @@ struct retries {
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
     struct kept_message *in_flight_message;
-    uint64_t silent_since_ms; /* The other broker has owed an answer since then. */
-    uint64_t stalled_ms;      /* when an answer was last overdue */
-    uint64_t behind_ms;       /* when messages last waited in the outbox */
-    uint64_t forwarding_ms;   /* when the forwarding was last ready on this shard */
-    bool trusts_confirms;     /* There was no reason for doubt at that time, and no stall since. */
+    /* A count of the outbox is answered behind its earlier deliveries, so it tells how long later ones were under way. */
+    uint64_t asked_ms; /* when the last count was requested */
+    uint64_t
+        counted_ms; /* the same, of the last one that was answered while deliveries were taken */
+    uint64_t sent_after_ms; /* The outbox has sent all further deliveries after this time. */
+    bool is_flowing;        /* The last delivery since that count had the outbox's promise. */
+    uint64_t behind_ms;     /* when messages last waited in the outbox */
+    uint64_t forwarding_ms; /* when the forwarding was last ready on this shard */
+    bool trusts_confirms;   /* There was no reason for doubt at that time. */
     struct vouchers vouchers;
     uint64_t last_tag; /* of the last delivery for an exchange */
     /* A marker is an empty message to the tap. The tap has all messages between two confirmed markers. */
@@ -38,13 +42,19 @@ struct retries {
     uint64_t marker_tag;       /* `last_tag` at that time */
     uint64_t first_marked_tag; /* UINT64_MAX until a marker is confirmed */
     uint64_t last_marked_tag;
+    uint64_t fence; /* the last one that was sent (unbindings.h) */
+    uint64_t fence_ms;
 };
 
 /* Call this when the bridge has a new source. */
 void retries_start(struct retries *self, struct bridge *bridge);
 /* Call this before a delivery is published. Returns false if the bridge has failed. */
-MUST_CHECK bool retries_note_message(struct retries *self, const struct forwarding *forwarding,
-                                     const struct message_draft *message, uint64_t tag);
+MUST_CHECK bool retries_note_message(struct retries *self, struct forwarding *forwarding,
+                                     struct parcel *parcel, uint64_t tag);
+/* The count that was requested at `asked_ms` has found this many ready messages in the outbox. */
+void retries_note_count(struct retries *self, uint32_t ready);
+/* Sends the fences that deleted bindings wait for. Returns false if the bridge has failed. */
+bool retries_send_fences(struct retries *self, struct forwarding *forwarding);
 /* mover.take_answer */
 bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint64_t tag,
                          enum mover_answer answer);

@@ -2,6 +2,8 @@
 /* A scan marks the bridges that are wanted, starts the missing ones and stops the rest. */
 #include "links/run/host.h"
 
+#include "broker/state/names.h"
+
 #define SCAN_PAUSE_MS 10U
 /* While the catalog keeps changing, scans take at most this part of a shard's time. */
 #define SCAN_SHARE 50U
@@ -129,6 +131,8 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     list_init(&host->site.stream_connections);
     for (uint32_t i = 0; i < HOST_BUCKETS; i++)
         list_init(&host->buckets[i]);
+    for (size_t i = 0; i < ARRAY_LEN(host->seal_key); i++)
+        host->seal_key[i] = token_generate();
     timer_init(&host->timer, on_scan);
     atomic_init(&host->is_woken, true);
 }

@@ -22,6 +22,7 @@ struct bridge_host {
     struct call wake;
     _Atomic bool is_woken; /* a scan is due, or none is wanted: nobody need start `wake` */
     bool is_stopping;
+    uint64_t seal_key[4]; /* seal.h */
 };
 
 /* It scans from host_start on. */

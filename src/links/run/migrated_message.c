@@ -6,6 +6,11 @@
 #include "broker/session/deliver.h"
 #include "links/endpoint/amqp10_fields.h"
 #include "links/run/forwarding.h"
+#include "links/run/seal.h"
+
+#include <stdio.h>
+
+#define HEADER_NAMES_MAX 512U
 
 /* Owner: the stack of migrated_message_forward. */
 struct adaptation {
@@ -133,23 +138,43 @@ static bool adapt_outgoing_fields(struct adaptation *self)
     return amqp10_fields_save(self->props, &self->bridge->rewrite.headers);
 }
 
+/* A seal is removed even if it is not valid. */
+static void remove_headers(struct adaptation *self, struct str names)
+{
+    char all[HEADER_NAMES_MAX];
+
+    if (table_find(self->props->headers, STR(SEAL_HEADER), &(struct table_value){0})) {
+        snprintf(all, sizeof all, "%.*s%s" SEAL_HEADER, STR_ARG(names), names.len > 0 ? " " : "");
+        names = str_from_c(all);
+    }
+    if (names.len > 0)
+        self->has_changed |= rewrite_remove_headers(&self->bridge->rewrite, names);
+}
+
 bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
                               const struct migration_changes *changes)
 {
     struct adaptation self = {.bridge = bridge, .props = &bridge->rewrite.props};
     bool is_outgoing = bridge->mover.source->is_local;
+    struct forwarding *forwarding = forwarding_find(bridge->host, bridge->plan.vhost);
+    struct content_props original;
     bool is_whole;
 
     if (!bridge_begin_rewrite(bridge, parcel, 2 * parcel->message.properties.len))
         return true;
+    original = *self.props;
+    if (is_outgoing && forwarding)
+        forwarding_await_bindings(forwarding, bridge);
     if (self.props->reply_to.len > 0 && str_is_utf8(self.props->reply_to))
-        (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(
-            &self, forwarding_find(bridge->host, bridge->plan.vhost));
-    if (changes->unwanted_headers.len > 0)
-        self.has_changed |= rewrite_remove_headers(&bridge->rewrite, changes->unwanted_headers);
+        (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(&self, forwarding);
+    remove_headers(&self, changes->unwanted_headers);
     if (changes->filter_properties.len > 0)
         restore_filter_value(&self, changes->filter_properties);
     is_whole = !is_outgoing || adapt_outgoing_fields(&self);
+    if (!is_outgoing)
+        seal_open(bridge, &parcel->message, original.headers);
+    else if (bridge->is_reversed && bridge->amqp10_definition.len == 0)
+        self.has_changed |= seal_add(bridge, &parcel->message, &original);
     if (self.has_changed)
         parcel->message.properties = rewrite_finish(&bridge->rewrite);
     str_free(self.origin);

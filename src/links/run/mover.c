@@ -44,6 +44,7 @@ static uint64_t add_transfer(struct mover *mover, const struct parcel *parcel, u
     mover->pending++;
     mover->pending_bytes += copy_bytes(copy);
     mover->unsent++;
+    mover->gated += mover->gated > 0 || parcel->gate != 0;
     return mover->finished + mover->transfers.count - 1;
 }
 
@@ -65,6 +66,7 @@ const struct parcel *mover_oldest(const struct mover *mover)
 
 static void keep_oldest(struct mover *mover, uint32_t count)
 {
+    mover->gated = 0;
     while (mover->transfers.count > count)
         drop_copy(mover, transfer_at(mover, mover->finished + --mover->transfers.count));
 }
@@ -105,8 +107,9 @@ static void send_transfer(struct mover *mover, uint64_t number)
 
 static bool may_retry(const struct mover *mover)
 {
-    return mover->unsent > 0 && mover->holds == 0 && mover_in_flight(mover) < mover->window &&
-           !mover->destination->is_full && !mover->is_finishing;
+    return mover->unsent > mover->gated && mover->holds == 0 &&
+           mover_in_flight(mover) < mover->window && !mover->destination->is_full &&
+           !mover->is_finishing;
 }
 
 static void retry_in(struct mover *mover, uint32_t ms)
@@ -138,7 +141,8 @@ void mover_update_flow(struct mover *mover)
         retry_in(mover, 0);
     if (mover->has_source && !mover->is_finishing)
         end_pause(mover->source,
-                  mover->window == 0 || mover->destination->is_full || mover->unsent > 0 ||
+                  mover->window == 0 || mover->destination->is_full ||
+                      mover->unsent > mover->gated ||
                       mover->pending_bytes + mover->handed_over_bytes > PENDING_BYTES_MAX);
 }
 
@@ -168,9 +172,20 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
     number = add_transfer(mover, parcel, tag);
     if (parcel->is_unroutable)
         (void)hand_over(mover, transfer_at(mover, number), MOVER_RETURNED);
-    else if (mover->unsent == 1 && mover->holds == 0 && mover->window > 0 &&
+    else if (mover->unsent == 1 && mover->gated == 0 && mover->holds == 0 && mover->window > 0 &&
              !mover->destination->is_blocked)
         send_transfer(mover, number);
+    mover_update_flow(mover);
+}
+
+void mover_open_gate(struct mover *mover, uint64_t gate)
+{
+    uint64_t end = mover->finished + mover->transfers.count;
+
+    if (mover->gated == 0)
+        return;
+    while (mover->gated > 0 && transfer_at(mover, end - mover->gated)->copy->gate <= gate)
+        mover->gated--;
     mover_update_flow(mover);
 }
 

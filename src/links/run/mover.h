@@ -31,6 +31,7 @@ struct mover {
     uint64_t pending;      /* transfers with a copy */
     uint64_t pending_bytes;
     uint64_t unsent;     /* of these: the destination does not have them */
+    uint64_t gated;      /* of these: the newest, which wait for mover_open_gate */
     uint64_t retry_from; /* no transfer before this one is unsent */
 
     struct ring
@@ -64,6 +65,8 @@ void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
+/* Publishes the messages that wait for this parcel.gate, or for a lower one. */
+void mover_open_gate(struct mover *mover, uint64_t gate);
 /* The message is not for the destination: the source may forget it. */
 void mover_discard(struct mover *mover, uint64_t tag);
 /* Settles a delivery that take_answer got. */

@@ -5,7 +5,7 @@
 #include "base/percent.h"
 #include "links/endpoint/amqp10_parcel.h"
 #include "links/endpoint/stream_batch.h"
-#include "links/run/forwarding.h"
+#include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
 #include "links/run/protocol_choice.h"
@@ -38,6 +38,7 @@ struct queue_move {
     struct bridge bridge;
     struct stream_offset offset;
     struct protocol_choice choice;
+    struct request_backlog backlog;
     struct str queue;
     struct str filter_properties;
     bool is_followed;
@@ -182,6 +183,8 @@ static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag
         .unwanted_headers = self->choice.has_returned_head ? STR("x-delivery-count") : STR(""),
         .filter_properties = self->filter_properties};
 
+    if (self->is_followed && !self->choice.is_source_local)
+        requests_set_gate(&self->bridge, &self->backlog, parcel);
     set_address(self, parcel);
     self->raw_entries += parcel->is_raw_entry;
     self->choice.converted += !migrated_message_forward(&self->bridge, parcel, tag, &changes);
@@ -214,7 +217,8 @@ static void forward_message(struct queue_move *self, struct parcel *parcel, uint
 
     if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
         return;
-    if (protocol_choice_accepts(&self->choice, parcel)) {
+    if (!(self->is_followed && requests_must_stay(&self->bridge)) &&
+        protocol_choice_accepts(&self->choice, parcel)) {
         pass_on(self, parcel, tag);
     } else {
         self->offset.delivered = previous;
@@ -311,7 +315,8 @@ static void steer(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
     bool is_starting = bridge->state == BRIDGE_STARTING;
-    bool rests = self->course == COURSE_REST || self->linger_ends_ms != 0;
+    bool rests = self->course == COURSE_REST || self->linger_ends_ms != 0 ||
+                 (self->is_followed && requests_must_stay(bridge));
 
     if (is_starting)
         prepare_choice(self);
@@ -355,6 +360,8 @@ static void on_source_counted(void *context, const struct end_reply *reply)
     self->length = reply->message_count;
     protocol_choice_set_length(&self->choice, reply->message_count);
     self->source_consumers = consumers - (self->is_consuming && consumers > 0);
+    requests_note_count(bridge, &self->backlog,
+                        self->source_consumers == 0 ? reply->message_count : 0);
     if (!self->is_followed)
         steer(self);
     else if (bridge->mover.has_destination && !bridge->mover.destination->is_asking)
@@ -423,6 +430,7 @@ static void prepare(struct bridge *bridge)
 
     self->length = -1;
     self->is_consuming = false;
+    self->backlog.length = 0;
     self->awaits_turn = false;
     if (has_turn(self))
         consume(self, bridge_run);

@@ -35,10 +35,7 @@ static bool is_routed_here(const struct search *self, struct str name)
 {
     const struct queue_record *queue = find_local(self, name);
 
-    for (uint32_t i = 0; queue && i < self->here->count; i++)
-        if (self->here->queues[i].incarnation == queue->ref.incarnation)
-            return true;
-    return false;
+    return queue && forwarding_route_has(self->here, queue);
 }
 
 static bool was_down(const struct search *self, struct str name)

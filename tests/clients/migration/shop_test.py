@@ -6,7 +6,7 @@
 usage: shop_test.py [3|4]      Without a version of RabbitMQ, it runs with both.
 
 After each application has moved, every receiver must have every message. Duplicates and client errors are accepted
-only around the kill -9 of a node. As the dry run says, queues may also repeat what was forwarded while a
+only around the kill -9 of a node. As the dry run says, durable queues may also repeat what was forwarded while a
 subscriber left RabbitMQ.
 """
 import atexit
@@ -63,10 +63,10 @@ class Accounts:
         print("ok -", step, flush=True)
 
     def excuse_neighbours(self, subscriber):
-        """RabbitMQ may nack the messages that the subscriber has just missed, so their other queues get them again."""
+        """RabbitMQ may nack the messages that the subscriber has just missed, so their durable queues get them again."""
         missed = range(max(subscriber.got), subscriber.sender.sent + 3)
         for receiver in self.receivers:
-            if receiver.sender is subscriber.sender:
+            if receiver.sender is subscriber.sender and not receiver.is_subscriber:
                 self.excused[receiver] = {*self.excused[receiver], *missed}
 
     def crash(self, node):

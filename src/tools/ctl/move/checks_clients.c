@@ -54,6 +54,10 @@ static void check_connection(struct move *move, const json_t *connection)
                 platform[0] ? " on " : "", platform);
     if (move->target.nodes)
         check_listener(move, connection);
+    if (strstr(protocol, "MQTT 5") && (move->options.follows || move->options.is_dry_run))
+        MOVE_ANNOUNCE(move, PART_CHANGES, connection,
+                      "A message of MQTT 5 reaches the subscribers of the other broker without its "
+                      "payload format indicator");
     if (survey_is_amqp10(connection))
         report_warn(&move->report, PART_CLIENTS, connection,
                     "A client of AMQP 1.0 cannot send to a temporary queue of the other broker, so "
@@ -116,13 +120,24 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
 
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "If %s nacks a forwarded message because a queue is full, fails or is being "
-                  "deleted, its other queues may get it twice. A queue that is unbound there may "
-                  "miss the messages that are on their way. %sThis concerns exchanges with "
+                  "deleted, its other queues may get it twice. %sThis concerns exchanges with "
                   "bindings, including those that are declared later",
                   side_is_tokkimq(remote) ? "the other TokkiMQ" : "RabbitMQ",
                   side_stores_amqp10(remote) ? "What is published there reaches subscribers here "
                                                "without the fields that only AMQP 1.0 has. "
                                              : "");
+    MOVE_ANNOUNCE(
+        move, PART_CLIENTS, exchange,
+        "A new binding takes up to a second to reach the other broker. Only requests with a reply "
+        "address or "
+        "a correlation id wait for it, so move other callers together with their servers");
+    MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
+                  "A queue that is unbound while forwarding lags, or just after a transaction, may "
+                  "get messages "
+                  "twice. If it is bound again within a second, it may miss them");
+    MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
+                  "A message with a BCC header may miss the subscribers of the other broker. "
+                  "Move them together with its publishers");
 }
 
 static void check_forwarded_exchanges(struct move *move, const json_t *exchanges)
@@ -131,50 +146,47 @@ static void check_forwarded_exchanges(struct move *move, const json_t *exchanges
 
     announce_forwarding(move, NULL);
     FOR_EACH_OBJECT (binding, move->survey.bindings) {
-        if (objects_find(seen, binding, "source") ||
-            !is_forwarded(binding, objects_find(exchanges, binding, "source")))
+        const json_t *exchange = objects_find(exchanges, binding, "source");
+        if (!is_forwarded(binding, exchange) &&
+            object_says(binding, "destination_type", "exchange"))
+            report_warn(&move->report, PART_CLIENTS, exchange,
+                        "The subscribers of exchange '%s' may miss what is published to '%s' at "
+                        "the other broker. "
+                        "Move them together with those publishers",
+                        json_string_in(binding, "destination"), json_string_in(binding, "source"));
+        if (objects_find(seen, binding, "source") || !is_forwarded(binding, exchange))
             continue;
         note_source(seen, binding);
         announce_forwarding(move, objects_find(seen, binding, "source"));
     }
+    /* An exchange for replies may have no bindings between two calls. */
+    FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
+        if (json_string_in(exchange, "name")[0] && is_forwarded(NULL, exchange) &&
+            !objects_find(seen, exchange, "name"))
+            announce_forwarding(move, exchange);
     json_decref(seen);
 }
 
-#define FRESH_BINDINGS                                                                             \
-    "A new binding takes a second or more to reach the other broker. So a caller that binds a "    \
-    "new "                                                                                         \
-    "reply queue to an exchange loses replies, unless it moves together with its server"
-
-/* An exchange for replies has temporary queues, or no bindings between two calls. */
-static void check_reply_exchanges(struct move *move, const json_t *subscribed)
+/* No client sends by name to a queue that a broker has named. */
+static bool has_fixed_name(const json_t *queue)
 {
-    json_t *bound = json_object();
+    struct str name = json_text(json_object_get(queue, "name"));
 
-    FOR_EACH_OBJECT (binding, move->survey.bindings) {
-        const json_t *exchange = objects_find(subscribed, binding, "source");
-        if (exchange && !objects_find(bound, binding, "source"))
-            report_warn(&move->report, PART_CLIENTS, exchange, FRESH_BINDINGS);
-        note_source(bound, binding);
-    }
-    FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
-        if (json_string_in(exchange, "name")[0] && !objects_find(bound, exchange, "name"))
-            MOVE_ANNOUNCE(move, PART_CLIENTS, exchange, FRESH_BINDINGS);
-    MOVE_ANNOUNCE(move, PART_CLIENTS, NULL, FRESH_BINDINGS);
-    json_decref(bound);
+    return !str_starts_with(name, STR("amq.")) &&
+           !str_starts_with(name, STR("mqtt-subscription-")) &&
+           !str_starts_with(name, STR("stomp-subscription-"));
 }
 
 static void check_subscribers(struct move *move, const json_t *queues)
 {
     json_t *exchanges = objects_index(move_defined(move, "exchanges"));
     json_t *subscribed = json_object();
-    json_t *bound = json_object();
 
     FOR_EACH_OBJECT (binding, move->survey.bindings) {
         json_t *queue = objects_find(queues, binding, "destination");
         if (!object_says(binding, "destination_type", "queue") || !is_temporary(queue) ||
             object_says(binding, "source", ""))
             continue;
-        objects_put(bound, queue);
         note_source(subscribed, binding);
         if (!is_forwarded(binding, objects_find(exchanges, binding, "source")))
             report_warn(&move->report, PART_CLIENTS, queue,
@@ -183,8 +195,7 @@ static void check_subscribers(struct move *move, const json_t *queues)
                         json_string_in(binding, "source"));
     }
     FOR_EACH_OBJECT (queue, move->survey.queues)
-        if (is_temporary(queue) && !objects_find(bound, queue, "name") &&
-            !str_starts_with(json_text(json_object_get(queue, "name")), STR("amq.")))
+        if (is_temporary(queue) && has_fixed_name(queue))
             report_warn(
                 &move->report, PART_CLIENTS, queue,
                 "A client of RabbitMQ reaches a temporary queue of TokkiMQ by name only if that is "
@@ -193,14 +204,9 @@ static void check_subscribers(struct move *move, const json_t *queues)
     if (move->options.follows || move->options.is_dry_run) {
         check_forwarded_exchanges(move, exchanges);
         check_queues_beside_subscribers(move, queues, subscribed);
-        check_reply_exchanges(move, subscribed);
-        MOVE_ANNOUNCE(move, PART_CLIENTS, NULL,
-                      "A message with a BCC header may miss the subscribers of the other broker. "
-                      "Move them together with its publishers");
     }
     json_decref(subscribed);
     json_decref(exchanges);
-    json_decref(bound);
 }
 
 /* A consumer of AMQP 1.0 has no tag that would mark it as the move's own, so its connection must tell. */
