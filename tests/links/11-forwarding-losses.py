@@ -120,6 +120,7 @@ def a_queue_that_becomes_common_gets_what_was_in_the_tap():
     there.fill("k", ["kept"], "amq.direct")
     holder.delivery()
     await_binding(there, there.queue("late"), "k")
+    holder.deliveries(2)  # The fences go back to the tap behind the message.
     holder.c.end()
     eq(here.bodies("late", 1), ["kept"])
 

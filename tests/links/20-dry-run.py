@@ -127,6 +127,8 @@ def what_forwarding_loses_is_named_before_anything_moves():
     report = move.report()
     eq([named(report, "clients", words) for words in ("A new binding", "BCC")], [["amq.direct", "replies"]] * 2)
     eq(named(report, "clients", "those publishers"), ["spread"])
+    move.old.ch.queue("shared", exclusive=False, durable=True, auto_delete=True)
+    until(lambda: named(move.report(), "clients", "its last consumer") == ["shared"])
     for said in move.run("--dry-run", code=1), move.run("--follow"):
         eq([words for words in ("'replies'", "BCC header", "user_id", "or cleared") if words not in said], [], said)
     move.run("--stop")

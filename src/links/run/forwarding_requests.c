@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The other broker does not tell of a new binding, so only a later snapshot can show it. Gates are times of the shard. */
+/* The other broker does not tell of a new binding, so only a later snapshot can show it. A gate is a time. */
 #include "links/run/forwarding_requests.h"
 
 #include "broker/session/deliver.h"

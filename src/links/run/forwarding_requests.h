@@ -5,7 +5,8 @@
 
 #include "links/run/forwarding.h"
 
-/* One snapshot serves all requests that were in a queue before it. A zeroed backlog is empty. Owner: the queue's shovel. */
+/* One snapshot serves all requests that were in a queue before it. A zeroed backlog is empty.
+ * Owner: the queue's shovel. */
 struct request_backlog {
     uint64_t length; /* This many of the next deliveries were in the queue at `counted_ms`. */
     uint64_t counted_ms;
@@ -13,7 +14,7 @@ struct request_backlog {
 
 /* Call this with each count of the carrier's queue. `length` is 0 if the queue has other consumers. */
 void requests_note_count(struct bridge *carrier, struct request_backlog *backlog, uint64_t length);
-/* If a delivery of the other broker may ask for a reply, this gives it a gate, at which it waits for the next snapshot. */
+/* If a delivery of the other broker may ask for a reply, this gives it a gate that opens after the next snapshot. */
 void requests_set_gate(struct bridge *carrier, struct request_backlog *backlog,
                        struct parcel *parcel);
 /* Opens these gates when the outbox has the bindings of a snapshot. */

@@ -165,8 +165,8 @@ static enum testimony ask_vouchers(const struct retries *self, const struct forw
     return testimony == TESTIMONY_PENDING && is_overdue ? TESTIMONY_NONE : testimony;
 }
 
-/* On a single node, a classic queue without a limit misses a message only by a crash. If that crash would also have lost
- * the message after a confirm, a confirm would promise no more than this nack. */
+/* On a single node, a classic queue without a limit misses a message only by a crash. If that crash would also have
+ * lost the message after a confirm, a confirm would promise no more than this nack. */
 static enum testimony ask_departures(const struct forwarding *forwarding,
                                      const struct kept_message *message,
                                      const struct topology_object *queue)

@@ -25,7 +25,7 @@ struct retries {
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
     struct kept_message *in_flight_message;
-    /* A count of the outbox is answered behind its earlier deliveries, so it tells how long later ones were under way. */
+    /* The outbox answers a count behind earlier deliveries, so it tells how long later ones were under way. */
     uint64_t asked_ms; /* when the last count was requested */
     uint64_t
         counted_ms; /* the same, of the last one that was answered while deliveries were taken */

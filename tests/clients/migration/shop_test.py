@@ -63,7 +63,7 @@ class Accounts:
         print("ok -", step, flush=True)
 
     def excuse_neighbours(self, subscriber):
-        """RabbitMQ may nack the messages that the subscriber has just missed, so their durable queues get them again."""
+        """RabbitMQ may nack the messages that the subscriber has just missed, so durable queues get them again."""
         missed = range(max(subscriber.got), subscriber.sender.sent + 3)
         for receiver in self.receivers:
             if receiver.sender is subscriber.sender and not receiver.is_subscriber:

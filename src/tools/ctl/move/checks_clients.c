@@ -258,6 +258,17 @@ static void check_idle_copy(struct move *move, const json_t *queue)
                     "broker. Delete the queues there, or move their consumers first");
 }
 
+/* Until the next snapshot, forwarding takes a queue that the other broker has deleted for a common one. */
+static void check_shared_subscription(struct move *move, const json_t *queue)
+{
+    if ((move->options.follows || move->options.is_dry_run) && object_flag(queue, "auto_delete") &&
+        !object_flag(queue, "exclusive") && has_fixed_name(queue))
+        report_warn(
+            &move->report, PART_CLIENTS, queue,
+            "If both brokers have one of these auto-delete queues, it may miss messages for a "
+            "second after its last consumer has left RabbitMQ. Move its consumers at once");
+}
+
 static void check_overflow(struct move *move, const json_t *queue)
 {
     if ((move->options.follows || move->options.is_dry_run) &&
@@ -305,6 +316,7 @@ void move_check_clients(struct move *move)
         check_connection(move, connection);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         check_idle_copy(move, queue);
+        check_shared_subscription(move, queue);
         check_overflow(move, queue);
         check_followed_queue(move, queue);
     }
