@@ -190,6 +190,14 @@ def published_and_returned_in_one_commit(ch, ch2):
 
 
 @check
+def a_full_queue_fails_the_commit(ch):
+    queue = ch.queue(arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    ch.rpc("tx.select")
+    ch.publish("", queue, "x")
+    ch.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+
+
+@check
 def methods_behind_a_commit(ch):
     queue = ch.queue(durable=True)
     ch.rpc("tx.select")

@@ -11,6 +11,12 @@ CASES = {
         Call("queue.declare", queue="q0~"),
         Call("basic.publish", exchange="e0~", routing_key="q0~", mandatory=True),
     ],
+    "commit_to_a_full_queue": [
+        Call("queue.declare", queue="q0~", arguments={"x-max-length": 0, "x-overflow": "reject-publish"}),
+        Call("tx.select"),
+        Call("basic.publish", routing_key="q0~", body="x"),
+        Call("tx.commit"),
+    ],
     "ack_behind_a_close": [
         Call("queue.declare", queue="q0~"),
         Call("basic.publish", routing_key="q0~", body="x"),

@@ -186,3 +186,9 @@ void confirm_after_deletion(struct broker_shard *here, struct session_ref sessio
 {
     late_publish_confirm(here, session, seq, 1);
 }
+
+void overflow_fail_transaction(struct broker_shard *here)
+{
+    if (here->stage.transaction != 0)
+        replicas_join_transaction(here, NULL, 0);
+}

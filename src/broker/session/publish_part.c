@@ -31,8 +31,11 @@ HOT void publish_part_answer(struct broker_shard *here, const struct publish_par
 HOT void publish_part_enqueued(struct broker_shard *here, const struct publish_part *part,
                                struct queue *queue, struct enqueue_result result)
 {
-    if (part->seq == 0)
+    if (part->seq == 0) {
+        if (UNLIKELY(result.is_full))
+            overflow_fail_transaction(here);
         return;
+    }
     if (UNLIKELY(result.is_full))
         overflow_tell(here, part->session, part->seq, queue->name);
     if (result.lsn == 0 || result.is_refused)

@@ -80,6 +80,9 @@ static int prepare(struct mqtt_conn *conn, const struct mqtt_message *message, s
 {
     int rc = mqtt_check_publish(conn, message->topic, key, refusal);
 
+    /* A refusal of a message without a confirm would fail the whole transaction, so that ends first. */
+    if (rc == 0 && message->qos == 0 && mqtt_qos2_has_transaction(conn->qos2))
+        return ERR_AGAIN;
     if (rc == 0 && message->retain && !conn->has_retained && conn->shard->settings->keeps_retained)
         rc = retain(conn, message, key, refusal);
     return rc;
