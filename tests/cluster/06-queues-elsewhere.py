@@ -179,7 +179,16 @@ def its_node_dies():
     consumer.deliveries(5)
     with a.visit() as local:
         transient = local.queue(unique("transient"), exclusive=False)
+    source, worker = unique("source"), channel(b)
+    b.declare(source)
+    b.publish(source, b"order")
+    worker.rpc("tx.select")
+    worker.ack(worker.get(source, no_ack=False).delivery_tag)
+    worker.publish("", name, "result")
     a.kill()
+    # A failed commit must not acknowledge the order.
+    worker.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+    eq(until(lambda: worker.get(source)).body, b"order")
     eq(consumer.wait("basic.cancel").consumer_tag, "tag")
     ch.publish("", name, "late")
     eq(ch.wait("basic.nack").delivery_tag, 21)

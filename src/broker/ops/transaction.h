@@ -4,6 +4,7 @@
 #define TOKKI_BROKER_TRANSACTION_H
 
 #include "broker/ops/operation_barrier.h"
+#include "broker/session/session.h"
 
 /* What this session publishes and settles from here on is one transaction, until transaction_end. Both in
  * one go of the session's shard. */
@@ -11,6 +12,14 @@ void transaction_begin(struct session *session);
 /* `barrier`, which is not started yet, ends it: done when every shard has staged its part, behind them stands
  * the commit record, and that is durable. */
 void transaction_end(struct session *session, struct barrier *barrier);
+
+/* Other nodes commit their parts by themselves, so a transaction in a cluster can fail in part. If it has publishes, it
+ * must settle in barrier->last_step, and only if all of them are safe. Else a worker's message could be gone although
+ * its result was never stored. */
+static inline bool transaction_settles_last(const struct session *session)
+{
+    return session->broker->node->agreed != NULL;
+}
 
 /* Run barrier->last_step within its transaction. The barrier must then visit the shards that the step has reached. */
 void transaction_run_last_step(struct barrier *barrier, struct broker_shard *here);

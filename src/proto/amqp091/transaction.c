@@ -149,6 +149,23 @@ static void restore_settles(struct amqp_channel *channel)
     tx->settle_count = 0;
 }
 
+static void apply_settles(struct amqp_channel *channel)
+{
+    struct transaction *tx = channel->transaction;
+
+    for (size_t i = 0; i < tx->settle_count; i++)
+        session_settle_run(&channel->session, &tx->settles[i].run, tx->settles[i].how);
+    ledger_forget(&channel->session.ledger);
+    tx->settle_count = 0;
+}
+
+/* A refusal closes the channel, which returns the deliveries to their queues. */
+static void settle_if_published(struct barrier *barrier)
+{
+    if (barrier->operation.refusal.code == REFUSAL_NONE)
+        apply_settles(barrier->operation.context);
+}
+
 static bool is_in_tx(struct amqp_channel *channel, uint32_t id)
 {
     if (channel->mode == CHANNEL_TX)
@@ -213,10 +230,10 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
     for (size_t i = 0; i < count; i++)
         publish_message(channel, &tx->publishes[i].message, tx->publishes[i].mandatory,
                         PUBLISH_FROM_COMMIT);
-    for (size_t i = 0; i < tx->settle_count; i++)
-        session_settle_run(&channel->session, &tx->settles[i].run, tx->settles[i].how);
-    ledger_forget(&channel->session.ledger);
-    tx->settle_count = 0;
+    if (count > 0 && tx->settle_count > 0 && transaction_settles_last(&channel->session))
+        barrier.last_step = settle_if_published;
+    else
+        apply_settles(channel);
     transaction_end(&channel->session, &barrier);
     barrier_start(channel->session.broker, &barrier);
 }

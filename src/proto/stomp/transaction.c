@@ -31,6 +31,7 @@ struct stomp_transaction {
     struct share_claim claim; /* of its messages */
     struct disk_need need;    /* of those that are checked */
     uint32_t checked;         /* so many actions were found possible by COMMIT */
+    bool settles_last;        /* Its commit has begun, and settles when the messages are safe. */
 };
 
 static struct action *action_at(const struct stomp_transaction *transaction, uint32_t i)
@@ -270,6 +271,32 @@ bool stomp_holds_send(struct stomp_conn *conn, const struct stomp_frame *frame)
                                                     : flow_holds_publish(flow);
 }
 
+static bool has_refused_message(struct stomp_conn *conn)
+{
+    struct confirms *confirms = &conn->session.confirms;
+
+    for (uint64_t seq = conn->progress.first_publish; seq < confirms->next; seq++)
+        if (confirms_is_refused(confirms, seq))
+            return true;
+    return conn->receipts.last_refused >= conn->progress.first_publish;
+}
+
+/* After a refusal the client keeps its deliveries, as after ABORT. */
+static void settle_if_published(struct barrier *barrier)
+{
+    struct stomp_conn *conn = CONTAINER_OF(barrier->session, struct stomp_conn, session);
+
+    if (barrier->operation.refusal.code != REFUSAL_NONE || has_refused_message(conn))
+        return;
+    LIST_FOR_EACH (link, &conn->transactions) {
+        struct stomp_transaction *transaction = CONTAINER_OF(link, struct stomp_transaction, link);
+
+        for (uint32_t i = 0; transaction->settles_last && i < transaction->actions.count; i++)
+            if (action_at(transaction, i)->kind == ACTION_SETTLE)
+                apply(conn, action_at(transaction, i));
+    }
+}
+
 static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transaction *transaction)
 {
     struct barrier barrier = {.session = &conn->session};
@@ -284,9 +311,14 @@ static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transactio
     conn->progress.first_publish = conn->session.confirms.next;
     barrier.operation = stomp_operation(conn, STAGE_COMPLETE);
     share_give_back(&transaction->claim);
+    transaction->settles_last = transaction_settles_last(&conn->session) &&
+                                has_messages(transaction) && has_action(transaction, ACTION_SETTLE);
     transaction_begin(&conn->session);
     for (uint32_t i = 0; i < transaction->actions.count && conn->client.state == CLIENT_OPEN; i++)
-        apply(conn, action_at(transaction, i));
+        if (!transaction->settles_last || action_at(transaction, i)->kind == ACTION_SEND)
+            apply(conn, action_at(transaction, i));
+    if (transaction->settles_last && conn->client.state == CLIENT_OPEN)
+        barrier.last_step = settle_if_published;
     transaction_end(&conn->session, &barrier);
     barrier_start(conn->client.broker, &barrier);
     return FRAME_AGAIN;
