@@ -6,6 +6,8 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "base/text.h"
+#include "core/catalog/session_guard.h"
 #include "core/table.h"
 
 /* Key of a setting: u8 length of the name, the name, the second name. */
@@ -154,10 +156,37 @@ static void count_definition(struct catalog *catalog, struct vhost *vhost, enum 
     view->definition_bytes -= old ? DEFINITION_BYTES + old->item.key.len + old->value.len : 0;
 }
 
+/* Returns the command without its guard, for which it may use `plain`; or NULL if the guard does not hold. */
+static const struct catalog_setting *pass_guard(const struct setting_set *settings,
+                                                const struct catalog_setting *command,
+                                                struct catalog_setting *plain)
+{
+    const size_t prefix = sizeof SESSION_GUARD_PREFIX - 1;
+    const struct setting *record;
+    uint64_t home;
+
+    if (!setting_has_session_guard(command))
+        return command;
+    *plain = *command;
+    plain->second = STR("");
+    record = settings_find(settings, plain->kind, plain->name, plain->second);
+    if (!record ||
+        !text_to_number(str_of(command->second.data + prefix, command->second.len - prefix),
+                        UINT32_MAX, &home))
+        return NULL;
+    return table_number(record->value, STR("home")) == home ? plain : NULL;
+}
+
 void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
                        const struct catalog_setting *command, struct catalog_result *out)
 {
     const struct setting_set *settings = *working_place(catalog, vhost);
+    struct catalog_setting plain;
+    command = pass_guard(settings, command, &plain);
+    if (!command) {
+        out->status = CATALOG_MISSING;
+        return;
+    }
     BUG_ON(command->value.len > SETTING_VALUE_MAX, "setting of %zu bytes", command->value.len);
     out->setting = settings_find(settings, command->kind, command->name, command->second);
     out->status = check_put(catalog, vhost, command, out->setting);
@@ -230,8 +259,10 @@ void apply_setting_delete(struct catalog *catalog, struct vhost *vhost,
                           const struct catalog_setting *command, struct catalog_result *out)
 {
     const struct setting_set *settings = *working_place(catalog, vhost);
+    struct catalog_setting plain;
+    command = pass_guard(settings, command, &plain);
     const struct setting *setting =
-        settings_find(settings, command->kind, command->name, command->second);
+        command ? settings_find(settings, command->kind, command->name, command->second) : NULL;
     if (!setting) {
         out->status = CATALOG_MISSING;
         return;

@@ -87,6 +87,22 @@ static void conditions_are_kept(void **state)
     fixture_stop(&f);
 }
 
+static void a_guarded_change_needs_the_home_that_it_names(void **state)
+{
+    const struct str at_seven = STR("\4homeI\0\0\0\7");
+    struct fixture f;
+    fixture_start(&f, 1);
+    assert_int_equal(put(&f, SETTING_MQTT_SESSION, "s", "at 0", ONE), CATALOG_MISSING);
+    assert_int_equal(put(&f, SETTING_MQTT_SESSION, "s", "", ONE), CATALOG_DONE);
+    assert_int_equal(put(&f, SETTING_MQTT_SESSION, "s", "at 0", at_seven), CATALOG_DONE);
+    assert_int_equal(put(&f, SETTING_MQTT_SESSION, "s", "at 0", TWO), CATALOG_MISSING);
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_SESSION, "s", "at 0"), CATALOG_MISSING);
+    assert_true(str_equals(find(&f, SETTING_MQTT_SESSION, "s", "")->value, at_seven));
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_SESSION, "s", "at 7"), CATALOG_DONE);
+    assert_int_equal(count(&f, SETTING_MQTT_SESSION), 0);
+    fixture_stop(&f);
+}
+
 /* Caches keep a generation to see whether what they hold is still right. */
 static void each_change_of_a_kind_raises_its_generation(void **state)
 {
@@ -193,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_put_is_found_by_both_names),
         cmocka_unit_test(conditions_are_kept),
+        cmocka_unit_test(a_guarded_change_needs_the_home_that_it_names),
         cmocka_unit_test(each_change_of_a_kind_raises_its_generation),
         cmocka_unit_test(readers_see_a_change_after_the_commit),
         cmocka_unit_test(a_deleted_user_leaves_nothing),

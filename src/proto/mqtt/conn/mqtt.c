@@ -85,7 +85,7 @@ static bool asks_this_node(const struct broker_shard *here, const struct vhost *
 {
     struct session_record record;
 
-    return change->setting.second.len > 0 && change->is_deletion &&
+    return str_equals(change->setting.second, STR(SESSION_WANTED)) && change->is_deletion &&
            session_record_read(catalog_working_view(vhost), change->setting.name, &record) &&
            record.home == here->node->home;
 }

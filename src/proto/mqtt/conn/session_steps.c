@@ -59,7 +59,7 @@ static bool write_record(struct mqtt_session *session, const struct session_reco
     const struct operation operation = operation_of(session, on_written);
 
     session_record_write(session->shard->broker, session->vhost, session->item.key, record,
-                         &operation);
+                         session->is_stored, &operation);
     return true;
 }
 

@@ -4,8 +4,13 @@
 
 #include "base/mem.h"
 #include "broker/ops/operation_setting.h"
+#include "broker/state/peers.h"
+#include "core/catalog/session_guard.h"
 #include "core/table.h"
 
+#include <stdio.h>
+
+#define GUARD_BYTES 16U
 #define FIELDS_BYTES 192U
 static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_SHARES_MAX <= SETTING_VALUE_MAX,
               "a record is one setting");
@@ -63,11 +68,26 @@ static struct str encode(const struct session_record *record)
     return str_of(w.start, writer_len(&w));
 }
 
+/* `setting` borrows `text`. */
+static void add_guard(struct broker_shard *here, const struct vhost *vhost, bool is_own,
+                      struct catalog_setting *setting, char text[GUARD_BYTES])
+{
+    struct session_record seen = {.home = here->node->home};
+
+    if (is_own || session_record_read(broker_view(here, vhost), setting->name, &seen)) {
+        (void)snprintf(text, GUARD_BYTES, SESSION_GUARD_PREFIX "%u", seen.home);
+        setting->second = str_from_c(text);
+    } else {
+        setting->condition = SETTING_MUST_BE_NEW;
+    }
+}
+
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
-                          struct str session_key, const struct session_record *record,
+                          struct str session_key, const struct session_record *record, bool is_own,
                           const struct operation *operation)
 {
-    const struct setting_change change = {
+    char guard[GUARD_BYTES];
+    struct setting_change change = {
         .operation = *operation,
         .vhost = vhost->name,
         .setting = {.kind = SETTING_MQTT_SESSION,
@@ -76,6 +96,8 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         .is_deletion = !record,
     };
 
+    if (here->node->agreed && !peers_have_older(here->node, PEER_VERSION_0_12))
+        add_guard(here, vhost, is_own, &change.setting, guard);
     setting_change_start(here, &change);
     str_free(change.setting.value);
 }
@@ -83,9 +105,10 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
 void session_record_ask(struct broker_shard *here, const struct vhost *vhost,
                         struct str session_key, const struct operation *operation)
 {
-    struct setting_change change = {
-        .vhost = vhost->name,
-        .setting = {.kind = SETTING_MQTT_SESSION, .name = session_key, .second = STR("wanted")}};
+    struct setting_change change = {.vhost = vhost->name,
+                                    .setting = {.kind = SETTING_MQTT_SESSION,
+                                                .name = session_key,
+                                                .second = STR(SESSION_WANTED)}};
 
     setting_change_start(here, &change);
     change.operation = *operation;

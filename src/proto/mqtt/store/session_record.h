@@ -25,6 +25,9 @@ struct session_record {
 /* In `queues`: the record is from a release that did not store them. */
 #define SESSION_QUEUES_UNKNOWN 0x80U
 
+/* The second name of the setting with which session_record_ask asks. */
+#define SESSION_WANTED "wanted"
+
 /* With these limits a record fits into a setting. The first is for `will` and `will_id` together. */
 #define SESSION_WILL_MAX (100U * 1024U)
 #define SESSION_SHARES_MAX (24U * 1024U)
@@ -32,9 +35,10 @@ struct session_record {
 /* False: there is none. `out` borrows from the view. */
 bool session_record_read(const struct vhost_view *view, struct str session_key,
                          struct session_record *out);
-/* `record` NULL deletes it. `operation` as for any request. */
+/* `record` NULL deletes it. `operation` as for any request.
+ * Nothing changes if the session gets another home first. `is_own`: the caller has seen this node as its home. */
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
-                          struct str session_key, const struct session_record *record,
+                          struct str session_key, const struct session_record *record, bool is_own,
                           const struct operation *operation);
 /* Ask the other nodes to close their connection of this client id. The request is a setting with a second name, which
  * is deleted at once. It is not part of the record, since the home may be writing that. */

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A guard makes a change of an MQTT session's record depend on the node that has the session. */
+#ifndef TOKKI_CORE_CATALOG_SESSION_GUARD_H
+#define TOKKI_CORE_CATALOG_SESSION_GUARD_H
+
+#include "core/catalog/catalog.h"
+
+/* A change may wait in a partition while another node takes the session over. So its command has a second name: this
+ * prefix, and then the "home" of the record that its author saw, in decimal. Such a command puts or deletes the record,
+ * which has no second name, if that still has this home. Else the result is CATALOG_MISSING. The log never has a guard,
+ * and releases before 0.12.0 know none. */
+#define SESSION_GUARD_PREFIX "at "
+
+static inline bool setting_has_session_guard(const struct catalog_setting *command)
+{
+    return command->kind == SETTING_MQTT_SESSION &&
+           str_starts_with(command->second, STR(SESSION_GUARD_PREFIX));
+}
+
+#endif
