@@ -180,15 +180,31 @@ void cluster_life_explain_past(const struct cluster_life *life, struct lines *er
               directory, directory);
 }
 
+static int refuse_replaced(const struct cluster_life *life, struct lines *errors)
+{
+    lines_add(errors,
+              "node %s has run with a new data directory since it last used %s. The messages in "
+              "both are untouched",
+              life_name(life), life_directory(life));
+    lines_add(errors,
+              "start it with the newer directory. To go on with this one, without the unreplicated "
+              "messages of the newer one, remove %s/" CLUSTER_STAMP_FILE,
+              life_directory(life));
+    return ERR_REFUSED;
+}
+
 /* Only a new history may give up declarations. Else the node that ran alone has come from a snapshot, and following it would drop
  * the newer queues of this node with their messages. The recovery of the log finds out whether there are such queues. */
 static int check_not_behind(struct cluster_life *life, struct waiting *waiting,
                             struct cluster_seat *seat, struct lines *errors)
 {
     char reason[MEMBER_ERROR_MAX];
+    int rc;
 
     life->first_incarnation = catalog_last_incarnation(agreed_first(seat->agreed));
-    while (cluster_stamp_check(life, seat, reason) != 0) {
+    while ((rc = cluster_stamp_check(life, seat, reason)) != 0) {
+        if (rc == ERR_EXISTS)
+            return refuse_replaced(life, errors);
         if (!waits_on(waiting, reason)) {
             tell_failure(waiting, reason, errors);
             return -ETIMEDOUT;

@@ -4,7 +4,10 @@
  * etcd has it at that revision or a later one unless it went back, whatever was declared since.
  *
  * A stamp follows a declaration by up to a second. For that second the node's log names the entry and its author
- * (core/recovery/applied_entry.h), whose key in etcd does the same job. */
+ * (core/recovery/applied_entry.h), whose key in etcd does the same job.
+ *
+ * A data directory without a stamp puts the key disk/HOME before its first one. A directory whose stamp is older than
+ * that key has therefore been replaced. */
 #include "server/cluster/cluster_stamp.h"
 
 #include "base/chore.h"
@@ -159,18 +162,41 @@ static struct key key_of_run(const struct cluster_life *life, const struct stamp
     return key_of(home.text, "%016" PRIx64, stamp->runs[run].id);
 }
 
-static int find_stamp(const struct cluster_life *life, struct etcd *etcd, const struct stamp *stamp,
-                      bool *is_missing)
+/* The revision of a missing key is 0. */
+static int find_revision(struct etcd *etcd, struct key key, uint64_t *revision)
 {
-    const struct key key = key_of_run(life, stamp, 0);
     json_t *answer;
     int rc = etcd_ask(etcd, "kv/range", request_get(key_str(&key), 0), &answer);
 
     if (rc != 0)
         return rc;
-    *is_missing = etcd_read_number(first_kv(answer), "mod_revision") < stamp->revision;
+    *revision = etcd_read_number(first_kv(answer), "mod_revision");
     json_decref(answer);
     return 0;
+}
+
+static int find_stamp(const struct cluster_life *life, struct etcd *etcd, const struct stamp *stamp,
+                      bool *is_missing)
+{
+    uint64_t revision = 0;
+    int rc = find_revision(etcd, key_of_run(life, stamp, 0), &revision);
+
+    *is_missing = rc == 0 && revision < stamp->revision;
+    return rc;
+}
+
+static struct key key_of_disk(const struct cluster_life *life, uint32_t home)
+{
+    return key_of(life_agreement_settings(life, 0).prefix, "disk/%08" PRIx32, home);
+}
+
+/* ERR_EXISTS: another data directory has taken this one's place. */
+static int check_disk(const struct cluster_life *life, struct etcd *etcd, const struct stamp *stamp)
+{
+    uint64_t revision = 0;
+    int rc = find_revision(etcd, key_of_disk(life, stamp->home), &revision);
+
+    return revision > stamp->revision ? ERR_EXISTS : rc;
 }
 
 static uint64_t highest_value(const json_t *kvs)
@@ -299,10 +325,12 @@ int cluster_stamp_check(const struct cluster_life *life, struct cluster_seat *se
         rc = find_last_shared(life, etcd, &stamp, &check->last_shared);
     if (rc == 0)
         rc = find_authors(life, etcd, &stamp, check);
+    if (rc == 0)
+        rc = check_disk(life, etcd, &stamp);
     if (rc != 0)
         (void)snprintf(error, MEMBER_ERROR_MAX, "etcd at %s", etcd_error(etcd));
     etcd_free(etcd);
-    return rc == 0 ? 0 : ERR_REFUSED;
+    return rc == 0 || rc == ERR_EXISTS ? rc : ERR_REFUSED;
 }
 
 /* ---- stamping ---- */
@@ -329,6 +357,17 @@ static int put_stamp(struct stamper *self, struct etcd *etcd, uint64_t last_inca
     return 0;
 }
 
+static int put_disk(const struct stamper *self, struct etcd *etcd)
+{
+    const struct key key = key_of_disk(self->life, self->stamp.home);
+    json_t *answer;
+    int rc = etcd_ask(etcd, "kv/put", request_put(key_str(&key), STR("")), &answer);
+
+    if (rc == 0)
+        json_decref(answer);
+    return rc;
+}
+
 /* The agreement logs the troubles of etcd. */
 static int write_stamp(struct stamper *self, uint64_t last_incarnation)
 {
@@ -338,7 +377,10 @@ static int write_stamp(struct stamper *self, uint64_t last_incarnation)
 
     if (rc != 0)
         return rc;
-    rc = put_stamp(self, etcd, last_incarnation);
+    if (self->stamp.run_count == 1 && self->stamp.revision == 0)
+        rc = put_disk(self, etcd);
+    if (rc == 0)
+        rc = put_stamp(self, etcd, last_incarnation);
     etcd_free(etcd);
     if (rc != 0)
         return rc;

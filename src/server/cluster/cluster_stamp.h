@@ -8,7 +8,8 @@
 #define CLUSTER_STAMP_FILE "cluster.stamp"
 
 /* Compares the file with etcd, and replaces `seat->check`. Nothing can be checked if the node has not stamped this generation of the
- * cluster yet. ERR_REFUSED: etcd does not answer, and `error` says why. */
+ * cluster yet. ERR_REFUSED: etcd does not answer, and `error` says why. ERR_EXISTS: the node has since run with a
+ * new data directory. */
 MUST_CHECK int cluster_stamp_check(const struct cluster_life *life, struct cluster_seat *seat,
                                    char error[MEMBER_ERROR_MAX]);
 
