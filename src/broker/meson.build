@@ -95,6 +95,7 @@ sources += files(
   'node/status.c',
   'node/turn.c',
   'node/volumes.c',
+  'ops/absent_queue.c',
   'ops/congestion.c',
   'ops/deleted_letters.c',
   'ops/letter_duties.c',

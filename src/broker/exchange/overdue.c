@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "broker/policy/policy.h"
 #include "broker/remote/replicas.h"
-#include "broker/state/peers.h"
+#include "broker/session/far.h"
 #include "core/queue/lane/dead.h"
 
 #include <stdlib.h>
@@ -72,8 +72,7 @@ static bool is_available(const struct node *node, const struct vhost_view *view,
             (queue.type != QUEUE_CLASSIC && !replicas_hear_majority(node, replicated)))
             return false;
     }
-    return queue.shard != node_link_shard(node) || queue.slot >= PEERS_MAX ||
-           peer_is_up(node, queue.slot);
+    return !far_is_unlinked(node, queue);
 }
 
 static bool can_take(const struct overdues *all, const struct vhost_view *view,

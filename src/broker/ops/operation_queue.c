@@ -8,6 +8,7 @@
 #include "broker/limits/meter.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
+#include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_audit.h"
 #include "broker/policy/arguments.h"
 #include "broker/exchange/divided.h"
@@ -641,7 +642,8 @@ void queue_declare_start(struct broker_shard *here, const struct queue_declare *
     declare->placement = declare->exclusive || declare->place_here
                              ? here->shard->id
                              : node_place_queue(here->node, declare->name);
-    declare_look_up(operation, here);
+    if (!absent_queue_holds_declare(declare, here, declare_look_up))
+        declare_look_up(operation, here);
 }
 
 /* ---- purge ---- */

@@ -96,10 +96,16 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
  * for good. Likewise. */
 void queues_forget_lost(struct broker_shard *here, uint32_t home);
 
-/* A majority has lost the node with this home for long. Delete its exclusive queues, and its auto-delete ones that are neither durable
- * nor replicated. `has_ended`: its process is gone, so its other queues that are neither go too. Nothing happens while
- * etcd has no majority. Thread: any shard. */
-void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, bool has_ended);
+/* Which of an absent node's queues end, of those that are neither durable nor replicated. */
+enum absent_scope {
+    ABSENT_MQTT,       /* Those of clean MQTT sessions end. */
+    ABSENT_OF_CLIENTS, /* Exclusive and auto-delete queues end. */
+    ABSENT_ALL,
+};
+
+/* A majority has lost the node with this home, so some of its queues are deleted. Nothing happens while etcd has no
+ * majority. Thread: any shard. */
+void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, enum absent_scope scope);
 
 /* Delete a queue because nobody uses it (auto-delete, x-expires). Thread: its shard. */
 void queue_delete_idle(struct queue *queue);

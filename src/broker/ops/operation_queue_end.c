@@ -26,6 +26,7 @@
 #include "cluster/replica/replica.h"
 #include "core/catalog/command_codec.h"
 #include "core/catalog/replicated.h"
+#include "core/mqtt_names.h"
 #include "core/queue/features/remains.h"
 #include "core/queue/model/consumer.h"
 #include "core/stream/stream.h"
@@ -609,15 +610,18 @@ void queues_forget_lost(struct broker_shard *here, uint32_t home)
 struct absent_end {
     struct operation operation;
     uint32_t home;
-    bool has_ended;
+    enum absent_scope scope;
 };
 
 /* A node that is only silent may come back with the messages of its other transient queues. */
 static bool ends_with_node(const struct absent_end *end, const struct vhost_view *view,
                            const struct queue_record *queue)
 {
+    if (end->scope == ABSENT_MQTT &&
+        !(queue->exclusive && str_starts_with(queue->name, STR(MQTT_QUEUE_PREFIX))))
+        return false;
     return queue_home(queue) == end->home && !queue->durable &&
-           (end->has_ended || queue->exclusive || queue->auto_delete) &&
+           (end->scope == ABSENT_ALL || queue->exclusive || queue->auto_delete) &&
            !view_find_replicated(view, queue->ref.incarnation);
 }
 
@@ -667,9 +671,9 @@ static void end_of_absent(struct operation *operation, struct broker_shard *here
     operation_return(operation, here);
 }
 
-void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, bool has_ended)
+void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, enum absent_scope scope)
 {
-    const struct absent_end request = {.home = home, .has_ended = has_ended};
+    const struct absent_end request = {.home = home, .scope = scope};
     struct absent_end *end = operation_new(here, &request, sizeof request, 0);
 
     operation_send(&end->operation, here, CATALOG_SHARD, end_of_absent);

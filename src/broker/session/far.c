@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "broker/session/mail.h"
+#include "broker/state/peers.h"
 
 void far_ask(struct operation *operation, struct broker_shard *here,
              const struct far_question *question, far_answered *answered)
@@ -59,4 +60,10 @@ void far_free(struct broker_shard *here)
 {
     if (far_is_here(here))
         here->far->ops->free(here);
+}
+
+bool far_is_unlinked(const struct node *node, struct queue_ref queue)
+{
+    return queue.shard == node_link_shard(node) && queue.slot < PEERS_MAX &&
+           !peer_is_up(node, queue.slot);
 }

@@ -22,6 +22,9 @@ static inline bool far_is_here(const struct broker_shard *here)
     return here->far != NULL;
 }
 
+/* Is the queue on another node, to which this one has no link? Thread: any. */
+bool far_is_unlinked(const struct node *node, struct queue_ref queue);
+
 enum far_kind {
     FAR_COUNT,         /* how many messages and consumers it has */
     FAR_PURGE,         /* the messages dropped */
@@ -89,6 +92,13 @@ typedef void far_answered(struct operation *operation, struct broker_shard *here
 /* What this node has of a queue. */
 enum home_state { HOME_GONE, HOME_HERE, HOME_FOLLOWS /* a copy that another node leads */ };
 
+/* What the nodes think of one of them (proto/peer/absence.h). */
+enum far_absence {
+    FAR_MAY_RUN,
+    FAR_UNDECIDED, /* Reports of other nodes may still come. */
+    FAR_LOST, /* A majority finds that its process has ended, or that it has long been silent. */
+};
+
 struct ephemeral_changes;
 struct note_batch;
 struct numbered_publish;
@@ -121,6 +131,7 @@ struct far_ops {
     void (*send_ephemeral)(struct broker_shard *here, const struct ephemeral_changes *changes);
     /* Returns the node that a relayed subscription serves, and sets the consumer's number on that node. */
     uint32_t (*origin)(const struct subscription *subscription, uint32_t *number);
+    enum far_absence (*absence)(struct broker_shard *here, uint32_t peer);
     void (*turn)(struct broker_shard *here); /* once a turn, before mail and output leave */
     void (*stop)(struct broker_shard *here); /* the node stops: serve no other node any more */
     void (*free)(struct broker_shard *here); /* no thread runs any more */

@@ -13,6 +13,7 @@
 
 struct absence_report {
     uint32_t reporter;
+    bool is_early;
     uint64_t received_ms;
 };
 
@@ -63,20 +64,21 @@ static bool has_been_away(const struct peer_client *client, uint64_t least_ms)
            last_heard_ms(client) == 0 && !peers_have_older(client->links->node, PEER_VERSION_0_12);
 }
 
-static void report(const struct peer_client *absent)
+static void report(const struct peer_client *absent, bool is_early)
 {
     LIST_FOR_EACH (link, &absent->links->clients) {
         struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
 
         if (client->is_up)
             link_send_note(&client->wire, PEER_ABSENT,
-                           &(struct peer_note){.consumer = absent->home});
+                           &(struct peer_note){.how = is_early, .consumer = absent->home});
     }
 }
 
 /* ---- what a majority finds ---- */
 
-void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent)
+void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent,
+                         bool is_early)
 {
     struct peer_client *client = client_by_home(links, absent);
     struct ring *reports;
@@ -89,7 +91,34 @@ void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t a
         i++;
     *(i < reports->count ? RING_AT(reports, struct absence_report, i)
                          : RING_PUSH(reports, struct absence_report)) =
-        (struct absence_report){reporter, now_of(links)};
+        (struct absence_report){reporter, is_early, now_of(links)};
+}
+
+/* This node counts as one that agrees. */
+static bool does_majority_agree(const struct peer_client *client, bool counts_early)
+{
+    const struct ring *reports = &client->absence.reports;
+    uint32_t agreeing = 1;
+
+    for (uint32_t i = 0; i < reports->count; i++) {
+        const struct absence_report *one = RING_AT(reports, struct absence_report, i);
+
+        agreeing += (counts_early || !one->is_early) &&
+                    now_of(client->links) < one->received_ms + REPORT_COUNTS_MS;
+    }
+    return is_majority(client->links, agreeing);
+}
+
+enum far_absence absence_of(struct broker_shard *here, uint32_t peer)
+{
+    const struct peer_client *client = client_by_number(links_of(here), peer);
+
+    if (!client || client->is_up || !is_linked_with_majority(client->links) ||
+        peers_have_older(here->node, PEER_VERSION_0_12))
+        return FAR_MAY_RUN;
+    if (!has_been_away(client, client->reach == REACH_GONE ? 0 : ABSENT_SILENT_MS))
+        return client->is_cut_off ? FAR_MAY_RUN : FAR_UNDECIDED;
+    return does_majority_agree(client, true) ? FAR_LOST : FAR_UNDECIDED;
 }
 
 /* This node finds it absent. */
@@ -97,16 +126,25 @@ static void end_queues_if_agreed(struct peer_client *client)
 {
     struct peer_links *links = client->links;
     struct absence *absence = &client->absence;
-    uint32_t agreeing = 1;
 
-    for (uint32_t i = 0; i < absence->reports.count; i++)
-        agreeing +=
-            now_of(links) <
-            RING_AT(&absence->reports, struct absence_report, i)->received_ms + REPORT_COUNTS_MS;
-    if (!is_majority(links, agreeing) || now_of(links) < absence->next_end_ms || links->is_stopping)
+    if (!does_majority_agree(client, false) || now_of(links) < absence->next_end_ms ||
+        links->is_stopping)
         return;
     absence->next_end_ms = now_of(links) + END_AGAIN_MS;
-    queues_end_of_absent_start(links->here, client->home, client->reach == REACH_GONE);
+    queues_end_of_absent_start(links->here, client->home,
+                               client->reach == REACH_GONE ? ABSENT_ALL : ABSENT_OF_CLIENTS);
+}
+
+static void on_early_refusal(struct peer_client *client)
+{
+    struct peer_links *links = client->links;
+
+    report(client, true);
+    if (!does_majority_agree(client, true) || now_of(links) < client->absence.next_mqtt_ms ||
+        links->is_stopping)
+        return;
+    client->absence.next_mqtt_ms = now_of(links) + REPORT_COUNTS_MS;
+    queues_end_of_absent_start(links->here, client->home, ABSENT_MQTT);
 }
 
 /* The shorter time applies only right after a refusal. Between two dials the node may have started and declared new queues. */
@@ -114,6 +152,8 @@ void absence_on_refusal(struct peer_client *client)
 {
     if (has_been_away(client, ABSENT_REFUSED_MS))
         end_queues_if_agreed(client);
+    else if (has_been_away(client, 0))
+        on_early_refusal(client);
 }
 
 void absences_look(struct peer_links *links)
@@ -129,7 +169,7 @@ void absences_look(struct peer_links *links)
         absence->since_ms = MAX(absence->since_ms, last_heard_ms(client));
         if (has_been_away(client,
                           client->reach == REACH_GONE ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS))
-            report(client);
+            report(client, false);
         if (has_been_away(client, ABSENT_SILENT_MS))
             end_queues_if_agreed(client);
     }

@@ -7,11 +7,15 @@
  * 2. A node that finds the same, and has fresh reports of enough others for a majority, proposes the deletions. So neither a node
  *    that is cut off nor a single broken link ends a queue.
  * 3. The deletions name incarnations and go through the agreement. A node that was only cut off applies them when it is back, as any
- *    deletion by another node, which cancels the consumers. */
+ *    deletion by another node, which cancels the consumers.
+ * 4. Nodes also report each refused connection at once. Such an early report counts only for a client that declares a
+ *    queue's name again (broker/ops/absent_queue.h), and for the queues of clean MQTT sessions: MQTT 3 has no nack,
+ *    so these would disconnect all who publish to their topics. */
 #ifndef TOKKI_PROTO_PEER_ABSENCE_H
 #define TOKKI_PROTO_PEER_ABSENCE_H
 
 #include "base/ring.h"
+#include "broker/session/far.h"
 
 #include <stdint.h>
 
@@ -23,9 +27,10 @@ struct peer_links;
 
 /* In the struct peer_client of the node that may be absent. Thread: the link shard's. Freed by: absence_fini. */
 struct absence {
-    uint64_t since_ms;    /* the start of the time that counts; 0: it has not been looked at yet */
-    uint64_t next_end_ms; /* its queues are not looked for again before */
-    struct ring reports;  /* the latest of each other node */
+    uint64_t since_ms;     /* the start of the time that counts; 0: it has not been looked at yet */
+    uint64_t next_end_ms;  /* its queues are not looked for again before */
+    uint64_t next_mqtt_ms; /* The same holds for its MQTT queues. */
+    struct ring reports;   /* the latest of each other node */
 };
 
 /* At least once a second. */
@@ -33,7 +38,10 @@ void absences_look(struct peer_links *links);
 /* The node's host has just refused a connection. */
 void absence_on_refusal(struct peer_client *client);
 /* The node with the home `reporter` finds the one with the home `absent` absent. */
-void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent);
+void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent,
+                         bool is_early);
+/* This is far_ops.absence. */
+enum far_absence absence_of(struct broker_shard *here, uint32_t peer);
 void absence_fini(struct absence *absence);
 
 #endif

@@ -38,7 +38,8 @@
  *                     the nodes that are linked to this one; since version 7
  *       EPHEMERAL_COPY <-> consumer: a third node. It asks for a copy of that node's ephemeral queues. In the answer, how: 1 if
  *                     the EPHEMERAL frames up to the next end of a set are that copy, 0 if there is none; since version 8
- *       ABSENT    ->  consumer: a third node that has been out of reach for long (absence.h); since version 9
+ *       ABSENT    ->  consumer: a third node that has been out of reach for long (absence.h). how: 1 if it has
+ *                     only just refused a connection; since version 9
  *     EPHEMERAL <-  a change of the home's ephemeral queues (cluster/metadata/ephemeral_change.c); since version 7
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message

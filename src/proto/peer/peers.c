@@ -209,6 +209,7 @@ static const struct far_ops peer_ops = {
     .send_notes = replication_send,
     .send_ephemeral = ephemeral_links_send,
     .origin = server_origin,
+    .absence = absence_of,
     .turn = take_turn,
     .stop = stop,
     .free = free_peers,

@@ -269,7 +269,7 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         return LINK_TAKEN;
     }
     if (type == PEER_ABSENT) {
-        absence_take_report(server->links, server->home, note.consumer);
+        absence_take_report(server->links, server->home, note.consumer, note.how != 0);
         return LINK_TAKEN;
     }
     if (type == PEER_EPHEMERAL_COPY) {
