@@ -16,6 +16,7 @@
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/session/deliver.h"
+#include "broker/session/far.h"
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
 #include "broker/state/service.h"
@@ -34,6 +35,8 @@
 
 /* Then letters that no queue took are tried again. */
 #define AGAIN_MS 2000U
+/* So long after the node's start, letters wait for its links to the nodes of their targets. */
+#define LINKS_AWAITED_MS 30000U
 
 /* After a letter whose routing took a millisecond or more, the shard does other work for so many times as long. */
 #define PAUSE_FACTOR 9U
@@ -81,6 +84,7 @@ struct dead_letter_service {
     struct dead_letters *letters; /* NULL: there were none */
     bool told_behind;             /* this shard's bit in node->shards_behind */
     uint64_t told_changes;        /* host->dead_behind_changes, as the shares have it */
+    uint64_t links_until_ms;      /* It is 0 before the first turn. */
 };
 
 /* Owner: the node. Thread: any shard. */
@@ -489,6 +493,20 @@ static const char *find_obstacle(struct dead_letters *letters, const struct queu
     return UNLIKELY(queue->gauge != NULL) ? check_share(letters, queue, message, is_new) : NULL;
 }
 
+/* Messages that have expired while the node was down die in its first turns, when it has no link yet. */
+static bool awaits_link(const struct dead_letters *letters, uint32_t count, bool is_new)
+{
+    const struct broker_shard *here = letters->session.broker;
+
+    if (LIKELY(here->shard->now_ms >= service_of(here)->links_until_ms))
+        return false;
+    for (uint32_t i = 0; i < count; i++)
+        if (far_is_unlinked(here->node,
+                            is_new ? here->route.queues[i] : letters->session.route->targets[i]))
+            return true;
+    return false;
+}
+
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
                          enum queue_death reason)
 {
@@ -516,6 +534,10 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
         keep_stuck(letters, queue, &origin, obstacle);
+    } else if (!origin.overdue && awaits_link(letters, targets, is_new)) {
+        letters->form.queue = 0;
+        targets = 0;
+        try_later(letters, queue, &origin);
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
@@ -637,6 +659,8 @@ void dead_letters_send(struct broker_shard *here)
     uint64_t until_ns;
     uint32_t step;
 
+    if (UNLIKELY(service_of(here)->links_until_ms == 0))
+        service_of(here)->links_until_ms = here->shard->now_ms + LINKS_AWAITED_MS;
     resume_after_failover(here);
     tell_shards(here);
     if (LIKELY(!has_letters_to_send(here)))
