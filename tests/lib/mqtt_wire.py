@@ -103,9 +103,9 @@ def decode(first, body, version):
 
 
 class Client(Reader):
-    def __init__(self, port, version=5, tls=None):
+    def __init__(self, port, version=5, tls=None, host="127.0.0.1"):
         self.version, self.kept, self.ids = version, [], itertools.cycle(range(1, 65536))
-        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE)
+        self.socket = socket.create_connection((host, port), PATIENCE)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 400
+# Clients go on through the other nodes while one is away, and its return undoes nothing.
+import os
+import socket
+
+import mqtt_wire
+import stomp_client
+from harness import PATIENCE, check, eq, main, until
+from hosts import Network
+from replicated import QUORUM, fill, numbers, tool
+
+network = Network()
+a, b, c = network.cluster("abc", options=["--shards", "2"])
+
+
+def mqtt(node, name, **options):
+    return mqtt_wire.Client(1883, host=node.address).connect(name, login=("guest", "guest"), **options)
+
+
+def await_all_voters():
+    for node in a, b, c:
+        tool(node, "upgrade", "await_online_quorum_plus_one")
+
+
+def await_count(node, queue, count):
+    with node.visit() as channel:
+        until(lambda: channel.count(queue) == count, f"{count} messages in {queue}")
+
+
+def begin_stomp_work(source, target):
+    a.publish(source, b"order")
+    worker = stomp_client.Client(socket.create_connection((a.address, 61613), PATIENCE)).login()
+    order = worker.subscribe(f"/amq/queue/{source}", ack="client").message()
+    worker.send("BEGIN", transaction="t")
+    worker.send("ACK", id=order["ack"], transaction="t")
+    worker.send("SEND", b"result", destination=f"/amq/queue/{target}", transaction="t")
+    return worker
+
+
+@check
+def late_changes_spare_mqtt_sessions_that_have_moved():
+    for node in a, c:
+        tool(node, "plugins", "enable", "rabbitmq_mqtt")
+    sessions = {"clean": {}, "lasting": {"clean": False, "session_expiry": 600}}
+    old = [mqtt(c, name, **options) for name, options in sessions.items()]
+    await_all_voters()
+    network.cut([c], [a, b])
+    for client in old:
+        client.drop()
+    until(lambda: a.tool("add_vhost", "apart")[0] == 0, "the majority", 60)
+    new = [mqtt(a, name, **options).subscribe(name) for name, options in sessions.items()]
+    network.heal()
+    # The changes of one node keep their order, so the late ones come before this one.
+    until(lambda: c.tool("add_vhost", "back")[0] == 0, "the node's return", 60)
+    for client in new:
+        client.publish(client.id, "still here")
+        client.gets("still here")
+        client.disconnect()
+
+
+@check
+def a_stomp_commit_acknowledges_only_with_its_messages():
+    tool(a, "plugins", "enable", "rabbitmq_stomp")
+    a.declare("orders", QUORUM)
+    b.declare("results")
+    worker = begin_stomp_work("orders", "results")
+    worker.call("COMMIT", transaction="t")
+    worker.disconnect()
+    eq(a.take("results"), b"result")
+    await_all_voters()
+    worker = begin_stomp_work("orders", "results")
+    b.power_off()
+    worker.send("COMMIT", transaction="t", receipt="r")
+    worker.wait("ERROR")
+    worker.sock.close()
+    b.start()
+    await_count(a, "orders", 1)
+
+
+@check
+def a_crash_frees_transient_names_and_mqtt_topics():
+    kinds = {"own": {}, "auto": {"exclusive": False, "auto_delete": True}, "plain": {"exclusive": False}}
+    old, new = c.connect().channel(), a.connect().channel()
+    for name, options in kinds.items():
+        old.queue(name, **options)
+    for node in a, c:
+        tool(node, "plugins", "enable", "rabbitmq_mqtt")
+    subscriber, publisher = mqtt(c, "gone").subscribe("news", 0), mqtt(a, "stays")
+    new.consume("plain")
+    await_all_voters()
+    c.power_off()
+    try:
+        new.wait("basic.cancel")
+        until(lambda: a.tool("add_vhost", "crashed")[0] == 0, "the majority", 60)
+        for name, options in kinds.items():
+            new.queue(name, **options)
+            new.publish("", name, "newer")
+        until(lambda: publisher.publish("news") < 0x80, "an accepted publish")
+    finally:
+        subscriber.drop()
+        c.start()
+    eq([new.drain(name) for name in kinds], [["newer"]] * len(kinds))
+
+
+@check
+def dead_letters_wait_for_the_links_of_a_starting_node():
+    a.declare("letters")
+    c.declare("dying", {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "letters"})
+    fill(c, "dying", numbers(0, 5))
+    eq(c.halt(), [])
+    a.ctl("set_policy", "short", "^dying$", '{"max-length": 0}')
+    c.start()
+    await_count(a, "letters", 5)
+
+
+@check
+def the_old_disk_of_a_replaced_node_starts_only_on_request():
+    def swap_disks():
+        os.rename(c.data, f"{c.data}.spare")
+        os.rename(f"{c.data}.other", c.data)
+        os.rename(f"{c.data}.spare", f"{c.data}.other")
+
+    c.declare("local")
+    c.publish("local", b"old")
+    eq(c.halt(), [])
+    os.rename(c.data, f"{c.data}.other")
+    c.start()
+    c.join(a)
+    c.publish("local", b"new")
+    eq(c.halt(), [])
+    swap_disks()
+    assert "has run with a new data directory" in c.refused()
+    swap_disks()
+    c.start()
+    eq(c.take("local"), b"new")
+    eq(c.halt(), [])
+    swap_disks()
+    os.remove(f"{c.data}/cluster.stamp")
+    c.start()
+    eq(c.take("local"), b"old")
+
+
+main()
