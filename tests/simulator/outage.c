@@ -3,6 +3,7 @@
 #include "simulator.h"
 
 #include "base/log.h"
+#include "broker/ops/operation_queue.h"
 #include "broker/state/peers.h"
 #include "proto/peer/absence.h"
 
@@ -77,10 +78,58 @@ static void begin(struct machine *victim, const struct machine *other, enum outa
             network->is_cut[other->index][victim->index] = true;
 }
 
+static void on_answer(struct operation *operation, struct broker_shard *here)
+{
+    *(bool *)operation->context = client_take_answer(operation, here);
+}
+
+static void await_answer(const struct machine *machine)
+{
+    uint64_t until_ms = machine->world->now_ms + SLACK_MS;
+
+    while (machine->unanswered > 0 && machine->world->now_ms < until_ms)
+        world_tick(machine->world);
+    BUG_ON(machine->unanswered > 0, "%s does not answer during an outage", machine->name);
+}
+
+/* Returns whether a client of `machine` could declare a queue of this name, which it then deletes. */
+static bool takes_name(struct machine *machine, struct str name)
+{
+    struct queue_declare declare = {.vhost = client_vhost(machine), .name = name};
+    struct queue_delete delete = {.vhost = declare.vhost, .name = name};
+    bool has_worked = false;
+
+    declare.operation = client_ask(machine, on_answer, &has_worked);
+    queue_declare_start(client_enter(machine), &declare);
+    await_answer(machine);
+    if (!has_worked)
+        return false;
+    delete.operation = client_ask(machine, on_answer, &has_worked);
+    queue_delete_start(client_enter(machine), &delete);
+    await_answer(machine);
+    return true;
+}
+
+/* A client of `other` asks for the name of one of the victim's queues. Returns `watched` without a queue that ends. */
+static uint32_t check_name(const struct machine *victim, struct machine *other, uint32_t watched,
+                           bool is_free)
+{
+    for (uint32_t i = 0; i < SUBSCRIBERS && other != victim && is_listed(other); i++) {
+        const struct subscriber *self = &victim->world->model.subscribers[i];
+
+        if (!(watched >> i & 1) || self->machine != victim)
+            continue;
+        BUG_ON(takes_name(other, str_from_c(self->name)) != is_free, "the name %s %s", self->name,
+               is_free ? "is still taken" : "was given away");
+        return watched & ~((uint32_t)is_free << i);
+    }
+    return watched;
+}
+
 void outage_play(struct world *world)
 {
     struct machine *victim = &world->machines[world_roll(world, MACHINES)];
-    const struct machine *other = &world->machines[world_roll(world, MACHINES)];
+    struct machine *other = &world->machines[world_roll(world, MACHINES)];
     enum outage_kind kind = world_roll(world, OUTAGE_KINDS);
     uint64_t due_ms = world->now_ms + (kind == OUTAGE_CRASH ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS);
     uint32_t running = 0;
@@ -102,6 +151,8 @@ void outage_play(struct world *world)
         world->totals->ended_in_absence += is_subscribed(self) && self->is_ended;
     }
     begin(victim, other, kind);
+    pass_time(world, world->now_ms + SLACK_MS);
+    watched = check_name(victim, other, watched, kind == OUTAGE_CRASH && has_majority);
     pass_time(world, due_ms - EARLY_MS);
     check_queues(world, victim, watched, 0);
     pass_time(world, due_ms + SLACK_MS);
