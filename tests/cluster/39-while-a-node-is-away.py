@@ -8,7 +8,7 @@ import mqtt_wire
 import stomp_client
 from harness import PATIENCE, check, eq, main, until
 from hosts import Network
-from replicated import QUORUM, fill, numbers, tool
+from replicated import QUORUM, bodies, empty, fill, numbers, tool
 
 network = Network()
 a, b, c = network.cluster("abc", options=["--shards", "2"])
@@ -112,6 +112,7 @@ def dead_letters_wait_for_the_links_of_a_starting_node():
     a.ctl("set_policy", "short", "^dying$", '{"max-length": 0}')
     c.start()
     await_count(a, "letters", 5)
+    eq(bodies(empty(a, "letters")), numbers(0, 5))
 
 
 @check

@@ -538,6 +538,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         letters->form.queue = 0;
         targets = 0;
         try_later(letters, queue, &origin);
+        dead_keep_order(queue);
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);

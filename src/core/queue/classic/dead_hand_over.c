@@ -176,6 +176,19 @@ static uint32_t hand_over(struct dead_queue *dead, uint32_t budget)
     return done;
 }
 
+void dead_keep_order(struct queue *queue)
+{
+    struct ring *runs = &queue->dead->runs;
+    struct dead_run *last = RING_AT(runs, struct dead_run, runs->count - 1);
+    const struct dead_run one = {last->first + last->count - 1, 1, last->reason};
+
+    if (--last->count > 0)
+        (void)RING_PUSH(runs, struct dead_run);
+    /* The last item is unused now, and turning the ring back trades it for one at the front. */
+    runs->first = (runs->first + runs->capacity - 1) & (runs->capacity - 1);
+    *RING_AT(runs, struct dead_run, 0) = one;
+}
+
 void dead_take_turns(struct queue_host *host)
 {
     struct list *first = list_pop_front(&host->dead);

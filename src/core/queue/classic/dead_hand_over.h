@@ -12,5 +12,7 @@ void dead_restore(struct queue *queue);
 uint32_t dead_hand_over(struct queue_host *host, uint32_t budget);
 /* The queue that was served last goes behind the others, so that a long backlog does not keep them waiting. */
 void dead_take_turns(struct queue_host *host);
+/* The message that dead_put_off has just put last is the first again, so that the queue's letters keep their order. */
+void dead_keep_order(struct queue *queue);
 
 #endif
