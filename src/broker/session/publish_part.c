@@ -35,8 +35,11 @@ HOT void publish_part_enqueued(struct broker_shard *here, const struct publish_p
     if (UNLIKELY(queue && queue->is_outbox) && queue_is_live(queue) && !result.is_refused &&
         outbox_note_publish(queue, part, result.lsn))
         return;
-    if (part->seq == 0)
+    if (part->seq == 0) {
+        if (UNLIKELY(result.is_full))
+            overflow_fail_transaction(here);
         return;
+    }
     if (UNLIKELY(result.is_full))
         overflow_tell(here, part->session, part->seq, queue->name);
     if (result.lsn == 0 || result.is_refused)
