@@ -370,13 +370,16 @@ static bool is_of_node(const char *path, bool writes)
  * knows no locks does without. */
 static int lock(struct backup_directory *directory, bool writes)
 {
+    bool is_taken;
+
     directory->lock_fd = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory->lock_fd < 0)
         return -errno;
-    if (flock(directory->lock_fd, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 &&
-        errno == EWOULDBLOCK)
-        return ERR_IN_USE;
-    return is_of_node(directory->path, writes) ? 0 : ERR_NOT_FOUND;
+    is_taken = flock(directory->lock_fd, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 &&
+               errno == EWOULDBLOCK;
+    if (!is_of_node(directory->path, writes)) /* A broker locks its data directory, too. */
+        return ERR_NOT_FOUND;
+    return is_taken ? ERR_IN_USE : 0;
 }
 
 int directory_open(const char *path, bool writes, struct backup_directory *out,

@@ -348,9 +348,14 @@ static int write_pid(int fd)
 static int posix_lock(struct disk *disk, const char *name)
 {
     struct posix_disk *d = posix_disk(disk);
-    const int fd = open_retrying(d->dir_fd, name, O_RDWR | O_CREAT, FILE_MODE);
+    int fd;
     int rc;
 
+    /* People delete lock files that they take for stale, so the directory is locked too. The file's lock remains for
+     * older versions, and for file systems that cannot lock a directory. */
+    if (flock(d->dir_fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK)
+        return ERR_IN_USE;
+    fd = open_retrying(d->dir_fd, name, O_RDWR | O_CREAT, FILE_MODE);
     if (fd < 0)
         return fd;
     if (flock(fd, LOCK_EX | LOCK_NB) == -1)

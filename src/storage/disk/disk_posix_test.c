@@ -347,10 +347,12 @@ static void a_lock_is_exclusive_until_its_disk_ends(void **state)
     assert_int_equal(disk_lock(f->disk, "lock"), ERR_IN_USE);
     assert_int_equal(disk_open_directory(f->path, &other), 0);
     assert_int_equal(disk_lock(other, "lock"), ERR_IN_USE);
-    assert_int_equal(disk_lock(other, "lock2"), 0);
+    assert_int_equal(disk_lock(other, "lock2"), ERR_IN_USE);
     assert_int_equal(disk_open(other, "lock", 0, &file), 0);
     read_back(file, 0, pid, (size_t)snprintf(pid, sizeof(pid), "%ld\n", (long)getpid()));
     disk_close(file);
+    assert_int_equal(disk_unlink(other, "lock"), 0);
+    assert_int_equal(disk_lock(other, "lock"), ERR_IN_USE);
     disk_free(f->disk);
     assert_int_equal(disk_lock(other, "lock"), 0);
     f->disk = other;
