@@ -7,9 +7,10 @@
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-static int write_and_sync(int fd, struct str content)
+static int write_all(int fd, struct str content)
 {
     size_t written = 0;
 
@@ -20,7 +21,7 @@ static int write_and_sync(int fd, struct str content)
         if (n > 0)
             written += (size_t)n;
     }
-    return fsync(fd) == 0 ? 0 : -errno;
+    return 0;
 }
 
 int file_replace(const char *path, struct str content, mode_t mode)
@@ -35,7 +36,9 @@ int file_replace(const char *path, struct str content, mode_t mode)
     fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode);
     if (fd < 0)
         return -errno;
-    rc = write_and_sync(fd, content);
+    rc = write_all(fd, content);
+    if (rc == 0 && fsync(fd) != 0)
+        rc = -errno;
     close(fd);
     if (rc == 0 && rename(temporary, path) != 0)
         rc = -errno;
@@ -44,6 +47,35 @@ int file_replace(const char *path, struct str content, mode_t mode)
         return rc;
     }
     return file_sync_parent(path);
+}
+
+static int overwrite(int fd, struct str content)
+{
+    struct stat file;
+
+    if (fstat(fd, &file) != 0)
+        return -errno;
+    if (S_ISREG(file.st_mode)) {
+        if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)content.len) != 0 &&
+            (errno == ENOSPC || errno == EDQUOT))
+            return -errno;
+        if (ftruncate(fd, (off_t)content.len) != 0)
+            return -errno;
+    }
+    return write_all(fd, content);
+}
+
+int file_overwrite(const char *path, struct str content)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    int rc;
+
+    if (fd < 0)
+        return -errno;
+    rc = overwrite(fd, content);
+    if (close(fd) != 0 && rc == 0)
+        rc = -errno;
+    return rc;
 }
 
 int file_sync_parent(const char *path)

@@ -13,6 +13,11 @@
  * A path may have only one writer at a time. Returns 0 or -errno. */
 MUST_CHECK int file_replace(const char *path, struct str content, mode_t mode);
 
+/* Writes a file that a user has named. It keeps its owner, mode and links, and may be a device or a pipe.
+ * This is not atomic, but the space is reserved first, so a full disk leaves the old content on file systems that
+ * write in place. Returns 0 or -errno. */
+MUST_CHECK int file_overwrite(const char *path, struct str content);
+
 /* Syncs the directory that contains `path`, so that the creation or removal of that name survives
  * a power cut. Returns 0 or -errno. */
 MUST_CHECK int file_sync_parent(const char *path);

@@ -3,8 +3,10 @@
 #include "tools/rabbitmqadmin/files.h"
 
 #include "base/escape.h"
+#include "base/file_replace.h"
 #include "base/mem.h"
 
+#include <errno.h>
 #include <openssl/evp.h>
 
 static void tell_failure(const char *verb, const char *path)
@@ -44,14 +46,13 @@ char *files_read(const char *path, size_t *len)
 
 bool files_write(const char *path, const void *data, size_t len)
 {
-    FILE *file = fopen(path, "we");
-    bool is_good = file && fwrite(data, 1, len, file) == len;
+    int rc = file_overwrite(path, (struct str){.data = data, .len = len});
 
-    if (file && fclose(file) != 0)
-        is_good = false;
-    if (!is_good)
+    if (rc != 0) {
+        errno = -rc;
         tell_failure("write", path);
-    return is_good;
+    }
+    return rc == 0;
 }
 
 void files_set_payload(json_t *message, const char *data, size_t len)

@@ -4,6 +4,7 @@
 
 #include "admin/json/json_document.h"
 #include "admin/json/json_print.h"
+#include "base/file_replace.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -30,14 +31,13 @@ static bool is_dash(const struct invocation *invocation)
 
 static int write_file(const json_t *definitions, const char *path)
 {
-    FILE *file = fopen(path, "w");
-    bool is_written = file && json_dumpf(definitions, file, JSON_COMPACT | JSON_SORT_KEYS) == 0;
+    char *text = json_dumps(definitions, JSON_COMPACT | JSON_SORT_KEYS);
+    int rc = text ? file_overwrite(path, str_from_c(text)) : -ENOMEM;
 
-    if (file && fclose(file) != 0)
-        is_written = false;
-    if (is_written)
+    free(text);
+    if (rc == 0)
         return EXIT_SUCCESS;
-    print_errorf("the file '%s' cannot be written: %s", path, strerror(errno));
+    print_errorf("the file '%s' cannot be written: %s", path, strerror(-rc));
     return EXIT_DATA;
 }
 
