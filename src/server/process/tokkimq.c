@@ -13,9 +13,11 @@
 #include "server/config/start_check.h"
 #include "server/node/definitions_file.h"
 #include "server/node/enabled_plugins.h"
+#include "server/node/renamed_host.h"
 #include "server/process/detach.h"
 #include "server/process/program.h"
 #include "server/process/resource_check.h"
+#include "server/process/service_user.h"
 
 #include <errno.h>
 #include <malloc.h>
@@ -59,6 +61,7 @@ static int serve(struct configuration *configuration, int detached, struct lines
     environment_report();
     settings_report(&configuration->settings);
     start_check_log(&configuration->settings);
+    renamed_host_report(configuration->node_name, configuration->settings.data_dir);
     raise_descriptor_limit();
     return program_run(configuration, detached, complaints);
 }
@@ -112,6 +115,11 @@ static int serve_or_check(const struct options *options, const struct config_ite
 
     if (configuration_init(&configuration, options, command_line, complaints) != 0)
         return 2;
+    if (!options->checks_config &&
+        service_user_guard_data(configuration.settings.data_dir, complaints) != 0) {
+        configuration_fini(&configuration);
+        return EXIT_FAILURE;
+    }
     if (options->checks_config)
         code = check(&configuration, complaints);
     else
@@ -139,7 +147,9 @@ int main(int argc, char **argv)
     /* Without this a shard that reads a backlog gives the same memory back and takes it
      * again, 40 ns per message. */
     (void)mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);
-    if (result == OPTIONS_RUN && environment_file_load(&complaints) != 0)
+    if (result == OPTIONS_RUN &&
+        (service_user_take_for_check(&options, &command_line, &complaints) != 0 ||
+         environment_file_load(&complaints) != 0))
         code = 2;
     else if (result == OPTIONS_RUN)
         code = serve_or_check(&options, &command_line, &complaints);

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Root runs the program by hand, on a machine where the installed broker runs as another user. */
+#ifndef TOKKI_SERVER_SERVICE_USER_H
+#define TOKKI_SERVER_SERVICE_USER_H
+
+#include "server/config/configuration.h"
+
+/* Root can read files that the service cannot. So if root checks the installed broker's configuration, the process
+ * becomes the user of that broker. Call this before any file is read. Returns 0 or ERR_USAGE. */
+MUST_CHECK int service_user_take_for_check(const struct options *options,
+                                           const struct config_items *command_line,
+                                           struct lines *errors);
+
+/* The service cannot open the files that a broker of root leaves behind. Returns ERR_USAGE if this process is root's
+ * and `data_dir` holds the installed broker's data, and otherwise 0. */
+MUST_CHECK int service_user_guard_data(const char *data_dir, struct lines *errors);
+
+#endif
