@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # For a newcomer: the banner says how to get the tools, root's tools find his broker, and others are sent to sudo.
 # timeout: 180
+import contextlib
+import json
 import os
 import pathlib
+import pwd
 import re
 import shutil
 import subprocess
@@ -131,6 +134,80 @@ def the_installed_broker_needs_sudo_and_nobody_takes_its_place():
     with Started(ANNA):
         for caller in {}, {"SUDO_UID": str(ANNA)}:
             assert "no broker runs" in tool("rabbitmqctl", "status", code=69, **caller)
+
+
+@contextlib.contextmanager
+def installed_data():
+    """Yields the data directory of an installed broker that has stopped, and its user, who has an account."""
+    user = pwd.getpwnam("nobody").pw_uid
+    os.makedirs("/var/lib/rabbitmq", exist_ok=True)
+    run("mount", "-t", "tmpfs", "-o", f"mode=755,uid={user}", "none", "/var/lib/rabbitmq")
+    try:
+        with Started(user, options=()) as broker:
+            eq(broker.halt(), [])
+            assert b"another host name" not in broker.log()
+        yield next(pathlib.Path("/var/lib/rabbitmq").glob("mnesia/*/tokkimq.format")).parent, user
+    finally:
+        run("umount", "--lazy", "/var/lib/rabbitmq")
+
+
+@check
+def root_checks_the_configuration_with_the_rights_of_the_service():
+    definitions = pathlib.Path("/tmp/definitions.json")
+    definitions.write_text("{}")
+    environment = {
+        "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": f'-rabbit load_definitions "{definitions}"',
+        "RABBITMQ_LOGS": "-",
+    }
+    with installed_data():
+        for mode, options, code in (0o644, [], 0), (0o600, [], 2), (0o600, ["--data-dir", "/tmp/own"], 0):
+            definitions.chmod(mode)
+            command = [PROGRAMS / "tokkimq", "--check-config", *options]
+            done = subprocess.run(command, cwd="/tmp", env=environment, capture_output=True, text=True)
+            eq((done.returncode, "Permission denied" in done.stderr), (code, code != 0), done.stderr)
+
+
+@check
+def root_leaves_no_files_in_the_data_of_the_service():
+    with installed_data() as (data, user):
+        assert "sudo -u nobody" in tool("tokkimq", "--detached", "--recover", "--data-dir", data, code=1)
+        eq({path.stat().st_uid for path in data.parent.rglob("*")}, {user})
+
+
+@check
+def the_data_of_an_earlier_host_name_is_named():
+    with installed_data() as (data, user):
+        earlier = data.rename(data.with_name("rabbit@earlier"))
+        with Started(user, options=()) as broker:
+            eq(broker.halt(), [])
+            eq(re.findall("another host name.* path='(.*)'", broker.log().decode()), [str(earlier)])
+
+
+@check
+def a_deleted_lock_file_lets_no_second_broker_in():
+    data = home(BEN) / "data"
+    with Started(BEN):
+        (data / "tokkimq.lock").unlink()
+        said = tool("tokkimq", "--detached", "--data-dir", data, "--port", "0", user=BEN, code=1)
+        assert "another broker uses" in said, said
+        assert "is no backup" in tool("tokkictl", "verify-backup", data, code=65)
+
+
+@check
+def an_export_that_does_not_fit_keeps_the_previous_one():
+    page = os.sysconf("SC_PAGE_SIZE")
+    export = pathlib.Path("/tmp/small/export.json")
+    export.parent.mkdir()
+    run("mount", "-t", "tmpfs", "-o", f"size={page}", "none", export.parent)
+    export.write_text("x" * page)
+    with Started(0, options=("--data-dir", "exported", "--management-port", "15672")):
+        ctl = "rabbitmqctl", "--data-dir", home(0) / "exported"
+        tool(*ctl, "export_definitions", export)
+        previous = json.loads(export.read_text())
+        tool(*ctl, "set_global_parameter", "long", json.dumps("x" * page))
+        for words, code in ((*ctl, "export_definitions"), 65), (("rabbitmqadmin", "export"), 1):
+            assert "No space left" in tool(*words, export, code=code)
+            eq(json.loads(export.read_text()), previous)
 
 
 main()
