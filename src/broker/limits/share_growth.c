@@ -11,6 +11,8 @@
 #define PASSING_ALLOWANCES 2U
 /* What an offset takes beside its name: a chunk of its own, or an entry in memory. */
 #define OFFSET_BYTES 128U
+/* What a message takes in a queue that shares its bytes, or in the mail to that queue. */
+#define QUEUE_ENTRY_BYTES 64U
 
 /* ---- copies ---- */
 
@@ -33,6 +35,12 @@ uint64_t share_work_of_copies(const struct vhost *vhost, const struct message *m
 
     return share ? further_bytes(message, copies) / (share_allowance(share) / WORK_PER_ALLOWANCE)
                  : 0;
+}
+
+uint64_t share_growth_at_commit(const struct message *message, uint32_t copies, uint32_t queues)
+{
+    return further_bytes(message, copies) +
+           (queues > 1 ? (queues - 1) * (uint64_t)QUEUE_ENTRY_BYTES : 0);
 }
 
 /* ---- what passes the limit ---- */

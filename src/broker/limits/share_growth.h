@@ -16,6 +16,8 @@ bool share_copies_fit(const struct vhost *vhost, const struct message *message, 
 /* Returns what these copies count in broker_shard.work, so that one read does not publish many times the limit. */
 uint64_t share_work_of_copies(const struct vhost *vhost, const struct message *message,
                               uint32_t copies);
+/* Returns what a commit adds to the message's own bytes: its further copies, and its entries in further queues. */
+uint64_t share_growth_at_commit(const struct message *message, uint32_t copies, uint32_t queues);
 
 /* A full vhost still takes consumers' offsets, and dead letters for several queues. Counts so many bytes of these.
  * False: several times share_allowance has passed since its publishers were blocked, and nothing was counted. */

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/limits/disk_budget.h"
-#include "broker/limits/share.h"
+#include "broker/limits/share_growth.h"
 #include "broker/ops/transaction.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/publish.h"
@@ -28,6 +28,7 @@ struct transaction {
     size_t settle_count;
     size_t settle_capacity;
     struct share_claim claim;  /* of the publishes */
+    uint64_t claimed_version;  /* of the vhost's view, at the first publish */
     struct disk_need need;     /* likewise */
     enum queue_settle_how how; /* for the runs that keep_settle gets */
 };
@@ -68,11 +69,16 @@ int transaction_publish(struct amqp_channel *channel, const struct message *mess
                         struct refusal *refusal)
 {
     struct transaction *tx = channel->transaction;
-    uint64_t bytes = (uint64_t)entry_bytes(message) * channel->session.route->copies;
+    const struct route_cache *route = channel->session.route;
+    uint64_t bytes =
+        entry_bytes(message) + share_growth_at_commit(message, route->copies, route->count);
     int rc = share_take_for_transaction(&tx->claim, channel->session.vhost, bytes, refusal);
 
     if (rc != 0)
         return rc;
+    if (tx->publish_count == 0)
+        tx->claimed_version =
+            broker_route_view(channel->session.broker, channel->session.vhost)->version;
     disk_need_add(&tx->need, &channel->session, message);
     ARRAY_RESERVE(tx->publishes, tx->publish_capacity, tx->publish_count + 1, 16);
     channel->conn->base.safety.held_back += tx->publish_count == 0;
@@ -180,6 +186,43 @@ static COLD void repeat_commit_later(struct amqp_channel *channel)
     channel_await_resume(channel);
 }
 
+static uint64_t bytes_at_commit(const struct session *session, const struct vhost_view *view,
+                                const struct message *message)
+{
+    const struct exchange *exchange = view_find_exchange(view, message_exchange(message));
+    const struct route_result *route = &session->broker->route;
+    struct publication publication = {0};
+    struct refusal refusal;
+    uint32_t copies;
+
+    if (!exchange || publication_read(session, NULL, message, &publication, &refusal) != 0 ||
+        !publication_route(session->broker, view, exchange, &publication))
+        return entry_bytes(message);
+    copies = route_count_copies(session->broker->node, route->queues, route->count);
+    return entry_bytes(message) + share_growth_at_commit(message, copies, route->count);
+}
+
+/* The commit routes the messages again, so newly bound queues count too. Returns false after a refusal. */
+static bool claim_new_routes(struct amqp_channel *channel)
+{
+    const struct session *session = &channel->session;
+    const struct vhost_view *view = broker_route_view(session->broker, session->vhost);
+    struct transaction *tx = channel->transaction;
+    struct refusal refusal;
+    uint64_t bytes = 0;
+
+    if (!tx->claim.share || view->version == tx->claimed_version)
+        return true;
+    for (size_t i = 0; i < tx->publish_count; i++)
+        bytes += bytes_at_commit(session, view, &tx->publishes[i].message);
+    if (bytes <= tx->claim.bytes ||
+        share_take_for_transaction(&tx->claim, session->vhost, bytes - tx->claim.bytes, &refusal) ==
+            0)
+        return true;
+    channel_refuse(channel, &refusal, AMQP_TX_COMMIT);
+    return false;
+}
+
 /* False: the commit is refused, or is repeated later. */
 static bool take_room(struct amqp_channel *channel)
 {
@@ -204,7 +247,7 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
     size_t count;
 
     (void)args;
-    if (!is_in_tx(channel, id) || !take_room(channel))
+    if (!is_in_tx(channel, id) || !claim_new_routes(channel) || !take_room(channel))
         return;
     /* A refusal in between ends the channel, which must not drop them twice. */
     count = take_publishes(channel);

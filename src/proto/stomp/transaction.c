@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/limits/disk_budget.h"
-#include "broker/limits/share.h"
+#include "broker/limits/share_growth.h"
 #include "broker/ops/transaction.h"
 
 /* They are searched one by one. */
@@ -172,14 +172,16 @@ static int check_send(struct stomp_conn *conn, struct stomp_transaction *transac
                       struct message *message, struct refusal *refusal)
 {
     int rc = client_check(&conn->client, &conn->session, message, refusal);
-    uint32_t further = rc == 0 ? conn->session.route->copies - 1 : 0;
+    const struct route_cache *route = conn->session.route;
+    uint64_t further_bytes =
+        rc == 0 ? share_growth_at_commit(message, route->copies, route->count) : 0;
 
     if (rc == 0)
         disk_need_add(&transaction->need, &conn->session, message);
-    if (further == 0)
+    if (further_bytes == 0)
         return rc;
-    return share_take_for_transaction(&transaction->claim, conn->session.vhost,
-                                      further * entry_bytes(message), refusal);
+    return share_take_for_transaction(&transaction->claim, conn->session.vhost, further_bytes,
+                                      refusal);
 }
 
 static int take_room(struct stomp_conn *conn, struct disk_need need, struct refusal *refusal)
