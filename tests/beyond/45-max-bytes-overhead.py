@@ -3,15 +3,21 @@
 import atexit
 import re
 
+import amqp10_client
 import mqtt_wire
+import stomp_client
+import stream_client
+from amqp10_codec import symbols
 from broker import free_port
 from configured import Configured
 from harness import SANITIZED, check, eq, main, skip, until
 from tenants import MIB, Tenant, offer
 
-MQTT = free_port()
+MQTT, STOMP, STREAM = free_port(), free_port(), free_port()
 broker = Configured(
-    f"mqtt.listeners.tcp.1 = {MQTT}\n", options=["--shards=2"], plugins="[rabbitmq_management,rabbitmq_mqtt]."
+    f"mqtt.listeners.tcp.1 = {MQTT}\nstomp.listeners.tcp.1 = {STOMP}\nstream.listeners.tcp.1 = {STREAM}\n",
+    options=["--shards=2"],
+    plugins="[rabbitmq_management,rabbitmq_mqtt,rabbitmq_stomp,rabbitmq_stream].",
 )
 atexit.register(broker.remove)
 A_TENTH = {"note": "x" * 100_000}  # Ten of these fit into a MiB.
@@ -117,6 +123,125 @@ def offline_mqtt_sessions():
     visit(tenant, "device-0").disconnect()
     for number in range(11):
         visit(unlimited, f"device-{number}").disconnect(4)
+
+
+@check
+def senders_of_amqp10():
+    set_bound(MIB)
+    tenant, padding = Tenant(broker), {"properties": symbols({"note": "x" * 48_000})}
+    session, careless = (amqp10_client.session_at(broker, hostname=f"vhost:{tenant.name}") for _ in range(2))
+    address = "/queues/" + tenant.queue()
+    links = [amqp10_client.Link.attached(amqp10_client.Sender(session, address, **padding)) for _ in range(11)]
+    session.fails("detach", "resource-limit-exceeded", "share of memory")
+    session.send("detach", handle=links[-1].handle, closed=True)
+    session.receiver(address)
+    links[0].detach()
+    assert amqp10_client.Link.attached(amqp10_client.Sender(session, address, **padding)).attach.target
+    for end in ["detach"] * 10 + ["close"]:
+        amqp10_client.Sender(careless, address, **padding)
+        careless.fails(end, "resource-limit-exceeded", "share of memory")
+
+
+@check
+def names_in_streams():
+    if SANITIZED:
+        skip("a sanitizer's memory may raise the alarm, which blocks the publisher")
+    set_bound(4 * MIB)
+    tenant = Tenant(broker, 1024 * MIB)
+    client = stream_client.Client(stomp_client.dial(STREAM)).greet().authenticate().open(tenant.name)
+    full, other, names = client.create(), client.create(), [f"{number:250}" for number in range(14_000)]
+    for name in names:
+        client.store(full, name, 1)
+    client.store(full, names[0], 2)
+    until(lambda: client.stored(full, names[0]) == 2, "a new offset under a known name")
+    eq(client.stored(full, names[-1]), None)
+    client.declare(full, 0, "new")
+    client.send_entries([stream_client.entry(b"")])
+    client.lost(full)
+    for publisher, stream, name in (1, full, ""), (2, other, "new"):
+        client.declare(stream, publisher, name)
+        client.publish([b""], publisher)
+    client.ask("delete", full)
+
+
+@check
+def look_ahead():
+    def first_deliveries(queue):
+        """Each value may have one delivery a day, and only the last message has a second value."""
+        return [message and message.body for message in (channel.get(queue), channel.get(queue))]
+
+    set_bound(256 * MIB)
+    tenant = Tenant(broker, 1024 * MIB)
+    channel, daily = tenant.channel(), {"x-rate-limit": 1, "x-rate-period": 86_400_000, "x-rate-limit-by": "k"}
+    greedy, short, long = tenant.queue({"x-fair-by": "k"}), tenant.queue(daily), tenant.queue(daily)
+    for queue, values in (greedy, range(8000)), (short, [0, 0, 1]), (long, [0] * 8999 + [1]):
+        for value in values:
+            channel.publish("", queue, b"%d" % value, {"headers": {"k": value}})
+    channel.confirms(17_003)
+    assert channel.get(greedy)
+    set_bound(MIB)
+    channel = tenant.channel(None)
+    eq(first_deliveries(short), [b"0", b"1"])
+    eq(first_deliveries(long), [b"0", None])
+    channel.consume(long)
+    channel.rpc("queue.purge", queue=greedy)
+    eq(channel.delivery().body, b"1")
+
+
+def fan_out(tenant, count, arguments=None):
+    channel = tenant.channel(None)
+    for _ in range(count):
+        channel.bind(channel.queue(arguments=arguments or {}), "amq.fanout")
+    return channel
+
+
+@check
+def ids_for_deduplication_cannot_be_paged_out():
+    set_bound(256 * MIB)
+    tenant = Tenant(broker, 1024 * MIB)
+    owner, channel = fan_out(tenant, 20, {"x-deduplication-window": 3_600_000, "x-max-length": 1}), tenant.channel()
+    for number in range(5000):
+        channel.publish("amq.fanout", "", b"", {"message_id": str(number)})
+    channel.confirms(5000)
+    set_bound(MIB)
+    tenant.await_usage(limit_reached=True)
+    owner.c.end()
+    tenant.await_usage(limit_reached=False)
+
+
+@check
+def a_transaction_counts_its_entries_in_all_queues():
+    set_bound(256 * MIB)
+    tenant = Tenant(broker)
+    owner, channel = fan_out(tenant, 50), tenant.channel("tx.select")
+    for _ in range(400):
+        channel.publish("amq.fanout", "", b"")
+    channel.closed(406, re.compile("does not fit"), "basic.publish")
+    client = stomp_client.Client(stomp_client.dial(STOMP))
+    client.login(host=tenant.name)
+    client.call("BEGIN", transaction="t")
+    for _ in range(400):
+        client.send("SEND", destination="/exchange/amq.fanout", transaction="t")
+    client.send("COMMIT", transaction="t")
+    assert b"does not fit" in client.wait("ERROR").body
+    tenant.await_usage(queues=0, transactions=0)
+    owner.c.end()
+
+
+@check
+def a_commit_counts_queues_that_were_bound_meanwhile():
+    set_bound(256 * MIB)
+    tenant = Tenant(broker)
+    small, large = tenant.channel("tx.select"), tenant.channel("tx.select")
+    for channel, count in (small, 4), (large, 400):
+        for _ in range(count):
+            channel.publish("amq.fanout", "", b"")
+        channel.rpc("basic.qos")
+    owner = fan_out(tenant, 50)
+    large.refused(406, re.compile("does not fit"), "tx.commit")
+    tenant.await_usage(queues=0)
+    small.rpc("tx.commit")
+    owner.c.end()
 
 
 @check

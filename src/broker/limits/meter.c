@@ -7,6 +7,7 @@
 #include "broker/limits/share_overhead.h"
 #include "broker/state/service.h"
 #include "core/queue/classic/annotations.h"
+#include "core/queue/features/turns.h"
 #include "core/queue/lane/keys.h"
 #include "core/queue/lane/retired.h"
 #include "core/queue/model/extension.h"
@@ -14,6 +15,8 @@
 
 /* A queue that has taken so much reports at once. Else all connections that one turn reads would get past the limit. */
 #define REPORT_BYTES (64U * 1024U)
+/* An index may always reach this size, so that one queue cannot stop the others of its vhost. */
+#define INDEX_FREE_BYTES 65536U
 
 /* Owner: its queue. Thread: the queue's shard. Freed by: meter_free. */
 struct meter {
@@ -24,7 +27,7 @@ struct meter {
     struct list changed; /* on meters.changed */
     uint64_t added_bytes;
     struct share_bytes reported;
-    uint64_t annotation_bytes; /* as reported */
+    uint64_t overhead_bytes[OVERHEAD_KINDS]; /* as reported */
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -61,13 +64,22 @@ static void measure_lane(const struct lane *lane, struct share_bytes *out)
     out->of[SHARE_UNDO] += purged_bytes;
     out->of[SHARE_HISTORIES] += past_bytes - purged_bytes;
     out->of[kind_of(lane->queue)] += bytes - past_bytes + (lane->keys ? lane->keys->bytes : 0);
+    if (lane->keys && kind_of(lane->queue) == SHARE_QUEUES)
+        out->key_bytes += lane->keys->bytes;
 }
 
-static void report_annotations(struct meter *meter, uint64_t bytes)
+static uint64_t index_bytes(struct queue *queue, enum gauge_index index)
 {
-    if (bytes != meter->annotation_bytes)
-        meter->share->overhead_bytes[OVERHEAD_ANNOTATIONS] += bytes - meter->annotation_bytes;
-    meter->annotation_bytes = bytes;
+    if (index == GAUGE_STREAM_NAMES)
+        return stream_of(queue) ? stream_of(queue)->tape.tracking.own_bytes : 0;
+    return turns_bytes(queue);
+}
+
+static void report_overhead(struct meter *meter, enum share_overhead kind, uint64_t bytes)
+{
+    if (bytes != meter->overhead_bytes[kind])
+        meter->share->overhead_bytes[kind] += bytes - meter->overhead_bytes[kind];
+    meter->overhead_bytes[kind] = bytes;
 }
 
 static void report(struct meter *meter)
@@ -82,7 +94,9 @@ static void report(struct meter *meter)
         measure_lane(lane, &now);
     share_recount(meter->share, &meter->reported, &now);
     meter->reported = now;
-    report_annotations(meter, queue_annotation_bytes(meter->queue));
+    report_overhead(meter, OVERHEAD_ANNOTATIONS, queue_annotation_bytes(meter->queue));
+    report_overhead(meter, OVERHEAD_LOOK_AHEAD, index_bytes(meter->queue, GAUGE_LOOK_AHEAD));
+    report_overhead(meter, OVERHEAD_STREAM_NAMES, index_bytes(meter->queue, GAUGE_STREAM_NAMES));
     meter->added_bytes = 0;
 }
 
@@ -106,8 +120,12 @@ void meters_report(struct broker_shard *here)
         meters_of(here)->watermark_bytes = watermark_bytes;
         shares_follow_watermark(here->node);
     }
-    while ((link = list_pop_front(&meters_of(here)->changed)))
-        report(CONTAINER_OF(link, struct meter, changed));
+    while ((link = list_pop_front(&meters_of(here)->changed))) {
+        struct meter *meter = CONTAINER_OF(link, struct meter, changed);
+
+        turns_tidy(meter->queue);
+        report(meter);
+    }
 }
 
 uint64_t meter_bytes(const struct queue *queue)
@@ -128,6 +146,30 @@ bool meter_admits_annotations(const struct queue *queue, uint64_t bytes)
     log_warn_rarely("the headers that consumers have attached take their vhost's share of memory, "
                     "so a message keeps its old ones; consume or purge such messages",
                     "queue='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
+    return false;
+}
+
+static bool lets_grow(const struct gauge *gauge, enum gauge_index index)
+{
+    const struct meter *meter = CONTAINER_OF(gauge, const struct meter, gauge);
+    enum share_overhead kind =
+        index == GAUGE_LOOK_AHEAD ? OVERHEAD_LOOK_AHEAD : OVERHEAD_STREAM_NAMES;
+    struct queue *queue = meter->queue;
+    uint64_t bytes = index_bytes(queue, index);
+
+    /* If the index has shrunk since its last report, the difference wraps around, and so subtracts. */
+    if (bytes < INDEX_FREE_BYTES ||
+        share_overhead_fits(meter->share, kind, bytes - meter->overhead_bytes[kind]))
+        return true;
+    if (index == GAUGE_LOOK_AHEAD)
+        log_warn_rarely(
+            "the values that queues deliver by take their vhost's share of memory, so a "
+            "queue looks no further ahead; consume or purge messages",
+            "queue='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
+    else
+        log_warn_rarely("the names of stored offsets and publishers take their vhost's share of "
+                        "memory, so a stream refuses a new one; reuse names, or delete streams",
+                        "stream='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
     return false;
 }
 
@@ -163,7 +205,8 @@ static void meter_free(struct queue *queue)
 
     set_gauge(queue, NULL);
     share_recount(meter->share, &meter->reported, &(struct share_bytes){0});
-    report_annotations(meter, 0);
+    for (enum share_overhead kind = 0; kind < OVERHEAD_KINDS; kind++)
+        report_overhead(meter, kind, 0);
     list_remove(&meter->changed);
     queue_remove_extension(queue, &meter->extension);
     mem_free(meter);
@@ -173,7 +216,8 @@ static void meter_new(struct queue *queue, struct share *share)
 {
     struct meter *meter = mem_alloc_zero(sizeof *meter);
 
-    meter->gauge = (struct gauge){.changed = on_changed, .forbids_undo = &share->forbids_undo};
+    meter->gauge = (struct gauge){
+        .changed = on_changed, .lets_grow = lets_grow, .forbids_undo = &share->forbids_undo};
     meter->queue = queue;
     meter->share = share;
     list_init(&meter->changed);

@@ -229,6 +229,8 @@ void share_recount(struct share *share, const struct share_bytes *old,
         if (more_bytes != 0 && stays_in_memory(kind))
             share->memory_bytes += more_bytes;
     }
+    if (now->key_bytes != old->key_bytes)
+        share->memory_bytes += now->key_bytes - old->key_bytes;
     if (more_firm_bytes != 0)
         share->firm_bytes += more_firm_bytes;
     compare_with_limit(share);

@@ -40,11 +40,15 @@ enum share_overhead {
     OVERHEAD_ANNOTATIONS,    /* what consumers have attached to messages */
     OVERHEAD_DELETED_QUEUES, /* their declarations and bindings, which are kept for undo */
     OVERHEAD_CONSUMERS,
+    OVERHEAD_SENDERS,      /* the links on which clients of AMQP 1.0 publish */
+    OVERHEAD_LOOK_AHEAD,   /* of queues that deliver by the value of a header */
+    OVERHEAD_STREAM_NAMES, /* of stored offsets and of publishers */
     OVERHEAD_KINDS,
 };
 
 struct share_bytes {
     uint64_t of[SHARE_KINDS];
+    uint64_t key_bytes; /* the part of SHARE_QUEUES that cannot be paged out */
 };
 
 /* Owner: the node, in a list that only grows, like that of the vhosts' handles. Thread: any. Freed by: shares_free. */

@@ -309,9 +309,21 @@ static HOT void add_batch(struct stream_queue *stream, struct str name, struct s
         track(stream, &last);
 }
 
+/* Only the leader refuses a name, so all replicas and the next start have the same ones. */
+static bool has_room_for_name(const struct stream_queue *stream, enum tracked_kind kind,
+                              struct str name)
+{
+    const struct tracking *tracking = &stream->tape.tracking;
+
+    return !stream->queue.gauge || name.len == 0 || tracking->counts[kind] == TRACKING_NAMES_MAX ||
+           tracking_find(tracking, kind, name) ||
+           gauge_lets_grow(stream->queue.gauge, GAUGE_STREAM_NAMES);
+}
+
 static bool store_offset(struct stream_queue *stream, struct str name, struct str body)
 {
-    if (body.len != sizeof(uint64_t) || name.len == 0)
+    if (body.len != sizeof(uint64_t) || name.len == 0 ||
+        !has_room_for_name(stream, TRACKED_OFFSET, name))
         return false;
     (void)reserve(stream, 0);
     track(stream,
@@ -325,7 +337,8 @@ static bool obey(struct stream_queue *stream, struct str request, struct str nam
 
     if (str_equals(request, STR(STREAM_OFFSET)))
         return store_offset(stream, name, body);
-    if ((!is_filtered && !str_equals(request, STR(STREAM_BATCH))) || !is_batch(body, is_filtered))
+    if ((!is_filtered && !str_equals(request, STR(STREAM_BATCH))) || !is_batch(body, is_filtered) ||
+        !has_room_for_name(stream, TRACKED_SEQUENCE, name))
         return false;
     if (stream->open && (is_filtered || stream->open->header.filter_bytes > 0) &&
         stream->open->header.entries >= FILTERED_ENTRIES)

@@ -48,6 +48,7 @@ static void forget_oldest(struct tracking *tracking, enum tracked_kind kind)
     (void)tdelete(oldest, &tracking->tree, compare);
     tracking->counts[kind]--;
     *tracking->bytes -= bytes_of(oldest);
+    tracking->own_bytes -= bytes_of(oldest);
     mem_free(oldest);
 }
 
@@ -65,6 +66,7 @@ static struct tracked *add(struct tracking *tracking, const struct tracked *key)
     BUG_ON(!node, "out of memory");
     tracking->counts[key->kind]++;
     *tracking->bytes += bytes_of(tracked);
+    tracking->own_bytes += bytes_of(tracked);
     return tracked;
 }
 

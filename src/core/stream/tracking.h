@@ -30,7 +30,8 @@ struct tracking {
     struct list
         by_age[TRACKED_ALL_KINDS]; /* of struct tracked; the one that was set longest ago first */
     uint32_t counts[TRACKED_ALL_KINDS];
-    uint64_t *bytes; /* where its memory is counted */
+    uint64_t *bytes;    /* where its memory is counted */
+    uint64_t own_bytes; /* its part of that sum */
 };
 
 void tracking_init(struct tracking *tracking, uint64_t *bytes);

@@ -2,6 +2,8 @@
 /* What an attach may ask for. A refusal ends only the link (AMQP 1.0, 2.6.3). */
 #include "proto/amqp10/link.h"
 
+#include "broker/limits/share_overhead.h"
+
 static void check(const struct amqp10_link *link, const struct frame *attach,
                   const struct fields *ours, struct refusal *refusal)
 {
@@ -32,11 +34,26 @@ static void read_terms(struct amqp10_link *link, const struct frame *attach)
     }
 }
 
+/* A refused link keeps its memory until the client detaches it, so the connection ends at twice the bound. */
+static enum handled refuse_sender(struct amqp10_link *link)
+{
+    const char *condition = "amqp:resource-limit-exceeded";
+    const char *text = "the senders of this vhost take its share of memory; detach some first";
+    const struct share *share = link->in.share;
+
+    if (share->overhead_bytes[OVERHEAD_SENDERS] / 2 > share_overhead_max(share))
+        return amqp10_fail(link->conn, condition, text);
+    return amqp10_link_fail(link, condition, text);
+}
+
 enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *attach)
 {
     struct refusal *refusal = &link->conn->progress.refusal;
     struct fields ours;
 
+    if (!link->is_outgoing && !link->conn->is_repeated &&
+        !share_overhead_fits(link->in.share, OVERHEAD_SENDERS, 0))
+        return refuse_sender(link);
     fields_read(&attach->fields.at[link->is_outgoing ? ATTACH_SOURCE : ATTACH_TARGET], &ours);
     check(link, attach, &ours, refusal);
     if (refusal->code == REFUSAL_NONE) {

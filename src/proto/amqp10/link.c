@@ -3,8 +3,21 @@
 #include "proto/amqp10/link.h"
 
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
+
+/* A link takes about this much here and in the engine, beside copies of its name and address. */
+#define LINK_BYTES 4096U
+
+/* An outgoing link counts as a consumer instead. */
+static void count_sender(struct amqp10_link *link, const struct frame *attach)
+{
+    link->in.share = share_if_limited(link->conn->client.base.vhost);
+    link->in.overhead_bytes = LINK_BYTES + 2 * (uint64_t)attach->size;
+    if (link->in.share)
+        link->in.share->overhead_bytes[OVERHEAD_SENDERS] += link->in.overhead_bytes;
+}
 
 static void add_to_session(struct amqp10_link *link)
 {
@@ -37,6 +50,8 @@ struct amqp10_link *amqp10_link_new(struct amqp10_session *session, const struct
     if (link->is_outgoing) {
         timer_init(&link->out.review.timer, outgoing_on_review_timer);
         list_init(&link->out.holder);
+    } else {
+        count_sender(link, attach);
     }
     list_init(&link->chore);
     add_to_session(link);
@@ -124,6 +139,8 @@ void amqp10_link_free(struct amqp10_link *link)
         incoming_drop_partial(link);
         client_count_input(&link->conn->client);
         incoming_forget_confirms(link);
+        if (link->in.share)
+            link->in.share->overhead_bytes[OVERHEAD_SENDERS] -= link->in.overhead_bytes;
     }
     link->session->by_handle[link->handle] = NULL;
     list_remove(&link->in_session);

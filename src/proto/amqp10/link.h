@@ -23,6 +23,8 @@ struct incoming {
     bool is_declined;       /* it met an alarm while unsettled, so its frames are not kept */
     struct partial partial; /* its frames so far, if it has several */
     uint32_t unconfirmed;
+    struct share *share; /* where its memory is counted, or NULL */
+    uint64_t overhead_bytes;
 };
 
 /* A message that waits for credit or for the session window. */

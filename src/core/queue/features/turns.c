@@ -89,6 +89,7 @@ void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
     positions_add(&key->waiting, rank, 1);
     turns->noted++;
     key_update(turns, key);
+    gauge_note(turns->queue->gauge, KEY_BYTES);
 }
 
 /* False: none of its messages is ready any more. */
@@ -370,10 +371,40 @@ void turns_fill_buckets(struct turns *turns)
     scan_anew(turns);
 }
 
+static bool is_stale(const struct turns *turns)
+{
+    return turns->noted + turns->returned.count > 2 * queue_count(turns->queue).ready + STALE_MAX;
+}
+
+static struct turns *find_turns(const struct queue *queue)
+{
+    if (!queue->scheduler || queue->scheduler->ops != &turns_ops)
+        return NULL;
+    return CONTAINER_OF(queue->scheduler, struct turns, scheduler);
+}
+
+void turns_tidy(struct queue *queue)
+{
+    struct turns *turns = find_turns(queue);
+
+    if (!turns || !is_stale(turns))
+        return;
+    scan_anew(turns);
+    queue_mark_dirty(queue);
+}
+
+uint64_t turns_bytes(const struct queue *queue)
+{
+    const struct turns *turns = find_turns(queue);
+
+    return turns ? turns->keys.count * KEY_BYTES + turns->noted * sizeof(struct position_run) : 0;
+}
+
 static void count_memory(struct turns *turns, uint64_t bytes)
 {
     turns->queue->host->store.index_bytes += bytes - turns->counted_bytes;
     turns->counted_bytes = bytes;
+    gauge_note(turns->queue->gauge, 0);
 }
 
 void turns_begin(struct turns *turns)
@@ -381,7 +412,7 @@ void turns_begin(struct turns *turns)
     struct list *link;
 
     turns->budget = SCANS_PER_DISPATCH;
-    if (turns->noted + turns->returned.count > 2 * queue_count(turns->queue).ready + STALE_MAX)
+    if (is_stale(turns))
         scan_anew(turns);
     while ((link = list_pop_front(&turns->stalled)))
         list_push_back(&turns->ready, link);
@@ -389,9 +420,14 @@ void turns_begin(struct turns *turns)
     if (turns->queue->settings.effective.fair_header.len > 0)
         while (turns_scan(turns) == QUEUE_GOT_MESSAGE)
             ;
-    count_memory(turns, turns->keys.count * KEY_BYTES + turns->noted * sizeof(struct position_run) +
+    count_memory(turns, turns_bytes(turns->queue) +
                             ((uint64_t)turns->keys.capacity + turns->unsettled.capacity) *
                                 sizeof(struct id_slot));
+}
+
+static void on_retry_timer(struct timer *timer)
+{
+    queue_mark_dirty(CONTAINER_OF(timer, struct turns, retry)->queue);
 }
 
 struct turns *turns_new(struct queue *queue, const struct steering *steering)
@@ -404,6 +440,7 @@ struct turns *turns_new(struct queue *queue, const struct steering *steering)
     turns->queue = queue;
     turns->steering = steering;
     queue->scheduler = &turns->scheduler;
+    timer_init(&turns->retry, on_retry_timer);
     list_init(&turns->ready);
     list_init(&turns->stalled);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
@@ -438,6 +475,7 @@ void turns_free(struct turns *turns)
     for (uint32_t i = 0; i < turns->keys.capacity; i++)
         if (turns->keys.slots[i].value)
             key_free(turns->keys.slots[i].value);
+    timer_stop(&turns->queue->host->shard->timers, &turns->retry);
     count_memory(turns, 0);
     turns->queue->scheduler = NULL;
     positions_fini(&turns->returned);

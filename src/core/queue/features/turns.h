@@ -24,6 +24,10 @@ void turns_claimed(struct turns *turns, struct lane *lane, uint64_t position,
                    const struct consumer *consumer);
 /* These messages were settled in any way. */
 void turns_settled(struct turns *turns, struct lane *lane, uint64_t first, uint64_t count);
+/* Returns the memory of the keys and of their noted messages, or 0 if the queue has no turns. */
+uint64_t turns_bytes(const struct queue *queue);
+/* Frees the keys of messages that were purged or have expired, if they are many. Call it between operations. */
+void turns_tidy(struct queue *queue);
 /* The rate has changed. */
 void turns_fill_buckets(struct turns *turns);
 #endif

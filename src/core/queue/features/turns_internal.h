@@ -47,6 +47,7 @@ struct turns {
     uint64_t noted;         /* ranks in all keys */
     uint64_t wanted;        /* the rank of the message that a delivery waits for */
     uint64_t counted_bytes; /* in the host's memory */
+    struct timer retry;     /* for a scan that the queue's gauge has stopped */
     uint32_t epoch;
     uint32_t budget;         /* messages that this dispatch may still scan */
     struct lane_scan *scans; /* one for each lane, and one for the delay lane */

@@ -10,6 +10,7 @@
 #define NOTED_MAX (1U << 20)
 #define KEYS_MAX (1U << 18)
 #define AHEAD_CHUNKS_MAX 32U
+#define RETRY_MS 1000U
 
 uint64_t turns_key_of(const struct turns *turns, const struct message *message)
 {
@@ -120,6 +121,12 @@ enum queue_got turns_scan(struct turns *turns)
 
     if (turns->noted >= NOTED_MAX || turns->keys.count >= KEYS_MAX)
         return QUEUE_GOT_NONE;
+    /* Other queues may make room, and they do not wake this one. */
+    if (!gauge_lets_grow(queue->gauge, GAUGE_LOOK_AHEAD)) {
+        timer_start(&queue->host->shard->timers, &turns->retry,
+                    queue->host->shard->now_ms + RETRY_MS);
+        return QUEUE_GOT_NONE;
+    }
     if (turns->budget == 0) {
         queue_mark_dirty(queue);
         return QUEUE_GOT_NONE;

@@ -7,12 +7,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* These indexes stay in memory, and can grow while the queue's publishers are blocked. */
+enum gauge_index { GAUGE_LOOK_AHEAD, GAUGE_STREAM_NAMES };
+
 /* Only a queue that is under a limit of bytes has a gauge. Any other queue counts nothing, and pays a test for NULL.
  *
  * Owner: the broker (broker/limits/meter.c). Thread: the queue's shard. Freed by: queue_free, as an extension. */
 struct gauge {
     /* This is called in the middle of an operation on the queue, so it must not change the queue. */
     void (*changed)(struct gauge *gauge, uint64_t added_bytes);
+    bool (*lets_grow)(const struct gauge *gauge, enum gauge_index index);
     const _Atomic bool *forbids_undo; /* while this is true, purged messages are not kept */
 };
 
@@ -21,6 +25,12 @@ static inline void gauge_note(struct gauge *gauge, uint64_t added_bytes)
 {
     if (gauge)
         gauge->changed(gauge, added_bytes);
+}
+
+/* `gauge` may be NULL. A refusal is logged. */
+static inline bool gauge_lets_grow(const struct gauge *gauge, enum gauge_index index)
+{
+    return !gauge || gauge->lets_grow(gauge, index);
 }
 
 #endif
