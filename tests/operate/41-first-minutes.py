@@ -168,10 +168,13 @@ def root_checks_the_configuration_with_the_rights_of_the_service():
 
 
 @check
-def root_leaves_no_files_in_the_data_of_the_service():
+def root_recovers_as_the_user_of_the_service_and_may_still_start_as_root():
     with installed_data() as (data, user):
-        assert "sudo -u nobody" in tool("tokkimq", "--detached", "--recover", "--data-dir", data, code=1)
+        with Started(0, options=("--recover", "--data-dir", data)) as broker:
+            eq(broker.halt(), [])
         eq({path.stat().st_uid for path in data.parent.rglob("*")}, {user})
+        with Started(0, options=("--data-dir", data)) as broker:
+            assert b"chown -R nobody:" in broker.log()
 
 
 @check

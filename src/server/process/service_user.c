@@ -4,6 +4,7 @@
 
 #include "base/config/node_place.h"
 #include "base/err.h"
+#include "base/escape.h"
 #include "storage/log/log.h"
 
 #include <errno.h>
@@ -69,18 +70,11 @@ static int become(const struct passwd *user)
     return 0;
 }
 
-int service_user_take_for_check(const struct options *options,
-                                const struct config_items *command_line, struct lines *errors)
+static int become_for(const char *action, const struct passwd *user, struct lines *errors)
 {
-    const struct passwd *user;
     int rc;
 
-    if (!options->checks_config || geteuid() != 0 || names_other_files(options, command_line))
-        return 0;
-    user = find_service_user();
-    if (!user)
-        return 0;
-    (void)fprintf(stderr, "Checking as the user '%s', who runs the installed broker.\n",
+    (void)fprintf(stderr, "%s as the user '%s', who runs the installed broker.\n", action,
                   user->pw_name);
     rc = become(user);
     if (rc != 0)
@@ -88,16 +82,30 @@ int service_user_take_for_check(const struct options *options,
     return rc == 0 ? 0 : ERR_USAGE;
 }
 
-int service_user_guard_data(const char *data_dir, struct lines *errors)
+int service_user_take_for_check(const struct options *options,
+                                const struct config_items *command_line, struct lines *errors)
+{
+    const struct passwd *user;
+
+    if (!options->checks_config || geteuid() != 0 || names_other_files(options, command_line))
+        return 0;
+    user = find_service_user();
+    return user ? become_for("Checking", user, errors) : 0;
+}
+
+int service_user_guard_data(const char *data_dir, const struct config_items *command_line,
+                            struct lines *errors)
 {
     const struct passwd *user =
         geteuid() == 0 && !node_place_is_private(data_dir, true) ? find_owner(data_dir) : NULL;
 
     if (!user)
         return 0;
-    lines_add(errors,
-              "'%s' holds the data of the installed broker, which could not open root's files "
-              "afterwards. Nothing was changed; run this command with 'sudo -u %s'",
-              data_dir, user->pw_name);
-    return ERR_USAGE;
+    if (config_items_find(command_line, STR("tokkimq.recover")))
+        return become_for("Recovering", user, errors);
+    escape_print_line(stderr,
+                      "Warning: the installed broker cannot open the files that root writes. "
+                      "Before it starts again, run: chown -R %s: '%s'",
+                      user->pw_name, data_dir);
+    return 0;
 }

@@ -11,8 +11,11 @@ MUST_CHECK int service_user_take_for_check(const struct options *options,
                                            const struct config_items *command_line,
                                            struct lines *errors);
 
-/* The service cannot open the files that a broker of root leaves behind. Returns ERR_USAGE if this process is root's
- * and `data_dir` holds the installed broker's data, and otherwise 0. */
-MUST_CHECK int service_user_guard_data(const char *data_dir, struct lines *errors);
+/* The service cannot open the files that a broker of root leaves behind. So root's --recover of the installed
+ * broker's data runs as that user. Any other start of root there gets a warning, since it may need root's rights.
+ * Returns 0 or ERR_USAGE. */
+MUST_CHECK int service_user_guard_data(const char *data_dir,
+                                       const struct config_items *command_line,
+                                       struct lines *errors);
 
 #endif

@@ -116,7 +116,7 @@ static int serve_or_check(const struct options *options, const struct config_ite
     if (configuration_init(&configuration, options, command_line, complaints) != 0)
         return 2;
     if (!options->checks_config &&
-        service_user_guard_data(configuration.settings.data_dir, complaints) != 0) {
+        service_user_guard_data(configuration.settings.data_dir, command_line, complaints) != 0) {
         configuration_fini(&configuration);
         return EXIT_FAILURE;
     }
