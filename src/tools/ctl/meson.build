@@ -24,6 +24,7 @@ ctl_sources += files(
   'format/terms.c',
   'move/forwarding.c',
   'move/account.c',
+  'move/backlogs.c',
   'move/batches.c',
   'move/checks_clients.c',
   'move/checks_differences.c',

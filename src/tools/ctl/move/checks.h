@@ -19,9 +19,6 @@ struct move_totals move_check_messages(struct move *move);
 void move_check_clients(struct move *move);
 /* checks_limits.c: the compatibility level, permissions, limits and the disk */
 void move_check_limits(struct move *move, const struct move_totals *totals);
-/* After the import, this asks both brokers which backlogs a limit of the target would drop. It puts their queues into
- * the index `found` (objects.h), each with a member "why". Returns the exit code; errors are printed. */
-MUST_CHECK int move_find_endangered_backlogs(struct move *move, json_t *found);
 /* checks_differences.c: the rows of docs/differences.md that concern the features in use */
 void move_check_differences(struct move *move);
 /* checks_steps.c: the steps of docs/move-in.md that this system needs */

@@ -3,7 +3,7 @@
 #include "tools/ctl/move/transfer.h"
 
 #include "base/clock.h"
-#include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/shovels.h"
 
 #include <stdlib.h>
@@ -289,7 +289,7 @@ static void poll_shovels(struct transfer *transfer)
 static int keep_endangered_backlogs(struct move *move, struct account *account)
 {
     json_t *found = json_object();
-    int code = move_find_endangered_backlogs(move, found);
+    int code = backlogs_find_endangered(move, found);
 
     for (size_t i = 0; i < account->count && code == EXIT_SUCCESS; i++) {
         struct queue_account *each = &account->queues[i];

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A queue confirms a message that its limit drops, so the limits of both brokers are compared beforehand. */
+#include "tools/ctl/move/backlogs.h"
+
+#include "tools/ctl/move/survey.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- the limits of a queue ---- */
+
+#define UNLIMITED LLONG_MAX
+
+static const struct {
+    const char *key;
+    const char *argument;
+    const char *count; /* the member of a listed queue that it limits; NULL for a time */
+} rules[] = {
+    {"max-length", "x-max-length", "messages"},
+    {"max-length-bytes", "x-max-length-bytes", "message_bytes"},
+    {"message-ttl", "x-message-ttl", NULL},
+    {"expires", "x-expires", NULL},
+};
+
+struct queue_limits {
+    long long most[ARRAY_LEN(rules)];
+    bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
+    bool asks_to_drop;
+};
+
+/* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
+struct policy_indexes {
+    json_t *of_users;
+    json_t *of_operators;
+};
+
+static struct policy_indexes read_policies(const struct move *move, struct side *side)
+{
+    const char *vhost = move->options.vhost;
+    json_t *users = side->overview ? side_get(side, "policies", vhost, NULL) : NULL;
+    json_t *operators = side->overview ? side_get(side, "operator-policies", vhost, NULL) : NULL;
+    struct policy_indexes policies = {objects_index(users), objects_index(operators)};
+
+    json_decref(users);
+    json_decref(operators);
+    return policies;
+}
+
+static void add_imported_policies(const struct move *move, struct policy_indexes *policies)
+{
+    FOR_EACH_OBJECT (policy, move_defined(move, "policies"))
+        objects_put(policies->of_users, policy);
+    FOR_EACH_OBJECT (parameter, move_defined(move, "parameters"))
+        if (object_says(parameter, "component", "operator_policy"))
+            objects_put(policies->of_operators, parameter);
+}
+
+static void policies_fini(struct policy_indexes *policies)
+{
+    json_decref(policies->of_users);
+    json_decref(policies->of_operators);
+}
+
+static bool applies_to(const json_t *policy, const json_t *queue)
+{
+    struct str source = str_from_c(json_string_in(policy, "pattern"));
+    struct str name = str_from_c(json_string_in(queue, "name"));
+    struct str kinds = str_from_c(json_string_in(policy, "apply-to"));
+    struct pattern_prefix prefix = pattern_prefix_of(source);
+    struct pattern pattern;
+    char why[128];
+    bool matches;
+
+    if (kinds.len > 0 && !str_has_word(STR("all queues"), kinds) &&
+        !str_starts_with(kinds,
+                         object_says(queue, "type", "quorum") ? STR("quorum") : STR("classic")))
+        return false;
+    if (source.len == 0)
+        return true;
+    if (!str_starts_with(name, str_of(prefix.bytes, prefix.len)))
+        return false;
+    matches =
+        pattern_init(&pattern, source, why, sizeof why) == 0 && pattern_matches(&pattern, name);
+    pattern_fini(&pattern);
+    return matches;
+}
+
+static double priority_of(const json_t *policy)
+{
+    return json_number_value(json_object_get(policy, "priority"));
+}
+
+/* Returns the definition of the policy that the queue is expected to get, or NULL. */
+static const json_t *choose_policy(const json_t *index, const json_t *queue)
+{
+    json_t *of_vhost = json_object_get(index, json_string_in(queue, "vhost"));
+    const json_t *best = NULL;
+    const char *name;
+    json_t *row;
+
+    json_object_foreach(of_vhost, name, row)
+    {
+        const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
+        if ((!best || priority_of(policy) > priority_of(best)) && applies_to(policy, queue))
+            best = policy;
+    }
+    return json_object_get(best, "definition");
+}
+
+static void tighten(struct queue_limits *limits, const json_t *queue, const json_t *table,
+                    bool is_arguments)
+{
+    const char *overflow = json_string_in(table, is_arguments ? "x-overflow" : "overflow");
+    bool refuses =
+        strcmp(overflow, "reject-publish") == 0 ||
+        (strcmp(overflow, "reject-publish-dlx") == 0 && !object_says(queue, "type", "quorum"));
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+        const char *key = is_arguments ? rules[i].argument : rules[i].key;
+        if (json_is_integer(json_object_get(table, key)))
+            limits->most[i] = MIN(limits->most[i], object_number(table, key));
+    }
+    limits->asks_to_refuse |= refuses;
+    limits->asks_to_drop |= overflow[0] && !refuses;
+}
+
+/* The broker's own choice of policies counts if the queue's row is current and shows it. */
+static struct queue_limits limits_of(const json_t *queue, const struct policy_indexes *policies,
+                                     bool is_current)
+{
+    const json_t *effective = json_object_get(queue, "effective_policy_definition");
+    struct queue_limits limits = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        limits.most[i] = UNLIMITED;
+    tighten(&limits, queue, json_object_get(queue, "arguments"), true);
+    if (is_current && effective) {
+        tighten(&limits, queue, effective, false);
+    } else {
+        tighten(&limits, queue, choose_policy(policies->of_users, queue), false);
+        tighten(&limits, queue, choose_policy(policies->of_operators, queue), false);
+    }
+    return limits;
+}
+
+/* ---- backlogs that the target would drop ---- */
+
+/* They are in the order of their weight. */
+enum backlog_risk { RISK_NONE, RISK_FITS, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
+
+struct backlog_verdict {
+    enum backlog_risk risk;
+    const char *key;
+    long long limit;
+};
+
+struct backlog_check {
+    struct move *move;
+    struct policy_indexes of_source;
+    struct policy_indexes of_target;
+};
+
+/* A queue without statistics may have any length. Unacknowledged messages may exceed the source's own limit. */
+static bool exceeds(const json_t *queue, const json_t *present, const char *count, long long before,
+                    long long after)
+{
+    long long backlog =
+        json_object_get(queue, count) ? MIN(object_number(queue, count), before) : before;
+
+    return backlog > 0 && backlog > after - object_number(present, count);
+}
+
+/* `present` is the queue at the target, or NULL. */
+static struct backlog_verdict judge_backlog(const struct backlog_check *check, const json_t *queue,
+                                            const json_t *present, bool is_current)
+{
+    const struct move *move = check->move;
+    struct queue_limits before = limits_of(queue, &check->of_source, true);
+    struct queue_limits after =
+        limits_of(present ? present : queue, &check->of_target, present && is_current);
+    bool is_followed = move->options.follows && objects_find(move->survey.shovels, queue, "name");
+    struct backlog_verdict worst = {.risk = RISK_NONE, .key = ""};
+
+    if (survey_why_it_stays(move, queue) || object_says(queue, "type", "stream"))
+        return worst;
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+        bool is_stricter = after.most[i] < before.most[i];
+        enum backlog_risk risk = is_stricter ? RISK_STRICTER : RISK_FITS;
+        bool is_exceeded;
+
+        if (after.most[i] == UNLIMITED || (!is_stricter && (!rules[i].count || is_followed)))
+            continue;
+        is_exceeded = rules[i].count
+                          ? exceeds(queue, present, rules[i].count, before.most[i], after.most[i])
+                          : exceeds(queue, NULL, "messages", UNLIMITED, 0);
+        if (rules[i].count && after.asks_to_refuse && !after.asks_to_drop)
+            risk = is_exceeded ? RISK_REFUSED : RISK_NONE;
+        else if (is_exceeded)
+            risk = RISK_DROPPED;
+        if (risk > worst.risk)
+            worst = (struct backlog_verdict){risk, rules[i].key, after.most[i]};
+    }
+    return worst;
+}
+
+void backlogs_check(struct move *move)
+{
+    struct backlog_check check = {move, read_policies(move, &move->source),
+                                  read_policies(move, &move->target)};
+
+    if (move->options.with_definitions)
+        add_imported_policies(move, &check.of_target);
+    FOR_EACH_OBJECT (queue, move->survey.queues) {
+        struct backlog_verdict verdict =
+            judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
+                          !move->options.with_definitions);
+        if (verdict.risk == RISK_DROPPED)
+            report_warn(
+                &move->report, PART_LIMITS, queue,
+                "With %s %lld, the new broker could drop the backlog of these queues, which "
+                "then stays at the old broker. Raise that limit first",
+                verdict.key, verdict.limit);
+        else if (verdict.risk == RISK_REFUSED)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "These queues would exceed their length limit at the new broker, which "
+                        "then refuses messages");
+        else if (verdict.risk == RISK_STRICTER)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "With %s %lld, the new broker may drop later messages of these queues that "
+                        "the old one would keep",
+                        verdict.key, verdict.limit);
+    }
+    policies_fini(&check.of_source);
+    policies_fini(&check.of_target);
+}
+
+/* Judges `queues` by a new listing of the target. `found` may be NULL. */
+static int judge_backlogs(const struct backlog_check *check, const json_t *queues, json_t *found,
+                          bool *has_limits)
+{
+    json_t *listed = survey_queues(check->move, &check->move->target);
+    json_t *index;
+
+    if (!listed)
+        return side_complain(&check->move->target, "read the queues of");
+    index = objects_index(listed);
+    FOR_EACH_OBJECT (queue, queues) {
+        const json_t *present = objects_find(index, queue, "name");
+        struct backlog_verdict verdict = judge_backlog(check, queue, present, true);
+
+        *has_limits = *has_limits || verdict.risk != RISK_NONE ||
+                      judge_backlog(check, queue, present, false).risk != RISK_NONE;
+        if (!found || verdict.risk != RISK_DROPPED)
+            continue;
+        json_object_set_new(queue, "why",
+                            json_sprintf("with %s %lld, the new broker could drop messages. Raise "
+                                         "that limit, and run the command again",
+                                         verdict.key, verdict.limit));
+        objects_put(found, queue);
+    }
+    json_decref(index);
+    json_decref(listed);
+    return EXIT_SUCCESS;
+}
+
+/* Listings lag behind, so the command waits for new ones if any queue has a limit that matters. */
+int backlogs_find_endangered(struct move *move, json_t *found)
+{
+    struct backlog_check check = {move, read_policies(move, &move->source),
+                                  read_policies(move, &move->target)};
+    bool has_limits = false;
+    int code = judge_backlogs(&check, move->survey.queues, NULL, &has_limits);
+
+    if (code == EXIT_SUCCESS && has_limits) {
+        json_t *queues;
+
+        sleep((side_is_tokkimq(move_remote_side(move)) ? TOKKIMQ_STATISTICS_MS
+                                                       : RABBITMQ_STATISTICS_MS) /
+              1000);
+        queues = survey_queues(move, &move->source);
+        code = queues ? judge_backlogs(&check, queues, found, &has_limits)
+                      : side_complain(&move->source, "read the queues of");
+        json_decref(queues);
+    }
+    policies_fini(&check.of_source);
+    policies_fini(&check.of_target);
+    return code;
+}
