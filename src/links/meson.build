@@ -51,6 +51,7 @@ sources += files(
   'run/shovel.c',
   'run/static_shovels.c',
   'run/stream_offset.c',
+  'run/stricter_limit.c',
   'run/topology.c',
   'run/topology_fetch.c',
   'run/topology_route.c',

@@ -278,10 +278,14 @@ def queues_come_and_go_between_the_steps():
 @check
 def a_backlog_that_the_new_broker_would_drop_stays():
     for command, options in ("import-from", []), ("export-to", ["--follow"]):
-        move, kept = Move(command, ours, remote), ["brief", "capped", "heavy", "short"]
+        move, kept = Move(command, ours, remote), ["both", "brief", "capped", "drops", "heavy", "roomy", "short"]
         old, new = move.old, move.new
-        for name in *kept, "roomy":
-            old.fill(old.queue(name), numbers(20))
+        limits = {"both": {"x_max_length": 20}, "drops": {"x_max_length": 99, "x_overflow": "reject-publish"}}
+        for name in *kept, "refuses":
+            old.fill(old.queue(name, **limits.get(name, {})), numbers(20))
+        new.fill(new.queue("both", x_max_length=20), ["own"])
+        new.queue("drops", x_max_length=99)
+        new.queue("refuses", x_max_length=20, x_overflow="reject-publish")
         old.fill(old.queue("same", x_max_length=20, x_message_ttl=10**8), numbers(20))
         new.queue("short", x_max_length=3)
         new.queue("heavy", x_max_length_bytes=3)
@@ -290,13 +294,34 @@ def a_backlog_that_the_new_broker_would_drop_stays():
         cap = {"pattern": "^cap", "apply-to": "queues", "definition": {"max-length": 3}}
         new.api.put(f"/operator-policies/{new.vhost}/cap", cap)
         until(lambda: {row.get("messages") for row in old.api.get(f"/queues/{old.vhost}")} == {20})
+        until(lambda: new.api.get(f"/queues/{new.vhost}/both").get("messages"))
         eq(named(move.report(), "limits", "drop the backlog"), kept)
         said = move.run(*options, code=69)
         for name in kept:
             assert f"'{name}' in vhost '{old.vhost}' has failed: 0 messages moved, 20 left" in said, said
-        eq([new.bodies(name, 20) for name in ("roomy", "same")], [numbers(20)] * 2)
-        eq([old.ch.count(name) for name in kept], [20] * 4)
+        eq([new.bodies(name, 20) for name in ("refuses", "same")], [numbers(20)] * 2)
+        eq([old.ch.count(name) for name in kept], [20] * len(kept))
         move.run("--stop")
+
+
+@check
+def a_followed_queue_sends_nothing_to_a_stricter_one():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    new.queue(old.queue("empty"), x_max_length=3)
+    old.queue(new.queue("back"), x_max_length=3)
+    old.ch.rpc("basic.qos", prefetch_count=1)
+    old.ch.consume("back")
+    old.queue("later")
+    said = move.run("--follow", code=69)
+    assert f"'empty' in vhost '{old.vhost}' has failed" in said and "no backlog back" in said, said
+    new.api.put(f"/policies/{new.vhost}/ttl", {"pattern": "later", "definition": {"message-ttl": 1}})
+    for site, name, key in (old, "later", "message-ttl"), (new, "back", "max-length"):
+        site.fill(name, numbers(20))
+        new.status(f"import-from {name}", reason=f"stricter {key}", src_messages=20, forwarded=0)
+    new.api.delete(f"/policies/{new.vhost}/ttl")
+    eq([new.bodies(name, 20) for name in ("later", "back")], [numbers(20)] * 2)
+    move.run("--stop")
 
 
 @check

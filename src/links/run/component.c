@@ -79,6 +79,7 @@ static const struct definition_key migration_keys[] = {
     KEY("trust-user-id", FLAG),
     KEY("detect-amqp10", FLAG),
     KEY("mixed-protocols", FLAG),
+    KEY("remote-limits", TABLE),
     KEY("filter-properties", NAME),
     NUMBER("src-stream-port", 1, UINT16_MAX),
     NUMBER("reconnect-delay", 1, INT32_MAX),

@@ -10,6 +10,7 @@
 #include "links/run/migrated_message.h"
 #include "links/run/protocol_choice.h"
 #include "links/run/stream_offset.h"
+#include "links/run/stricter_limit.h"
 
 #include <stdio.h>
 
@@ -32,6 +33,10 @@
 /* RabbitMQ 4 has this default, whatever the compatibility level is here. */
 #define REMOTE_DELIVERY_LIMIT 20U
 
+#define STRICTER_LIMIT_REASON                                                                      \
+    "the destination has a stricter %s, and could drop messages. Raise that limit, and run the "   \
+    "command again"
+
 enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
 
 struct queue_move {
@@ -44,8 +49,10 @@ struct queue_move {
     bool is_consuming;
     bool awaits_turn;
     enum course course;
-    int64_t length;            /* of the source queue; -1: not known */
-    uint32_t source_consumers; /* without this shovel */
+    const char *stricter_limit; /* The shovel rests while the destination has one. */
+    uint64_t compared_version;  /* of the vhost, when the limits were compared */
+    int64_t length;             /* of the source queue; -1: not known */
+    uint32_t source_consumers;  /* without this shovel */
     uint64_t grace_ends_ms;
     uint64_t old_consumers_ms; /* since when only the old broker has consumers, or 0 */
     uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
@@ -82,6 +89,24 @@ static const struct queue_record *find_queue(const struct queue_move *self,
         *effective = policy_queue_effective(&bridge_broker(&self->bridge)->policies, view,
                                             queue->name, queue->arguments);
     return queue;
+}
+
+/* A queue confirms a message that its limit drops, so the shovel must not send it. */
+static void compare_limits(struct queue_move *self)
+{
+    const struct bridge *bridge = &self->bridge;
+    struct queue_effective effective = {0};
+    const char *key = NULL;
+
+    if (find_queue(self, &effective))
+        key = stricter_limit_find(&effective,
+                                  definition_bytes(bridge->plan.definition, "remote-limits"),
+                                  bridge->mover.source->is_local);
+    if (key && !self->stricter_limit)
+        log_to(LOG_DEFAULT, LOG_WARN, "Shovel '%.*s' in vhost '%.*s' waits: " STRICTER_LIMIT_REASON,
+               STR_ARG(bridge->plan.name), STR_ARG(bridge->plan.vhost->name), key);
+    self->stricter_limit = key;
+    self->compared_version = catalog_view(bridge->plan.vhost)->version;
 }
 
 /* ---- AMQP 1.0 ---- */
@@ -236,6 +261,12 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
             bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
     }
+    if (self->compared_version != catalog_view(bridge->plan.vhost)->version)
+        compare_limits(self);
+    if (self->stricter_limit) {
+        bridge_stop(bridge, BRIDGE_SWITCHES);
+        return;
+    }
     result = self->choice.is_stream ? stream_batch_unpack(&parcel->message, &batch) : BATCH_NONE;
     if (result == BATCH_UNPACKED) {
         forward_batch(self, &batch, tag);
@@ -311,12 +342,14 @@ static void steer(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
     bool is_starting = bridge->state == BRIDGE_STARTING;
-    bool rests = self->course == COURSE_REST || self->linger_ends_ms != 0;
+    bool rests;
 
     if (is_starting)
         prepare_choice(self);
     else if (bridge->state != BRIDGE_RUNNING)
         return;
+    compare_limits(self);
+    rests = self->course == COURSE_REST || self->linger_ends_ms != 0 || self->stricter_limit;
     self->awaits_turn =
         !rests && self->choice.wants_amqp10 && (self->length > 0 || self->choice.is_stream);
     if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
@@ -496,8 +529,13 @@ static void fini(struct bridge *bridge)
 static void describe(const struct bridge *bridge, struct writer *row)
 {
     const struct queue_move *self = CONTAINER_OF(bridge, const struct queue_move, bridge);
+    char reason[END_ERROR_MAX];
 
     shovel_describe(bridge, row);
+    if (self->stricter_limit && !bridge_trouble(bridge)) {
+        snprintf(reason, sizeof reason, STRICTER_LIMIT_REASON, self->stricter_limit);
+        table_put_longstr(row, STR("reason"), str_from_c(reason));
+    }
     table_put_bool(row, STR("reversed"), bridge->is_reversed);
     table_put_i64(row, STR("converted"), (int64_t)self->choice.converted);
     table_put_i64(row, STR("unchecked"), (int64_t)self->choice.unchecked);

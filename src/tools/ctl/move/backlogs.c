@@ -144,15 +144,47 @@ static struct queue_limits limits_of(const json_t *queue, const struct policy_in
     return limits;
 }
 
+static bool refuses_overflow(const struct queue_limits *limits, size_t rule)
+{
+    return rules[rule].count && limits->asks_to_refuse && !limits->asks_to_drop;
+}
+
+/* Returns the length or age above which the queue drops messages. */
+static long long drop_limit(const struct queue_limits *limits, size_t rule)
+{
+    return refuses_overflow(limits, rule) ? UNLIMITED : limits->most[rule];
+}
+
+/* A queue that a shovel uses does not expire. */
+static bool acts_during_move(size_t rule)
+{
+    return strcmp(rules[rule].key, "expires") != 0;
+}
+
+/* The shovel compares these with the limits that our queue has at each moment (links/run/stricter_limit.h). */
+static json_t *describe_for_shovel(const struct queue_limits *remote)
+{
+    bool is_overflow_known = !(remote->asks_to_refuse && remote->asks_to_drop);
+    json_t *limits = json_object();
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (acts_during_move(i) && (is_overflow_known || !rules[i].count))
+            json_object_set_new(
+                limits, rules[i].key,
+                json_integer(drop_limit(remote, i) == UNLIMITED ? -1 : drop_limit(remote, i)));
+    return limits;
+}
+
 /* ---- backlogs that the target would drop ---- */
 
 /* They are in the order of their weight. */
-enum backlog_risk { RISK_NONE, RISK_FITS, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
+enum backlog_risk { RISK_NONE, RISK_FITS, RISK_LOOSER, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
 
 struct backlog_verdict {
     enum backlog_risk risk;
     const char *key;
     long long limit;
+    struct queue_limits remote;
 };
 
 struct backlog_check {
@@ -171,6 +203,28 @@ static bool exceeds(const json_t *queue, const json_t *present, const char *coun
     return backlog > 0 && backlog > after - object_number(present, count);
 }
 
+/* No length at the time of the check makes a stricter limit safe, because clients may still publish. Under equal
+ * limits, a followed queue drops no more than one broker would. */
+static enum backlog_risk judge_rule(const struct move *move, const json_t *queue,
+                                    const json_t *present, const struct queue_limits *before,
+                                    const struct queue_limits *after, size_t rule)
+{
+    bool will_follow =
+        (move->options.follows || move->options.is_dry_run) && acts_during_move(rule);
+    bool is_followed = move->options.follows && objects_find(move->survey.shovels, queue, "name");
+    bool has_length_limit = rules[rule].count && after->most[rule] != UNLIMITED && !is_followed;
+
+    if (drop_limit(after, rule) < drop_limit(before, rule))
+        return will_follow || exceeds(queue, NULL, "messages", UNLIMITED, 0) ? RISK_DROPPED
+                                                                             : RISK_STRICTER;
+    if (has_length_limit &&
+        exceeds(queue, present, rules[rule].count, before->most[rule], after->most[rule]))
+        return refuses_overflow(after, rule) ? RISK_REFUSED : RISK_DROPPED;
+    if (will_follow && drop_limit(after, rule) > drop_limit(before, rule))
+        return RISK_LOOSER;
+    return has_length_limit && !refuses_overflow(after, rule) ? RISK_FITS : RISK_NONE;
+}
+
 /* `present` is the queue at the target, or NULL. */
 static struct backlog_verdict judge_backlog(const struct backlog_check *check, const json_t *queue,
                                             const json_t *present, bool is_current)
@@ -179,27 +233,15 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
     struct queue_limits before = limits_of(queue, &check->of_source, true);
     struct queue_limits after =
         limits_of(present ? present : queue, &check->of_target, present && is_current);
-    bool is_followed = move->options.follows && objects_find(move->survey.shovels, queue, "name");
-    struct backlog_verdict worst = {.risk = RISK_NONE, .key = ""};
+    struct backlog_verdict worst = {
+        .risk = RISK_NONE, .key = "", .remote = move->options.is_export ? after : before};
 
     if (survey_why_it_stays(move, queue) || object_says(queue, "type", "stream"))
         return worst;
     for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
-        bool is_stricter = after.most[i] < before.most[i];
-        enum backlog_risk risk = is_stricter ? RISK_STRICTER : RISK_FITS;
-        bool is_exceeded;
-
-        if (after.most[i] == UNLIMITED || (!is_stricter && (!rules[i].count || is_followed)))
-            continue;
-        is_exceeded = rules[i].count
-                          ? exceeds(queue, present, rules[i].count, before.most[i], after.most[i])
-                          : exceeds(queue, NULL, "messages", UNLIMITED, 0);
-        if (rules[i].count && after.asks_to_refuse && !after.asks_to_drop)
-            risk = is_exceeded ? RISK_REFUSED : RISK_NONE;
-        else if (is_exceeded)
-            risk = RISK_DROPPED;
+        enum backlog_risk risk = judge_rule(move, queue, present, &before, &after, i);
         if (risk > worst.risk)
-            worst = (struct backlog_verdict){risk, rules[i].key, after.most[i]};
+            worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
     }
     return worst;
 }
@@ -230,12 +272,17 @@ void backlogs_check(struct move *move)
                         "With %s %lld, the new broker may drop later messages of these queues that "
                         "the old one would keep",
                         verdict.key, verdict.limit);
+        else if (verdict.risk == RISK_LOOSER)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "The old broker has a stricter %s for these queues, so --follow sends no "
+                        "backlog back to it. Move their consumers first",
+                        verdict.key);
     }
     policies_fini(&check.of_source);
     policies_fini(&check.of_target);
 }
 
-/* Judges `queues` by a new listing of the target. `found` may be NULL. */
+/* Judges `queues` by a new listing of the target. */
 static int judge_backlogs(const struct backlog_check *check, const json_t *queues, json_t *found,
                           bool *has_limits)
 {
@@ -251,12 +298,14 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
 
         *has_limits = *has_limits || verdict.risk != RISK_NONE ||
                       judge_backlog(check, queue, present, false).risk != RISK_NONE;
-        if (!found || verdict.risk != RISK_DROPPED)
-            continue;
-        json_object_set_new(queue, "why",
-                            json_sprintf("with %s %lld, the new broker could drop messages. Raise "
-                                         "that limit, and run the command again",
-                                         verdict.key, verdict.limit));
+        json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
+        json_object_del(queue, "why");
+        if (verdict.risk == RISK_DROPPED)
+            json_object_set_new(
+                queue, "why",
+                json_sprintf("with %s %lld, the new broker could drop messages. Raise "
+                             "that limit, and run the command again",
+                             verdict.key, verdict.limit));
         objects_put(found, queue);
     }
     json_decref(index);
@@ -265,12 +314,12 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
 }
 
 /* Listings lag behind, so the command waits for new ones if any queue has a limit that matters. */
-int backlogs_find_endangered(struct move *move, json_t *found)
+int backlogs_judge(struct move *move, json_t *found)
 {
     struct backlog_check check = {move, read_policies(move, &move->source),
                                   read_policies(move, &move->target)};
     bool has_limits = false;
-    int code = judge_backlogs(&check, move->survey.queues, NULL, &has_limits);
+    int code = judge_backlogs(&check, move->survey.queues, found, &has_limits);
 
     if (code == EXIT_SUCCESS && has_limits) {
         json_t *queues;

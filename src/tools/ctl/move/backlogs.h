@@ -5,10 +5,13 @@
 
 #include "tools/ctl/move/move.h"
 
+/* This member of a queue becomes a key of its shovel. */
+#define REMOTE_LIMITS "remote-limits"
+
 /* This is one of the checks before a move (checks.h). */
 void backlogs_check(struct move *move);
-/* After the import, this asks both brokers which backlogs a limit of the target would drop. It puts their queues into
- * the index `found` (objects.h), each with a member "why". Returns the exit code; errors are printed. */
-MUST_CHECK int backlogs_find_endangered(struct move *move, json_t *found);
+/* After the import, this puts the source's queues into the index `found` (objects.h). Each gets REMOTE_LIMITS, and
+ * "why" if it must have no shovel. Returns the exit code; errors are printed. */
+MUST_CHECK int backlogs_judge(struct move *move, json_t *found);
 
 #endif

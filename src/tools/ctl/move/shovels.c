@@ -2,6 +2,7 @@
 /* A shovel is named after the command and its queue, so a later run finds it again. */
 #include "tools/ctl/move/shovels.h"
 
+#include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 
@@ -122,6 +123,7 @@ static void add_queue_keys(const struct move *move, const json_t *queue, json_t 
 {
     bool checks_each = shovels_check_each_message(move, queue);
 
+    json_object_set(shovel, REMOTE_LIMITS, json_object_get(queue, REMOTE_LIMITS));
     if (checks_each)
         json_object_set_new(shovel, MIXED_PROTOCOLS, json_true());
     if (checks_each || move->survey.samples_backlogs)

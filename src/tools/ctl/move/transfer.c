@@ -289,12 +289,14 @@ static void poll_shovels(struct transfer *transfer)
 static int keep_endangered_backlogs(struct move *move, struct account *account)
 {
     json_t *found = json_object();
-    int code = backlogs_find_endangered(move, found);
+    int code = backlogs_judge(move, found);
 
     for (size_t i = 0; i < account->count && code == EXIT_SUCCESS; i++) {
         struct queue_account *each = &account->queues[i];
         const json_t *row = objects_find(found, each->queue, "name");
-        if (!row || each->outcome != OUTCOME_OPEN)
+
+        json_object_set(each->queue, REMOTE_LIMITS, json_object_get(row, REMOTE_LIMITS));
+        if (!json_object_get(row, "why") || each->outcome != OUTCOME_OPEN)
             continue;
         each->outcome = OUTCOME_FAILED;
         each->left = object_number(row, "messages");
