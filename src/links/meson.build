@@ -47,6 +47,7 @@ sources += files(
   'run/queue_link.c',
   'run/protocol_choice.c',
   'run/queue_move.c',
+  'run/regular_deaths.c',
   'run/retry_targets.c',
   'run/shovel.c',
   'run/static_shovels.c',

@@ -256,6 +256,24 @@ def fields_are_kept_when_their_publisher_has_left():
 
 
 @check
+def a_hand_made_death_can_be_read_after_the_way_back():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    move = Move("export-to", ours, remote)
+    connection = amqp10(move.old)
+    sender = connection.create_sender(f"/queues/{move.old.queue('q')}")
+    for name in "x-opt-deaths", "x-death":
+        death = {symbol("count"): 3, symbol("queue"): 7, symbol("note"): "own"}
+        sender.send(Message(b"own", inferred=True, subject="kept", annotations={symbol(name): [death]}))
+    connection.close()
+    said = move.run()
+    deaths = [message.props["headers"]["x-death"][0] for message in move.new.take("q", 2)]
+    eq([death["count"] for death in deaths], [3, 3])
+    eq(sorted(deaths[0]), "count exchange queue reason routing-keys time".split())
+    assert "2 of them were converted" in said, said
+
+
+@check
 def queues_come_and_go_between_the_steps():
     move = Move("import-from", ours, remote)
     old, new = move.old, move.new

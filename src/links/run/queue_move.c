@@ -9,6 +9,7 @@
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
 #include "links/run/protocol_choice.h"
+#include "links/run/regular_deaths.h"
 #include "links/run/stream_offset.h"
 #include "links/run/stricter_limit.h"
 
@@ -206,10 +207,15 @@ static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag
     const struct migration_changes changes = {
         .unwanted_headers = self->choice.has_returned_head ? STR("x-delivery-count") : STR(""),
         .filter_properties = self->filter_properties};
+    struct rewrite deaths = {0};
+    bool has_changed = has_turn(self) && self->choice.is_source_local &&
+                       regular_deaths_apply(&deaths, &parcel->message.properties);
 
     set_address(self, parcel);
     self->raw_entries += parcel->is_raw_entry;
-    self->choice.converted += !migrated_message_forward(&self->bridge, parcel, tag, &changes);
+    self->choice.converted +=
+        !migrated_message_forward(&self->bridge, parcel, tag, &changes) || has_changed;
+    rewrite_fini(&deaths);
 }
 
 /* Each record becomes a message with its own old offset, by which stored offsets find it in the copy. */
