@@ -50,6 +50,8 @@ static inline bool definitions_name_is_reserved(struct str name)
 
 /* Is this global parameter about the node itself? Such ones are neither imported nor exported. */
 bool definitions_parameter_is_internal(struct str name);
+/* The internal global parameters of import-from and export-to begin with this (tools/ctl/move/record.h). */
+#define MOVE_RECORD_PREFIX "internal_move "
 
 /* All of the node, or of a vhost of it; NULL: there is no such vhost. The caller's. Any thread that
  * is no shard. */

@@ -36,6 +36,7 @@ ctl_sources += files(
   'move/move_command.c',
   'move/objects.c',
   'move/offsets.c',
+  'move/record.c',
   'move/report.c',
   'move/retained.c',
   'move/shovels.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runtime parameters, of a component in a vhost or global. Limits and policies are such, too. */
 #include "admin/api/routes.h"
+#include "admin/definitions/definitions.h"
 #include "admin/json/parameter_secrets.h"
 #include "auth/user/user.h"
 #include "base/err.h"
@@ -419,16 +420,35 @@ static json_t *describe_global(struct str vhost, const struct setting *setting)
     return json_pack("{s:o, s:o}", "name", json_of_text(setting->name), "value", value_of(setting));
 }
 
+/* The record of a move decides which users and permissions are imported, and has topics of all vhosts. */
+static bool may_use_global(struct request *request)
+{
+    if (is_by_administrator(request) ||
+        !str_starts_with(request->names[0], STR(MOVE_RECORD_PREFIX)))
+        return true;
+    request_refuse(request, REQUEST_NOT_AUTHORISED, "Not administrator user");
+    return false;
+}
+
 static void get_global_parameters(struct request *request)
 {
-    request_answer(request, request_list_settings(request, SETTING_GLOBAL_PARAMETER, NULL, NULL,
-                                                  describe_global));
+    bool wants_record = is_by_administrator(request) && request_has_flag(request, "move_record");
+    json_t *rows =
+        request_list_settings(request, SETTING_GLOBAL_PARAMETER, NULL, NULL, describe_global);
+
+    for (size_t i = json_array_size(rows); i-- > 0;) {
+        struct str name = json_text(json_object_get(json_array_get(rows, i), "name"));
+        if (str_starts_with(name, STR(MOVE_RECORD_PREFIX)) != wants_record)
+            json_array_remove(rows, i);
+    }
+    request_answer(request, rows);
 }
 
 static void get_global_parameter(struct request *request)
 {
-    request_answer_first(request, request_list_settings(request, SETTING_GLOBAL_PARAMETER, NULL,
-                                                        &request->names[0], describe_global));
+    if (may_use_global(request))
+        request_answer_first(request, request_list_settings(request, SETTING_GLOBAL_PARAMETER, NULL,
+                                                            &request->names[0], describe_global));
 }
 
 static void put_global_parameter(struct request *request)
@@ -444,7 +464,8 @@ static void put_global_parameter(struct request *request)
         request_refuse(request, REQUEST_BAD, "[{key_missing,value}]");
         return;
     }
-    if (!request_may_put(request, SETTING_GLOBAL_PARAMETER, NULL, setting.name, STR("")))
+    if (!may_use_global(request) ||
+        !request_may_put(request, SETTING_GLOBAL_PARAMETER, NULL, setting.name, STR("")))
         return;
     body = json_pack("{s:O}", "value", value);
     table = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
@@ -460,9 +481,10 @@ static void put_global_parameter(struct request *request)
 
 static void delete_global_parameter(struct request *request)
 {
-    request_end_delete(request,
-                       setting_delete(request->node, caller_identity(&request->caller), STR(""),
-                                      SETTING_GLOBAL_PARAMETER, request->names[0], STR("")));
+    if (may_use_global(request))
+        request_end_delete(request,
+                           setting_delete(request->node, caller_identity(&request->caller), STR(""),
+                                          SETTING_GLOBAL_PARAMETER, request->names[0], STR("")));
 }
 
 /* ---- routes ---- */

@@ -4,6 +4,7 @@
 #define TOKKI_TOOLS_CTL_MOVE_MOVE_H
 
 #include "auth/user/pattern.h"
+#include "tools/ctl/move/record.h"
 #include "tools/ctl/move/report.h"
 #include "tools/ctl/move/side.h"
 
@@ -48,6 +49,7 @@ struct move {
     struct side source;
     struct side target;
     struct survey survey;
+    struct move_record record;
     struct move_report report;
 };
 

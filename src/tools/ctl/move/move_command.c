@@ -240,7 +240,9 @@ static int perform(struct move *move, struct invocation *invocation, const json_
 
     (void)check(move);
     report_print_brief(&move->report);
-    code = move_definitions(move, topics);
+    code = move->options.with_messages ? record_delete_opposite(move) : EXIT_SUCCESS;
+    if (code == EXIT_SUCCESS)
+        code = move_definitions(move, topics);
     return code == EXIT_SUCCESS && move->options.with_messages ? move_messages(move, invocation)
                                                                : code;
 }
@@ -257,6 +259,8 @@ static int run(struct move *move, struct invocation *invocation)
         code = EXIT_DATA;
     if (code == EXIT_SUCCESS)
         code = check_direction(move);
+    if (code == EXIT_SUCCESS)
+        code = record_load(move);
     if (code == EXIT_SUCCESS)
         code = survey_take(move);
     if (code == EXIT_SUCCESS)
@@ -293,6 +297,7 @@ int move_command(struct invocation *invocation, const struct command *command)
                                                      : run(&move, invocation);
     pattern_fini(&move.mixed);
     move_report_fini(&move.report);
+    record_fini(&move.record);
     survey_fini(&move.survey);
     side_close(&move.source);
     side_close(&move.target);
