@@ -123,6 +123,29 @@ def a_stream_moves_back_with_fields_and_filter_values():
     stream_keeps_its_fields("export-to")
 
 
+@check
+def a_stopped_copy_goes_on_unless_it_was_deleted():
+    def copies(*bodies):
+        move.run("--follow")
+        assert_copy(move.new, [*bodies])
+        move.run("--stop")
+        until(lambda: not here.names("shovels"))
+        until(lambda: move.new.api.get(f"/queues/{here.vhost}/events").get("messages"))
+
+    for command, opposite in ("import-from", "export-to"), ("export-to", "import-from"):
+        move = Move(command, ours, remote)
+        here = Site(ours, move.old.vhost)
+        move.old.fill(move.old.queue("events", x_queue_type="stream"), ["a", "b"])
+        copies(b"a", b"b")
+        eq(here.api.get(f"/definitions/{here.vhost}")["parameters"], [])
+        move.old.fill("events", ["c"])
+        copies(b"a", b"b", b"c")
+        move.new.ch.rpc("queue.delete", queue="events")
+        copies(b"a", b"b", b"c")
+        move.command = opposite
+        assert "here already" in move.run()
+
+
 def framed_snappy(plain):
     """Debian's module cannot compute the checksums of frames, so they are 0."""
     frames = [(0xFF, b"sNaPpY"), (1, bytes(4) + plain[:50])]

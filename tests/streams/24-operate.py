@@ -168,7 +168,9 @@ def import_from_copies_a_stream_once():
         c.subscribe("busy", 30)
         assert c.take(1)[0].endswith(b"later")
         new.ctl("import-from", "--stop")
-        assert "has messages here already" in new.ctl(*words, "--follow")
+        old.publish([b"resumed"])
+        new.ctl(*words, "--follow")
+        assert c.take(1)[0].endswith(b"resumed")
         eq(c.partitions("regions"), ["regions-eu", "regions-asia"])
 
 

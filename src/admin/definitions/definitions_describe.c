@@ -91,7 +91,8 @@ static bool is_of_migration(const struct setting_set *settings, const struct set
         shovel =
             settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL), parameter->second);
     if (!shovel)
-        return false;
+        return str_equals(parameter->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
+               shovel_is_of_move(parameter->second);
     definition = definition_bytes(shovel->value, "value");
     return definition_text(definition, "migration", STR("")).len > 0 ||
            definition_says(definition, "internal_owner", "import-from");

@@ -216,6 +216,11 @@ static void check_destination(struct str definition, struct mistakes *mistakes)
     check_properties(definition_bytes(definition, "dest-publish-properties"), mistakes);
 }
 
+bool shovel_is_of_move(struct str name)
+{
+    return str_starts_with(name, STR("import-from ")) || str_starts_with(name, STR("export-to "));
+}
+
 bool shovel_is_forwarding(struct str definition)
 {
     return str_starts_with(definition_text(definition, "migration", STR("")), STR("forwarding"));

@@ -40,6 +40,8 @@ MUST_CHECK int component_check(const struct component *component, struct str nam
 typedef bool uri_judge(void *context, struct str uri);
 bool component_uris_pass(struct str setting, uri_judge *allows, void *context);
 
+/* Returns true for the names that import-from and export-to give to the shovels of queues. */
+bool shovel_is_of_move(struct str name);
 bool shovel_is_forwarding(struct str definition);
 void shovel_check(struct str definition, struct mistakes *mistakes);
 void upstream_check(struct str definition, struct mistakes *mistakes);

@@ -59,12 +59,20 @@ static const struct setting *find_stored(const struct bridge *bridge)
     return settings_find(settings, key.kind, key.name, key.second);
 }
 
+/* import-from and export-to decide themselves whether a copy goes on, and delete the offset if it does not. */
+static bool is_owned_by_move(const struct bridge *bridge)
+{
+    return definition_bytes(bridge->plan.definition, "migration").data &&
+           shovel_is_of_move(bridge->plan.name);
+}
+
 static void load(struct stream_offset *offset, const struct bridge *bridge)
 {
     const struct setting *setting = find_stored(bridge);
     struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
 
-    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition))
+    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
+        !is_owned_by_move(bridge))
         value = STR("");
     offset->next = offset->stored = definition_number(value, "offset", -1);
     offset->stream = definition_number(value, "stream", 0);
@@ -281,7 +289,8 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
 
 void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
 {
-    bool is_over = bridge->stop == BRIDGE_IS_DELETED || bridge->stop == BRIDGE_FINISHES;
+    bool is_over = (bridge->stop == BRIDGE_IS_DELETED || bridge->stop == BRIDGE_FINISHES) &&
+                   !is_owned_by_move(bridge);
 
     advance(offset, bridge);
     if (bridge->stop == BRIDGE_SWITCHES ||

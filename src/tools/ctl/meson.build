@@ -41,6 +41,7 @@ ctl_sources += files(
   'move/retained.c',
   'move/shovels.c',
   'move/side.c',
+  'move/stream_copies.c',
   'move/stream_session.c',
   'move/survey.c',
   'move/topology.c',

@@ -8,6 +8,7 @@
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 #include "tools/ctl/move/shovels.h"
+#include "tools/ctl/move/stream_copies.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -219,7 +220,7 @@ int survey_take(struct move *move)
         survey->shovels = shovels_find(move, move->options.command);
     batches_try_stream_port(move);
     survey->user = side_get(move_remote_side(move), "users", move->address.uri.user, NULL);
-    return EXIT_SUCCESS;
+    return stream_copies_survey(move);
 }
 
 void survey_fini(struct survey *survey)
@@ -251,7 +252,7 @@ const char *survey_mqtt_extension(const json_t *queue)
 
 bool survey_would_repeat(const struct move *move, const json_t *queue)
 {
-    return object_says(queue, "type", "stream") &&
+    return object_says(queue, "type", "stream") && !object_flag(queue, STREAM_RESUMES) &&
            !objects_find(move->survey.shovels, queue, "name") &&
            object_number(objects_find(move->survey.target_queues, queue, "name"), "messages") > 0;
 }

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/shovels.h"
+#include "tools/ctl/move/stream_copies.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -141,7 +142,7 @@ static void begin_more(struct transfer *transfer)
     }
 }
 
-/* After a failure, a shovel of --follow keeps trying. That of a stream always stays, since nothing else knows how far the copy has come. */
+/* After a failure, a shovel of --follow keeps trying. That of a stream stays until --stop. */
 static void end(struct transfer *transfer, struct watch *watch, enum queue_outcome outcome,
                 const char *why)
 {
@@ -313,6 +314,8 @@ int transfer_run(struct move *move, struct account *account)
         .move = move, .account = account, .code = keep_endangered_backlogs(move, account)};
     uint64_t told_ms = clock_mono_ms();
 
+    if (transfer.code == EXIT_SUCCESS)
+        transfer.code = stream_copies_prepare(move);
     for (;;) {
         poll_shovels(&transfer);
         begin_more(&transfer);
