@@ -7,6 +7,7 @@ import os
 import subprocess
 import threading
 from types import SimpleNamespace
+from urllib.parse import quote
 
 from harness import TOKKI, check, eq, main, until
 from links import Site, ctl, numbers
@@ -128,15 +129,31 @@ def what_forwarding_loses_is_named_before_anything_moves():
 
 
 @check
-def late_users_and_permissions_are_named():
-    rights = {"vhost": "/", "configure": "", "write": "", "read": ""}
-    definitions = Site(ours).api.get("/definitions")
-    definitions["users"].append({**definitions["users"][0], "name": "late"})
-    definitions["permissions"].append({"user": "late", **rights})
-    words = *import_from_mock({"definitions": definitions}), "--no-definitions"
-    report = json.loads(ctl(ours, *words, "--dry-run", "--formatter", "json", code=1))
-    eq([named(report, "stays", f"These {kind} are missing") for kind in ("users", "permissions")], [["late"]] * 2)
-    assert "'late' in vhost '/'" in ctl(ours, *words, "--no-messages")
+def late_users_come_and_conflicts_are_named():
+    def add(*names):
+        for name in names:
+            definitions["users"].append({"name": name, "password_hash": "", "tags": []})
+            definitions["permissions"].append({"user": name, "vhost": "/", "configure": "", "write": "", "read": ""})
+
+    api, many = Site(ours).api, [f"many-{n}" for n in range(2000)]
+    definitions = {"users": [], "permissions": [], "global_parameters": [{"name": name, "value": 1} for name in many]}
+    words = import_from_mock({"definitions": definitions})
+    add("deleted", "revoked")
+    ctl(ours, *words, "--no-messages")
+    for path in "/users/deleted", "/permissions/%2F/revoked", f"/global-parameters/{many[-1]}":
+        api.delete(path)
+    api.put("/users/namesake", {"password": "p", "tags": "policymaker"})
+    add("late", "namesake")
+    report = json.loads(ctl(ours, *words, "--no-definitions", "--dry-run", "--formatter", "json", code=1))
+    eq(named(report, "stays", "missing or different"), ["namesake"] * 2)
+    eq(named(report, "stays", "were deleted"), ["deleted", "deleted", many[-1], "revoked"])
+    ctl(ours, *words, "--no-definitions", "--no-messages")
+    eq(sorted(row["name"] for row in api.get("/users")), ["guest", "late", "namesake", "revoked"])
+    eq(sorted(row["user"] for row in api.get("/vhosts/%2F/permissions")), ["guest", "late"])
+
+    record, policymaker = "/global-parameters?move_record=true", api.as_user("namesake", "p")
+    assert "internal_move" not in str([api.get("/global-parameters"), api.get("/definitions"), policymaker.get(record)])
+    policymaker.put(f"/global-parameters/{quote(api.get(record)[0]['name'])}", {"value": {}}, 401)
 
 
 @check

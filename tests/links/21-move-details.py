@@ -302,18 +302,33 @@ def queues_come_and_go_between_the_steps():
     old, new = move.old, move.new
     old.fill(old.queue("early"), ["1"])
     old.queue("gone-there")
-    old.queue("gone-here")
+    old.queue("gone-here", x_expires=10**8)
     move.run("--follow")
     until(lambda: new.ch.count("early") == 1)
     old.api.delete(f"/queues/{old.vhost}/gone-there")
     new.api.delete(f"/queues/{old.vhost}/gone-here")
     old.ch.bind(old.queue("late"), old.ch.exchange("news", "fanout", durable=True))
     old.fill("late", ["2"])
+    old.fill("gone-here", ["stays"])
     said = move.run("--no-definitions")
-    assert "3 of 3 queues done, 2 messages moved, 0 left" in said, said
+    assert "2 of 2 queues done, 2 messages moved, 0 left" in said and "deleted at the new broker" in said, said
     assert "migration" not in said and "have consumers" not in said, said
     new.fill("", ["3"], "news")
-    eq((new.bodies("late", 2), new.ch.count("gone-here"), new.names("parameters/shovel")), (["2", "3"], 0, []))
+    eq((new.bodies("late", 2), new.names("parameters/shovel")), (["2", "3"], []))
+    move.run("--no-definitions", "--no-messages")
+    eq(new.names("queues"), ["early", "late"])
+    until(lambda: old.ch.count("gone-here") == 1)
+
+
+@check
+def a_queue_that_may_have_expired_comes_back_with_its_bindings():
+    move = Move("import-from", ours, remote)
+    move.old.ch.bind(move.old.queue("q", x_expires=10**8), "amq.fanout")
+    move.run("--no-messages")
+    move.new.ch.rpc("queue.delete", queue="q")
+    move.run("--no-definitions", "--no-messages")
+    move.new.fill("", ["arrives"], "amq.fanout")
+    eq(move.new.bodies("q", 1), ["arrives"])
 
 
 @check
@@ -366,7 +381,7 @@ def a_followed_queue_sends_nothing_to_a_stricter_one():
 
 
 @check
-def late_routes_move_and_late_policies_are_named():
+def late_definitions_move_and_deleted_ones_stay_deleted():
     for command in "import-from", "export-to":
         move, session = Move(command, ours, remote), {"clean": False, "session_expiry": 600}
         old, new = move.old, move.new
@@ -378,8 +393,18 @@ def late_routes_move_and_late_policies_are_named():
         device.subscribe("late", 1).disconnect()
         old.ch.exchange("unbound", "fanout", durable=True)
         old.api.put(f"/policies/{old.vhost}/later", {"pattern": "^none", "definition": {"max-length": 9}})
+        new.fill(new.queue("own"), numbers(2))
+        until(lambda: new.api.get(f"/queues/{new.vhost}/own").get("messages") == 2)
+        old.api.put(f"/policies/{old.vhost}/drops", {"pattern": "^own", "definition": {"max-length": 1}})
+        new.api.delete(f"/policies/{new.vhost}/early")
+        new.ch.rpc("queue.unbind", queue="work", exchange="amq.topic", routing_key="early")
+        device = mqtt(new, "device", **session)
+        device.unsubscribe("early")
+        device.disconnect()
         said = move.run("--no-definitions")
-        assert "'later'" in said and "'unbound'" in said and "'early'" not in said, said
+        assert "'later'" in said and "'unbound'" in said and "'drops'" in said, said
+        eq(new.names("policies"), ["later"])
+        new.fill("early", ["unwanted"], "amq.topic")
         new.fill("late", ["arrives"], "amq.topic")
         eq((new.bodies("work", 1), "unbound" in new.names("exchanges")), (["arrives"], True))
         mqtt(new, "device", **session).gets("arrives")

@@ -33,6 +33,7 @@ ctl_sources += files(
   'move/checks_steps.c',
   'move/lacking_in_rabbitmq.c',
   'move/lacking_in_tokkimq.c',
+  'move/late_changes.c',
   'move/move_command.c',
   'move/objects.c',
   'move/offsets.c',

@@ -282,6 +282,28 @@ void backlogs_check(struct move *move)
     policies_fini(&check.of_target);
 }
 
+bool backlogs_policy_would_drop(const struct move *move, const json_t *row)
+{
+    const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
+    const json_t *keys = survey_policy_keys(row);
+    json_t *queues = json_object_get(move->survey.target_queues, json_string_in(row, "vhost"));
+    const char *name;
+    json_t *queue;
+
+    json_object_foreach(queues, name, queue)
+    {
+        for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+            const char *count = rules[i].count ? rules[i].count : "messages";
+            long long room = rules[i].count ? object_number(keys, rules[i].key) : 0;
+
+            if (json_object_get(keys, rules[i].key) &&
+                exceeds(queue, NULL, count, UNLIMITED, room) && applies_to(policy, queue))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Judges `queues` by a new listing of the target. */
 static int judge_backlogs(const struct backlog_check *check, const json_t *queues, json_t *found,
                           bool *has_limits)

@@ -222,6 +222,9 @@ static void check_queue(struct move *move, const json_t *queue, struct move_tota
         report_warn(&move->report, PART_STAYS, queue,
                     "A queue is left alone if %s. Delete it at the new broker to get a whole copy",
                     why);
+    else if (objects_find(move->survey.deleted_queues, queue, "name"))
+        report_warn(&move->report, PART_STAYS, queue,
+                    "A queue is left alone if %s. Declare it there to get its messages", why);
     else if (why && object_number(queue, "messages") > 0 && object_number(queue, "consumers") == 0)
         report_warn(&move->report, PART_STAYS, queue,
                     "These queues have messages and no consumer, but each is left alone because %s",

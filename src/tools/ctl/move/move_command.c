@@ -5,6 +5,7 @@
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/late_changes.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/retained.h"
 #include "tools/ctl/move/shovels.h"
@@ -119,13 +120,20 @@ static int check_direction(struct move *move)
     return EXIT_SUCCESS;
 }
 
+static int choose_what_moves(struct move *move, bool imports_all)
+{
+    int code = survey_take(move);
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    topology_prepare(move);
+    return imports_all || !move->target.overview ? code : late_changes_find(move);
+}
+
 static struct move_totals check(struct move *move)
 {
-    struct move_totals totals;
+    struct move_totals totals = move_check_messages(move);
 
-    topology_prepare(move);
-    topology_report_left_out(move);
-    totals = move_check_messages(move);
     move_check_clients(move);
     move_check_limits(move, &totals);
     return totals;
@@ -166,8 +174,9 @@ static int move_definitions(struct move *move, const json_t *topics)
         code = retained_copy(move, topics);
     if (code == EXIT_SUCCESS && move->options.with_definitions)
         code = topology_import_all(move);
-    else if (code == EXIT_SUCCESS && move->options.with_messages)
-        code = topology_import_missing(move);
+    if (code == EXIT_SUCCESS)
+        code = move->options.with_definitions ? late_changes_note_full_import(move)
+                                              : late_changes_import(move);
     if (code == EXIT_SUCCESS && move->options.with_links)
         code = topology_import_links(move);
     return code;
@@ -176,9 +185,13 @@ static int move_definitions(struct move *move, const json_t *topics)
 /* Queues that have gone since an earlier run leave their shovels behind. */
 static int delete_orphans(struct move *move)
 {
-    json_t *queues = objects_index(move->survey.queues);
-    int code = shovels_delete_others(move, queues, &(size_t){0});
+    json_t *queues = json_object();
+    int code;
 
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        if (!objects_find(move->survey.deleted_queues, queue, "name"))
+            objects_put(queues, queue);
+    code = shovels_delete_others(move, queues, &(size_t){0});
     json_decref(queues);
     return code;
 }
@@ -192,11 +205,11 @@ static int drain(struct move *move, struct account *account)
             return code;
         puts("Checking that the old queues are empty");
         code = account_verify(account, move, &has_more);
-        if (code != EXIT_SUCCESS || !has_more || (code = survey_take(move)) != EXIT_SUCCESS)
+        if (code != EXIT_SUCCESS || !has_more ||
+            (code = choose_what_moves(move, false)) != EXIT_SUCCESS)
             return code;
         account_add_survey(account, move);
-        topology_prepare(move);
-        if (round == ROUNDS || (code = topology_import_missing(move)) != EXIT_SUCCESS)
+        if (round == ROUNDS || (code = late_changes_import(move)) != EXIT_SUCCESS)
             return code;
     }
 }
@@ -262,7 +275,7 @@ static int run(struct move *move, struct invocation *invocation)
     if (code == EXIT_SUCCESS)
         code = record_load(move);
     if (code == EXIT_SUCCESS)
-        code = survey_take(move);
+        code = choose_what_moves(move, move->options.with_definitions);
     if (code == EXIT_SUCCESS)
         code = move->options.is_dry_run ? rehearse(move, invocation)
                                         : perform(move, invocation, topics);

@@ -228,7 +228,8 @@ void survey_fini(struct survey *survey)
     json_t *all[] = {survey->definitions,   survey->links,         survey->queues,
                      survey->bindings,      survey->connections,   survey->consumers,
                      survey->target_queues, survey->target_vhosts, survey->target_settings,
-                     survey->shovels,       survey->user};
+                     survey->shovels,       survey->user,          survey->missing,
+                     survey->deleted_queues};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         json_decref(all[i]);
@@ -269,6 +270,8 @@ const char *survey_why_it_stays(const struct move *move, const json_t *queue)
         return "the broker has chosen its name";
     if (move->options.is_export && survey_mqtt_extension(queue))
         return "it serves a feature of MQTT that RabbitMQ lacks";
+    if (objects_find(move->survey.deleted_queues, queue, "name"))
+        return "it was deleted at the new broker";
     if (survey_would_repeat(move, queue))
         return move->options.is_export ? "it is a stream that has messages there already"
                                        : "it is a stream that has messages here already";

@@ -10,10 +10,8 @@ void topology_prepare(struct move *move);
 /* Imports only users, vhosts, permissions and exchanges, which is what a client needs to publish. */
 MUST_CHECK int topology_import_access(struct move *move);
 MUST_CHECK int topology_import_all(struct move *move);
-/* For a run without definitions, reports the users, permissions, policies and parameters that differ at the target. */
-void topology_report_left_out(struct move *move);
-/* Imports and names the vhosts, queues, exchanges and bindings that the target lacks. */
-MUST_CHECK int topology_import_missing(struct move *move);
+/* Takes `definitions`. */
+MUST_CHECK int topology_import(struct move *move, json_t *definitions);
 /* Imports the shovels and upstreams. */
 MUST_CHECK int topology_import_links(struct move *move);
 

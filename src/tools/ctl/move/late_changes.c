@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The record has each object that both brokers have had. If the target lacks such an object, it was deleted there. */
+#include "tools/ctl/move/late_changes.h"
+
+#include "base/escape.h"
+#include "base/text.h"
+#include "tools/ctl/move/backlogs.h"
+#include "tools/ctl/move/forwarding.h"
+#include "tools/ctl/move/survey.h"
+#include "tools/ctl/move/topology.h"
+
+#include <stdlib.h>
+
+#define FULL_IMPORT "full import"
+#define BINDING_ENDS "source destination destination_type routing_key"
+
+/* The record stores the first three. */
+enum fate { FATE_MISSING = 0, FATE_PRESENT = 1, FATE_DELETED = 2, FATE_CONFLICT };
+
+struct kind {
+    const char *list;
+    const char *title;
+    const char *identity; /* These two are members, with spaces between them. */
+    const char *content;  /* NULL for the kinds that messages need */
+};
+
+/* An object depends only on objects of earlier kinds. */
+static const struct kind kinds[] = {
+    {"vhosts", "Vhost", "name", NULL},
+    {"users", "User", "name", "password_hash tags"},
+    {"permissions", "The permission of", "user", "configure write read"},
+    {"topic_permissions", "A topic permission of", "user exchange", "write read"},
+    {"policies", "Policy", "name", "pattern apply-to priority definition"},
+    {"parameters", "Parameter", "component name", ""},
+    {"global_parameters", "Global parameter", "name", ""},
+    {"exchanges", "Exchange", "name", NULL},
+    {"queues", "Queue", "name", NULL},
+    {"bindings", "Binding", BINDING_ENDS " arguments", NULL},
+};
+
+/* Owner: the stack. Freed by: comparison_fini. */
+struct comparison {
+    struct move *move;
+    json_t *exchanges; /* These two are indexes (objects.h) of the source. */
+    json_t *queues;
+    json_t *forwardings; /* only of an export */
+    json_t *fates;       /* of the objects that were judged, by fate_key */
+    const struct kind *kind;
+    json_t *present; /* the target's objects of this kind, by identity_of */
+};
+
+static struct comparison comparison_of(struct move *move)
+{
+    return (struct comparison){.move = move,
+                               .exchanges = objects_index(move_defined(move, "exchanges")),
+                               .queues = objects_index(move->survey.queues),
+                               .fates = json_object(),
+                               .present = json_object()};
+}
+
+static void comparison_fini(struct comparison *self)
+{
+    json_decref(self->exchanges);
+    json_decref(self->queues);
+    json_decref(self->forwardings);
+    json_decref(self->fates);
+    json_decref(self->present);
+}
+
+static bool is_kind(const struct comparison *self, const char *list)
+{
+    return strcmp(self->kind->list, list) == 0;
+}
+
+/* ---- telling objects apart ---- */
+
+/* Returns a text that is equal for objects that agree in these members. It lasts as long as the move. The definitions
+ * of a single vhost do not name it. */
+static const char *fingerprint(struct move *move, const json_t *object, const char *names)
+{
+    json_t *values = json_pack("[s]", move->options.vhost ? move->options.vhost
+                                                          : json_string_in(object, "vhost"));
+    struct str members = str_from_c(names);
+    const char *copy;
+    char *text;
+
+    while (members.len > 0) {
+        struct str member = text_cut(&members, ' ');
+        json_array_append(values, json_object_getn(object, member.data, member.len));
+    }
+    text = json_dumps(values, JSON_COMPACT | JSON_SORT_KEYS);
+    copy = arena_copy(&move->target.arena, str_from_c(text)).data;
+    free(text);
+    json_decref(values);
+    return copy;
+}
+
+/* The definitions lack the built-in exchanges, which are named after their types. */
+static bool has_source_of_type(const struct comparison *self, const json_t *binding,
+                               struct str types)
+{
+    struct str type = str_from_c(json_string_in(binding, "source"));
+
+    if (!text_skip(&type, STR("amq.")))
+        type = str_from_c(json_string_in(objects_find(self->exchanges, binding, "source"), "type"));
+    return str_has_word(types, type);
+}
+
+/* A forwarding copies a binding without the arguments by which its exchange does not route. */
+static const char *identity_of(const struct comparison *self, const json_t *object)
+{
+    bool ignores_arguments =
+        is_kind(self, "bindings") && has_source_of_type(self, object, STR("direct fanout topic"));
+
+    return fingerprint(self->move, object, ignores_arguments ? BINDING_ENDS : self->kind->identity);
+}
+
+/* The name lasts as long as the move or the object. */
+static const char *name_of(const struct comparison *self, const json_t *object)
+{
+    if (!is_kind(self, "bindings"))
+        return json_string_in(object, json_object_get(object, "user") ? "user" : "name");
+    return arena_print(&self->move->target.arena, "%s' from '%s' to '%s",
+                       json_string_in(object, "routing_key"), json_string_in(object, "source"),
+                       json_string_in(object, "destination"))
+        .data;
+}
+
+/* ---- judging ---- */
+
+static void record_fate(const struct comparison *self, const json_t *object, enum fate fate)
+{
+    record_set(self->move, self->kind->list, json_string_in(object, "vhost"),
+               identity_of(self, object), json_integer(fate));
+}
+
+static const char *fate_key(const struct comparison *self, const char *list, const char *vhost,
+                            const char *name)
+{
+    return arena_print(&self->move->target.arena, "%s %zu %s%s", list, strlen(vhost), vhost, name)
+        .data;
+}
+
+static bool has_fate(const struct comparison *self, const char *list, const char *vhost,
+                     const char *name, enum fate fate)
+{
+    const json_t *known = json_object_get(self->fates, fate_key(self, list, vhost, name));
+
+    return known && json_integer_value(known) == fate;
+}
+
+/* Returns true if the object's vhost or user, or an end of a binding, has this fate. */
+static bool depends_on(const struct comparison *self, const json_t *object, enum fate fate)
+{
+    const char *vhost = json_string_in(object, "vhost");
+    const char *destinations =
+        object_says(object, "destination_type", "queue") ? "queues" : "exchanges";
+
+    return has_fate(self, "vhosts", "", vhost, fate) ||
+           has_fate(self, "users", "", json_string_in(object, "user"), fate) ||
+           has_fate(self, "exchanges", vhost, json_string_in(object, "source"), fate) ||
+           has_fate(self, destinations, vhost, json_string_in(object, "destination"), fate);
+}
+
+/* Such an object can go without being deleted. A followed queue does not expire. */
+static bool may_have_lapsed(const struct comparison *self, const json_t *object)
+{
+    return json_is_false(json_object_get(object, "durable")) ||
+           object_flag(object, "auto_delete") ||
+           (is_kind(self, "queues") &&
+            survey_queue_rule(objects_find(self->queues, object, "name"), "expires") &&
+            !object_flag(objects_find(self->move->survey.shovels, object, "name"), "is_followed"));
+}
+
+/* A forwarding passes our own bindings on by itself. So if an export misses one of those, it was unbound there. */
+static bool was_passed_on(const struct comparison *self, const json_t *binding)
+{
+    return is_kind(self, "bindings") &&
+           objects_first(self->forwardings, "vhost", json_string_in(binding, "vhost")) &&
+           has_source_of_type(self, binding, STR("direct fanout topic headers match"));
+}
+
+/* Without a record, an import could restore a right that was taken away. A user of the same name may be somebody else. */
+static bool needs_operator(const struct comparison *self, const json_t *object)
+{
+    const struct move *move = self->move;
+
+    return !record_get(move, FULL_IMPORT, move->options.vhost ? move->options.vhost : "", "") ||
+           depends_on(self, object, FATE_CONFLICT) || backlogs_policy_would_drop(move, object);
+}
+
+static enum fate judge_absent(const struct comparison *self, const json_t *object)
+{
+    json_int_t recorded = json_integer_value(record_get(
+        self->move, self->kind->list, json_string_in(object, "vhost"), identity_of(self, object)));
+
+    if (depends_on(self, object, FATE_DELETED) || recorded == FATE_DELETED)
+        return FATE_DELETED;
+    if ((recorded == FATE_PRESENT || was_passed_on(self, object)) &&
+        !may_have_lapsed(self, object) && !depends_on(self, object, FATE_MISSING))
+        return FATE_DELETED;
+    return self->kind->content && needs_operator(self, object) ? FATE_CONFLICT : FATE_MISSING;
+}
+
+static enum fate judge(const struct comparison *self, const json_t *object)
+{
+    const json_t *twin = json_object_get(self->present, identity_of(self, object));
+    const char *content = self->kind->content;
+    enum fate fate = twin ? FATE_PRESENT : judge_absent(self, object);
+
+    if (fate != FATE_CONFLICT)
+        record_fate(self, object, fate);
+    if (twin && content &&
+        strcmp(fingerprint(self->move, object, content), fingerprint(self->move, twin, content)) !=
+            0)
+        return FATE_CONFLICT;
+    return fate;
+}
+
+static void report_left_out(const struct comparison *self, const json_t *object, enum fate fate)
+{
+    json_t *named = json_pack("{s:s, s:O*}", "name", name_of(self, object), "vhost",
+                              json_object_get(object, "vhost"));
+
+    if (fate == FATE_DELETED)
+        report_note(&self->move->report, PART_STAYS, named,
+                    "These %s were deleted at the new broker, and are not imported again",
+                    self->kind->list);
+    else
+        report_warn(&self->move->report, PART_STAYS, named,
+                    "These %s are missing or different at the new broker. Set them there, or "
+                    "import all definitions again with --no-messages",
+                    self->kind->list);
+    json_decref(named);
+}
+
+/* Returns false for an object that was deleted at the target. */
+static bool sort_object(void *context, json_t *object)
+{
+    const struct comparison *self = context;
+    struct survey *survey = &self->move->survey;
+    const char *name = json_string_in(object, "name");
+    enum fate fate = judge(self, object);
+
+    if (name[0])
+        json_object_set_new(self->fates,
+                            fate_key(self, self->kind->list, json_string_in(object, "vhost"), name),
+                            json_integer(fate));
+    if (fate == FATE_MISSING)
+        json_array_append(json_object_get(survey->missing, self->kind->list), object);
+    else if (fate == FATE_DELETED && is_kind(self, "queues"))
+        objects_put(survey->deleted_queues, object);
+    else if (fate != FATE_PRESENT)
+        report_left_out(self, object, fate);
+    return fate != FATE_DELETED;
+}
+
+/* Definitions may lack what is transient, and listings what is new or down. The caller owns the result, or gets NULL. */
+static json_t *read_target(struct move *move)
+{
+    static const char *const listings[][2] = {
+        {"exchanges", "vhost,name"}, {"queues", "vhost,name"}, {"bindings", NULL}};
+    json_t *all = side_get(&move->target, "definitions", move->options.vhost, NULL);
+
+    for (size_t i = 0; all && i < ARRAY_LEN(listings); i++) {
+        json_t *listed =
+            side_get(&move->target, listings[i][0], move->options.vhost, listings[i][1]);
+
+        if (!listed) {
+            json_decref(all);
+            return NULL;
+        }
+        json_array_extend(listed, json_object_get(all, listings[i][0]));
+        json_object_set_new(all, listings[i][0], listed);
+    }
+    return all;
+}
+
+static bool is_forwarding(void *context, json_t *parameter)
+{
+    (void)context;
+    return forwarding_owns(json_string_in(parameter, "name"));
+}
+
+int late_changes_find(struct move *move)
+{
+    json_t *target = read_target(move);
+    struct comparison self;
+
+    if (!target && !move->options.is_dry_run)
+        return side_complain(&move->target, "read the definitions of");
+    if (!target) {
+        report_warn(&move->report, PART_UNSEEN, NULL,
+                    "The definitions of the new broker cannot be read, and are not compared: %s",
+                    move->target.error);
+        return EXIT_SUCCESS;
+    }
+    self = comparison_of(move);
+    if (move->options.is_export)
+        self.forwardings = side_get(&move->source, "parameters/shovel", move->options.vhost, NULL);
+    objects_filter(self.forwardings, is_forwarding, NULL);
+    move->survey.missing = json_object();
+    move->survey.deleted_queues = json_object();
+    for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
+        json_object_clear(self.present);
+        FOR_EACH_OBJECT (object, json_object_get(target, self.kind->list))
+            json_object_set(self.present, identity_of(&self, object), object);
+        json_object_set_new(move->survey.missing, self.kind->list, json_array());
+        objects_filter(move_defined(move, self.kind->list), sort_object, &self);
+    }
+    comparison_fini(&self);
+    json_decref(target);
+    return EXIT_SUCCESS;
+}
+
+/* ---- importing ---- */
+
+static int note_imported(struct move *move, const json_t *definitions, bool names_each)
+{
+    struct comparison self = comparison_of(move);
+
+    for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
+        FOR_EACH_OBJECT (object, json_object_get(definitions, self.kind->list)) {
+            const char *vhost = json_string_in(object, "vhost");
+
+            record_fate(&self, object, FATE_PRESENT);
+            if (names_each)
+                escape_print_line(stdout, "%s '%s%s%s' was missing at the new broker, and is added",
+                                  self.kind->title, name_of(&self, object),
+                                  vhost[0] ? "' in vhost '" : "", vhost);
+        }
+    }
+    comparison_fini(&self);
+    return record_save(move);
+}
+
+/* The record is saved first, so that the next run does not take the rest of a failed import for deleted. */
+int late_changes_import(struct move *move)
+{
+    json_t *missing = move->survey.missing;
+    int code = record_save(move);
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (json_array_size(json_object_get(missing, kinds[i].list)) == 0)
+            json_object_del(missing, kinds[i].list);
+    if (code == EXIT_SUCCESS && json_object_size(missing) > 0)
+        code = topology_import(move, json_incref(missing));
+    return code == EXIT_SUCCESS ? note_imported(move, missing, true) : code;
+}
+
+int late_changes_note_full_import(struct move *move)
+{
+    int code = note_imported(move, move->survey.definitions, false);
+
+    record_set(move, FULL_IMPORT, move->options.vhost ? move->options.vhost : "", "", json_true());
+    FOR_EACH_OBJECT (vhost, move_defined(move, "vhosts"))
+        record_set(move, FULL_IMPORT, json_string_in(vhost, "name"), "", json_true());
+    return code == EXIT_SUCCESS ? record_save(move) : code;
+}
