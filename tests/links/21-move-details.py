@@ -500,6 +500,27 @@ def the_retained_message_of_a_long_topic_is_copied():
 
 
 @check
+def the_last_step_updates_retained_messages():
+    def retain(site, **values):
+        client = mqtt(site)
+        for topic, value in values.items():
+            client.publish(topic, value, retain=True)
+        client.disconnect()
+
+    move = Move("import-from", ours, remote)
+    first = dict.fromkeys(("same", "changed", "cleared", "moved", "both"), "first")
+    retain(move.old, **first)
+    move.run("--no-messages", "--retained", topics_file("\n".join([*first, "late"])))
+    retain(move.old, changed="old", cleared="", late="old", both="old")
+    retain(move.new, moved="new", both="new")
+    said = move.run("--no-definitions")
+    client = mqtt(move.new).subscribe("cleared")
+    for topic, value in {"same": "first", "changed": "old", "late": "old", "moved": "new", "both": "new"}.items():
+        client.subscribe(topic).gets(value)
+    assert "3 retained messages updated" in said and "'both' has changed at both" in said, said
+
+
+@check
 def a_bad_list_of_topics_stops_the_move_before_it_begins():
     move = Move("import-from", ours, remote)
     move.old.queue("q")

@@ -252,9 +252,10 @@ static void check_retained(struct move *move)
     if (!side_speaks(&move->source, "mqtt"))
         return;
     if (move->options.follows || move->options.is_dry_run)
-        MOVE_ANNOUNCE(move, PART_STAYS, NULL,
-                      "--retained copies once. If a retained message is changed or cleared at the "
-                      "old broker afterwards, the new broker keeps the earlier one");
+        MOVE_ANNOUNCE(
+            move, PART_STAYS, NULL,
+            "If a message of --retained is changed or cleared at the old broker, the new broker "
+            "keeps the earlier one until the last step. Its subscribers then get the change again");
     if (move->options.retained_file || !move->options.with_definitions)
         report_note(
             &move->report, PART_STAYS, NULL,

@@ -239,6 +239,9 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
     if (code == EXIT_SUCCESS)
         code = move_offsets(move, &account);
+    if (!follows && forwarding == EXIT_SUCCESS &&
+        !(move->options.retained_file && move->options.with_definitions))
+        code = first_error(code, retained_update(move));
     if (!follows)
         batches_count(move, &account);
     if (!account_close(&account, move))

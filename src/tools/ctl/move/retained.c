@@ -23,6 +23,7 @@
 #define QUIET_MS 2000
 /* A session may have only so many subscriptions. */
 #define TOPICS_PER_SESSION 5000U
+#define RECORD_KIND "retained"
 #define REQUEST_MAX 1024U
 #define CONNECT_WITH_LOGIN_AND_CLEAN_START 0xC2U
 #define SUBSCRIBE_FLAGS 2U
@@ -34,11 +35,10 @@ struct mqtt_client {
     enum mqtt_version version;
 };
 
-struct copy {
+struct reading {
     struct mqtt_client from;
-    struct mqtt_client to;
-    json_t *copied;         /* Its keys are those of key_of. */
-    uint64_t quiet_from_ms; /* when the source last sent a retained message or a SUBACK */
+    json_t *found;          /* the messages (pack_message), by key_of */
+    uint64_t quiet_from_ms; /* when the broker last sent a retained message or a SUBACK */
 };
 
 /* ---- the file ---- */
@@ -124,9 +124,10 @@ static void put_no_properties(const struct mqtt_client *client, struct writer *w
         mqtt_write_varint(w, 0);
 }
 
-static void log_in(struct mqtt_client *client, const struct move *move, struct side *side)
+/* The vhost "" is MQTT's default. */
+static void log_in(struct mqtt_client *client, const struct move *move, struct side *side,
+                   const char *vhost)
 {
-    const char *vhost = move->options.vhost;
     uint8_t bytes[REQUEST_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
     struct mqtt_packet answer;
@@ -139,7 +140,7 @@ static void log_in(struct mqtt_client *client, const struct move *move, struct s
     writer_u16(&w, 0); /* no keepalive */
     put_no_properties(client, &w);
     mqtt_write_binary(&w, arena_print(&side->arena, MOVE_MARK "-%d", getpid()));
-    mqtt_write_binary(&w, arena_print(&side->arena, "%s%s%s", vhost ? vhost : "", vhost ? ":" : "",
+    mqtt_write_binary(&w, arena_print(&side->arena, "%s%s%s", vhost, vhost[0] ? ":" : "",
                                       move->address.uri.user));
     mqtt_write_binary(&w, str_from_c(move->address.uri.password));
     send_packet(client, MQTT_CONNECT, 0, writer_text(&w));
@@ -181,7 +182,7 @@ static void publish(struct mqtt_client *client, const struct mqtt_message *messa
         wire_fail(&client->wire, "the message of topic '%.*s' is refused", STR_ARG(message->topic));
 }
 
-/* ---- the copy ---- */
+/* ---- reading ---- */
 
 /* RabbitMQ delivers the topic "a.b" as "a/b", so topics are compared as routing keys. */
 static struct mqtt_name key_of(struct str topic)
@@ -192,91 +193,234 @@ static struct mqtt_name key_of(struct str topic)
     return key;
 }
 
-static bool copy_works(const struct copy *copy)
+static json_t *pack_bytes(struct str bytes)
 {
-    return wire_works(&copy->from.wire) && wire_works(&copy->to.wire);
+    return json_stringn_nocheck(bytes.len > 0 ? bytes.data : "", bytes.len);
 }
 
-/* Reads one packet of the source, and passes it on if it is a retained message. */
-static struct mqtt_packet relay_packet(struct copy *copy)
+/* The digest is 0 for an empty payload, which clears a topic. It fits a number of JSON. */
+static json_t *pack_message(const struct mqtt_message *message)
 {
-    struct mqtt_packet packet = read_packet(&copy->from);
+    uint64_t digest = message->payload.len > 0 ? str_hash(message->payload, 0) >> 16 | 1 : 0;
+
+    return json_pack("{s:o, s:o, s:o, s:i, s:I}", "topic", pack_bytes(message->topic), "properties",
+                     pack_bytes(message->properties), "payload", pack_bytes(message->payload),
+                     "qos", message->qos, "digest", (json_int_t)digest);
+}
+
+static struct mqtt_message unpack_message(const json_t *packed)
+{
+    return (struct mqtt_message){.topic = json_text(json_object_get(packed, "topic")),
+                                 .properties = json_text(json_object_get(packed, "properties")),
+                                 .payload = json_text(json_object_get(packed, "payload")),
+                                 .qos = (uint8_t)object_number(packed, "qos"),
+                                 .retain = true};
+}
+
+/* Reads one packet, and keeps it if it is a retained message. */
+static struct mqtt_packet take_packet(struct reading *reading)
+{
+    struct mqtt_packet packet = read_packet(&reading->from);
     struct mqtt_publish got;
     uint8_t id[2];
 
     if (packet.type != MQTT_PUBLISH)
         return packet;
-    if (mqtt_read_publish(&packet, copy->from.version, &got)) {
-        wire_fail(&copy->from.wire, "a message is malformed");
+    if (mqtt_read_publish(&packet, reading->from.version, &got)) {
+        wire_fail(&reading->from.wire, "a message is malformed");
         return packet;
     }
     if (got.message.retain) {
         struct mqtt_name key = key_of(got.message.topic);
-        publish(&copy->to, &got.message);
-        json_object_setn_new(copy->copied, key.text, key.len, json_true());
-        copy->quiet_from_ms = clock_mono_ms();
+        json_object_setn_new_nocheck(reading->found, key.text, key.len, pack_message(&got.message));
+        reading->quiet_from_ms = clock_mono_ms();
     }
     store_u16(id, got.id);
     if (got.message.qos > 0)
-        send_packet(&copy->from, MQTT_PUBACK, 0, str_of(id, sizeof id));
+        send_packet(&reading->from, MQTT_PUBACK, 0, str_of(id, sizeof id));
     return packet;
 }
 
-static void subscribe(struct copy *copy, struct str topic)
+static void subscribe(struct reading *reading, struct str topic)
 {
     size_t size = REQUEST_MAX + topic.len;
     struct writer w = writer_of(mem_alloc(size), size);
     struct mqtt_packet answer;
 
     writer_u16(&w, PACKET_ID);
-    put_no_properties(&copy->from, &w);
+    put_no_properties(&reading->from, &w);
     mqtt_write_binary(&w, topic);
     writer_u8(&w, 1); /* QoS */
-    send_packet(&copy->from, MQTT_SUBSCRIBE, SUBSCRIBE_FLAGS, writer_text(&w));
+    send_packet(&reading->from, MQTT_SUBSCRIBE, SUBSCRIBE_FLAGS, writer_text(&w));
     mem_free(w.start);
     do
-        answer = relay_packet(copy);
+        answer = take_packet(reading);
     while (answer.type == MQTT_PUBLISH);
     if (answer.type != MQTT_SUBACK || answer.body.len == 0 ||
         (uint8_t)answer.body.data[answer.body.len - 1] >= MQTT_UNSPECIFIED)
-        wire_fail(&copy->from.wire, "the subscription to '%.*s' is refused", STR_ARG(topic));
-    copy->quiet_from_ms = clock_mono_ms();
+        wire_fail(&reading->from.wire, "the subscription to '%.*s' is refused", STR_ARG(topic));
+    reading->quiet_from_ms = clock_mono_ms();
 }
 
-/* Copies the topics of one session, which begin at `first`. False: stderr says why it has failed. */
-static bool copy_some(struct move *move, const json_t *topics, size_t first, json_t *copied)
+/* Adds the retained messages of these topics to `found`. False: stderr says why it has failed. */
+static bool read_messages(struct move *move, struct side *side, const char *vhost,
+                          const json_t *topics, json_t *found)
 {
-    size_t end = MIN(first + TOPICS_PER_SESSION, json_array_size(topics));
-    struct copy copy = {.copied = copied};
-    bool has_read;
+    for (size_t first = 0; first < json_array_size(topics); first += TOPICS_PER_SESSION) {
+        size_t end = MIN(first + TOPICS_PER_SESSION, json_array_size(topics));
+        struct reading reading = {.found = found};
+        struct wire *wire = &reading.from.wire;
 
-    log_in(&copy.from, move, &move->source);
-    log_in(&copy.to, move, &move->target);
-    for (size_t i = first; i < end && copy_works(&copy); i++)
-        subscribe(&copy, json_text(json_array_get(topics, i)));
-    while (copy_works(&copy) && clock_mono_ms() < copy.quiet_from_ms + QUIET_MS &&
-           wire_await(&copy.from.wire, QUIET_MS))
-        (void)relay_packet(&copy);
-    has_read = log_out(&copy.from, &move->source);
-    return log_out(&copy.to, &move->target) && has_read;
+        log_in(&reading.from, move, side, vhost);
+        for (size_t i = first; i < end && wire_works(wire); i++)
+            subscribe(&reading, json_text(json_array_get(topics, i)));
+        while (wire_works(wire) && clock_mono_ms() < reading.quiet_from_ms + QUIET_MS &&
+               wire_await(wire, QUIET_MS))
+            (void)take_packet(&reading);
+        if (!log_out(&reading.from, side))
+            return false;
+    }
+    return true;
+}
+
+/* ---- the copy ---- */
+
+/* The record has each topic, with the digest of the message that both brokers had last. */
+static void record_message(struct move *move, const char *vhost, const char *key,
+                           const json_t *message)
+{
+    record_set(move, RECORD_KIND, vhost, key,
+               json_pack("{s:O, s:I}", "topic", json_object_get(message, "topic"), "digest",
+                         object_number(message, "digest")));
+}
+
+static long long recorded_digest(const struct move *move, const char *vhost, const char *key)
+{
+    return object_number(record_get(move, RECORD_KIND, vhost, key), "digest");
+}
+
+/* A topic without a message gets an empty one, and so does a filter. */
+static void add_empty_messages(const json_t *topics, json_t *messages, bool names_them)
+{
+    FOR_EACH_OBJECT (topic, topics) {
+        const struct mqtt_message empty = {.topic = json_text(topic), .qos = 1};
+        struct mqtt_name key = key_of(empty.topic);
+
+        if (json_object_getn(messages, key.text, key.len))
+            continue;
+        json_object_setn_new_nocheck(messages, key.text, key.len, pack_message(&empty));
+        if (names_them && mqtt_topic_is_valid(empty.topic))
+            escape_print_line(stdout, "Topic '%s' has no retained message", empty.topic.data);
+    }
+}
+
+/* Removes the messages whose topics have changed at the target too, because moved clients have the last word. */
+static bool spare_newer_messages(struct move *move, const char *vhost, json_t *changed)
+{
+    json_t *topics = json_array();
+    json_t *present = json_object();
+    const char *key;
+    json_t *message;
+    void *next;
+    bool works;
+
+    json_object_foreach(changed, key, message)
+    {
+        json_array_append(topics, json_object_get(message, "topic"));
+    }
+    works = read_messages(move, &move->target, vhost, topics, present);
+    json_object_foreach_safe(changed, next, key, message)
+    {
+        long long digest = object_number(json_object_get(present, key), "digest");
+
+        if (!works || digest == recorded_digest(move, vhost, key))
+            continue;
+        if (digest == object_number(message, "digest"))
+            record_message(move, vhost, key, message);
+        else
+            escape_print_line(stderr,
+                              "Warning: the retained message of topic '%s' has changed at both "
+                              "brokers. The new broker keeps its own",
+                              json_string_in(message, "topic"));
+        json_object_del(changed, key);
+    }
+    json_decref(topics);
+    json_decref(present);
+    return works;
+}
+
+static bool write_messages(struct move *move, const char *vhost, json_t *messages)
+{
+    struct mqtt_client to = {0};
+    const char *key;
+    json_t *packed;
+
+    log_in(&to, move, &move->target, vhost);
+    json_object_foreach(messages, key, packed)
+    {
+        const struct mqtt_message message = unpack_message(packed);
+
+        publish(&to, &message);
+        if (wire_works(&to.wire))
+            record_message(move, vhost, key, packed);
+    }
+    return log_out(&to, &move->target);
+}
+
+static int copy_topics(struct move *move, const char *vhost, const json_t *topics, bool copies_all)
+{
+    json_t *messages = json_object();
+    json_t *changed = json_object();
+    bool works = read_messages(move, &move->source, vhost, topics, messages);
+    const char *key;
+    json_t *message;
+
+    add_empty_messages(topics, messages, works && copies_all);
+    json_object_foreach(messages, key, message)
+    {
+        long long digest = object_number(message, "digest");
+
+        if (digest != recorded_digest(move, vhost, key) || (copies_all && digest != 0))
+            json_object_set_nocheck(changed, key, message);
+        else
+            record_message(move, vhost, key, message);
+    }
+    works = works && (copies_all || spare_newer_messages(move, vhost, changed)) &&
+            write_messages(move, vhost, changed);
+    if (works)
+        printf("%zu retained messages %s\n", json_object_size(changed),
+               copies_all ? "copied" : "updated");
+    json_decref(messages);
+    json_decref(changed);
+    return works ? record_save(move) : EXIT_UNAVAILABLE;
 }
 
 int retained_copy(struct move *move, const json_t *topics)
 {
-    json_t *copied = json_object();
-    bool works = true;
+    return copy_topics(move, move->options.vhost ? move->options.vhost : "", topics,
+                       move->options.with_definitions);
+}
 
-    for (size_t first = 0; works && first < json_array_size(topics); first += TOPICS_PER_SESSION)
-        works = copy_some(move, topics, first, copied);
-    FOR_EACH_OBJECT (topic, topics) {
-        struct mqtt_name key = key_of(json_text(topic));
-        if (works && mqtt_topic_is_valid(json_text(topic)) &&
-            !json_object_getn(copied, key.text, key.len))
-            escape_print_line(stdout, "Topic '%s' has no retained message",
-                              json_string_value(topic));
+int retained_update(struct move *move)
+{
+    json_t *all = record_collect(move, "topic");
+    int code = EXIT_SUCCESS;
+    const char *vhost;
+    json_t *topics;
+
+    json_object_foreach(all, vhost, topics)
+    {
+        if (vhost[0] && !move->options.vhost &&
+            !objects_first(move_defined(move, "vhosts"), "name", vhost))
+            continue;
+        if (!side_speaks(&move->source, "mqtt"))
+            escape_print_line(stderr,
+                              "Warning: the retained messages of %zu topics may be out of date, "
+                              "because the old broker has no MQTT listener",
+                              json_array_size(topics));
+        else if (copy_topics(move, vhost, topics, false) != EXIT_SUCCESS)
+            code = EXIT_UNAVAILABLE;
     }
-    if (works)
-        printf("%zu retained messages copied\n", json_object_size(copied));
-    json_decref(copied);
-    return works ? EXIT_SUCCESS : EXIT_UNAVAILABLE;
+    json_decref(all);
+    return code;
 }

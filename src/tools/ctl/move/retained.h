@@ -9,5 +9,8 @@
 json_t *retained_read_topics(const struct move *move);
 /* Prints what it has copied, and returns the exit code. */
 MUST_CHECK int retained_copy(struct move *move, const json_t *topics);
+/* Does the same for what has changed in the topics of earlier runs. Subscribers get these messages again, so the
+ * forwarding must have ended, and older messages must have moved. */
+MUST_CHECK int retained_update(struct move *move);
 
 #endif
