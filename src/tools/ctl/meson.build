@@ -34,6 +34,7 @@ ctl_sources += files(
   'move/lacking_in_rabbitmq.c',
   'move/lacking_in_tokkimq.c',
   'move/late_changes.c',
+  'move/link_handover.c',
   'move/move_command.c',
   'move/objects.c',
   'move/offsets.c',

@@ -24,14 +24,6 @@ static void check_definitions(struct move *move)
             report_note(&move->report, PART_MOVES, NULL, "Definitions of %s: %zu", kind,
                         json_array_size(list));
     }
-    FOR_EACH_OBJECT (link, move->survey.links) {
-        if (move->options.with_links)
-            report_note(&move->report, PART_MOVES, link, "Shovels and upstreams");
-        else
-            report_note(
-                &move->report, PART_STAYS, link,
-                "Shovels and upstreams stay at the old broker until --with-links takes them");
-    }
 }
 
 static void check_static_shovels(struct move *move)

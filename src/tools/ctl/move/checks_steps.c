@@ -4,6 +4,7 @@
 
 #include "base/config/plugins.h"
 #include "core/compatibility.h"
+#include "tools/ctl/move/link_handover.h"
 
 static void list_preparation(struct move *move)
 {
@@ -30,6 +31,30 @@ static void list_preparation(struct move *move)
                     names);
 }
 
+static void list_link_steps(struct move *move, const char *run)
+{
+    struct move_report *report = &move->report;
+    bool pauses = false;
+
+    FOR_EACH_OBJECT (link, move->survey.links) {
+        if (!link_handover_reads_exchange(move, link))
+            continue;
+        pauses = true;
+        report_note(
+            report, PART_STEPS, link,
+            "Pause the publishers of the exchanges that these links read. Wait until "
+            "amq.migration.outbox, tokkimq.migration.tap and the links' own queues are empty");
+    }
+    FOR_EACH_OBJECT (link, move->survey.links)
+        report_note(report, PART_STEPS, link,
+                    "Run: %s --no-definitions --no-messages --with-links%s. When these shovels and "
+                    "upstreams run at the new broker, delete them at the old one, with rabbitmqctl "
+                    "clear_parameter",
+                    run, pauses ? " --paused" : "");
+    if (pauses)
+        report_note(report, PART_STEPS, NULL, "Resume the publishers");
+}
+
 void move_list_steps(struct move *move)
 {
     struct move_report *report = &move->report;
@@ -51,11 +76,7 @@ void move_list_steps(struct move *move)
     report_note(report, PART_STEPS, NULL,
                 "Move the applications one at a time. Where the order in a queue matters, move its "
                 "consumers first, and its publishers when the old queue is empty");
-    FOR_EACH_OBJECT (link, move->survey.links)
-        report_note(report, PART_STEPS, link,
-                    "Run: %s --no-definitions --no-messages --with-links. Then delete these "
-                    "shovels and upstreams at the old broker, with rabbitmqctl clear_parameter",
-                    run);
+    list_link_steps(move, run);
     report_note(report, PART_STEPS, NULL,
                 "When the old broker has no clients, move the rest and read the account: %s "
                 "--no-definitions",

@@ -6,6 +6,7 @@
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/late_changes.h"
+#include "tools/ctl/move/link_handover.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/retained.h"
 #include "tools/ctl/move/shovels.h"
@@ -38,6 +39,7 @@ static struct move_options read_options(const struct invocation *invocation,
         .with_definitions = !invocation_option(invocation, "no-definitions"),
         .with_messages = !invocation_option(invocation, "no-messages"),
         .with_links = invocation_option(invocation, "with-links") != NULL,
+        .are_publishers_paused = invocation_option(invocation, "paused") != NULL,
     };
 }
 
@@ -135,6 +137,7 @@ static struct move_totals check(struct move *move)
     struct move_totals totals = move_check_messages(move);
 
     move_check_clients(move);
+    link_handover_check(move);
     move_check_limits(move, &totals);
     return totals;
 }
@@ -178,7 +181,7 @@ static int move_definitions(struct move *move, const json_t *topics)
         code = move->options.with_definitions ? late_changes_note_full_import(move)
                                               : late_changes_import(move);
     if (code == EXIT_SUCCESS && move->options.with_links)
-        code = topology_import_links(move);
+        code = link_handover_import(move);
     return code;
 }
 

@@ -156,14 +156,3 @@ int topology_import_all(struct move *move)
                i + 1 < ARRAY_LEN(kinds) ? ", " : "\n");
     return code;
 }
-
-int topology_import_links(struct move *move)
-{
-    int code = topology_import(move, json_pack("{s:O}", "parameters", move->survey.links));
-
-    if (code == EXIT_SUCCESS)
-        printf("%zu shovels and upstreams imported. Delete them at the old broker, or both will "
-               "take messages\n",
-               json_array_size(move->survey.links));
-    return code;
-}

@@ -12,7 +12,5 @@ MUST_CHECK int topology_import_access(struct move *move);
 MUST_CHECK int topology_import_all(struct move *move);
 /* Takes `definitions`. */
 MUST_CHECK int topology_import(struct move *move, json_t *definitions);
-/* Imports the shovels and upstreams. */
-MUST_CHECK int topology_import_links(struct move *move);
 
 #endif
