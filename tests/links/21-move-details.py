@@ -236,6 +236,8 @@ def mixed_queues_keep_the_fields_of_both_protocols():
     move = Move("import-from", ours, remote)
     queues = [move.old.queue(kind, x_queue_type=kind) for kind in ("classic", "quorum")]
     old, new, nested = amqp10(move.old), amqp10(move.new), {"limits": [1, {"soft": 2}]}
+    until(lambda: named(move.report(), "steps", "--follow --mixed PATTERN") == [])
+    eq(named(move.report(), "steps", "match their names"), queues)
     assert "regular expression" in move.run("--mixed", "(", code=64)
     move.run("--follow", "--mixed", "^(classic|quorum)$")
     eq(named(move.report(), "changes", "--mixed"), None, "later runs remember the option")

@@ -15,6 +15,8 @@ struct move_totals {
 
 /* checks_messages.c: what will move, change, and stay behind */
 struct move_totals move_check_messages(struct move *move);
+/* Returns true if the queue keeps all fields of both AMQP versions only with --mixed. */
+bool move_needs_mixed(const struct move *move, const json_t *queue);
 /* checks_clients.c: who is connected, and who cannot be served while applications move */
 void move_check_clients(struct move *move);
 /* checks_limits.c: the compatibility level, permissions, limits and the disk */

@@ -185,6 +185,13 @@ static const char *converted_messages(const struct move *move, const json_t *que
            "AMQP 1.0, unless --mixed names it";
 }
 
+bool move_needs_mixed(const struct move *move, const json_t *queue)
+{
+    const char *which = survey_why_it_stays(move, queue) ? NULL : converted_messages(move, queue);
+
+    return which && strstr(which, "--mixed");
+}
+
 /* A dry run asks for attention only where clients are likely to use such fields. */
 static void check_conversion(struct move *move, const json_t *queue)
 {

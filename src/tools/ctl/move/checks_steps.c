@@ -5,6 +5,7 @@
 #include "base/config/plugins.h"
 #include "core/compatibility.h"
 #include "tools/ctl/move/link_handover.h"
+#include "tools/ctl/move/shovels.h"
 
 static void list_preparation(struct move *move)
 {
@@ -29,6 +30,23 @@ static void list_preparation(struct move *move)
     if (names[0])
         report_note(report, PART_STEPS, NULL, "At the new broker, run: rabbitmq-plugins enable%s",
                     names);
+}
+
+/* Returns the option for the first run. No listing shows to which queues a client of AMQP 1.0 publishes. */
+static const char *list_mixed_queues(struct move *move)
+{
+    bool needs_option = false;
+
+    FOR_EACH_OBJECT (queue, move->survey.queues) {
+        needs_option |= shovels_check_each_message(move, queue);
+        if (!move_needs_mixed(move, queue))
+            continue;
+        needs_option |= move->survey.has_amqp10_client;
+        report_note(&move->report, PART_STEPS, queue,
+                    "If any of these queues get messages of both AMQP 1.0 and another protocol, "
+                    "match their names with --mixed PATTERN in the next step");
+    }
+    return needs_option ? " --mixed PATTERN" : "";
 }
 
 static void list_link_steps(struct move *move, const char *run)
@@ -64,10 +82,12 @@ void move_list_steps(struct move *move)
     const char *run =
         arena_print(arena, "tokkictl %s URI --management URL%s", move->options.command, vhost).data;
     bool has_streams = objects_first(move->survey.queues, "type", "stream") != NULL;
+    const char *mixed;
 
     list_preparation(move);
-    report_note(report, PART_STEPS, NULL, "Before any application moves, run: %s --follow%s", run,
-                side_speaks(&move->source, "mqtt") ? " --retained FILE" : "");
+    mixed = list_mixed_queues(move);
+    report_note(report, PART_STEPS, NULL, "Before any application moves, run: %s --follow%s%s", run,
+                mixed, side_speaks(&move->source, "mqtt") ? " --retained FILE" : "");
     if (has_streams)
         report_note(report, PART_STEPS, NULL,
                     "Move the consumers of streams before their publishers. While a consumer is "
