@@ -184,6 +184,17 @@ def extensions_are_named_and_left_out_on_the_way_back():
 
 
 @check
+def a_shorter_retention_is_named():
+    move = Move("import-from", ours, remote)
+    for name in "aged", "same", "small":
+        move.old.queue(name, x_queue_type="stream", x_max_age="7D")
+    move.new.queue("aged", x_queue_type="stream", x_max_age="1h")
+    policy = {"pattern": "small", "apply-to": "streams", "definition": {"max-length-bytes": 10**6}}
+    move.new.api.put(f"/policies/{move.new.vhost}/p", policy)
+    eq(named(move.report(), "limits", "another retention"), ["aged", "small"])
+
+
+@check
 def extensions_for_consumers_and_deletions_are_named_on_the_way_back():
     move = Move("export-to", ours, remote)
     old, tracking = move.old, "x-stream-automatic-offset-tracking"

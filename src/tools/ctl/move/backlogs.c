@@ -27,6 +27,7 @@ struct queue_limits {
     long long most[ARRAY_LEN(rules)];
     bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
     bool asks_to_drop;
+    const json_t *max_age; /* of a stream; borrowed, or NULL */
 };
 
 /* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
@@ -67,14 +68,14 @@ static bool applies_to(const json_t *policy, const json_t *queue)
     struct str source = str_from_c(json_string_in(policy, "pattern"));
     struct str name = str_from_c(json_string_in(queue, "name"));
     struct str kinds = str_from_c(json_string_in(policy, "apply-to"));
+    struct str type = str_from_c(json_string_in(queue, "type"));
     struct pattern_prefix prefix = pattern_prefix_of(source);
     struct pattern pattern;
     char why[128];
     bool matches;
 
     if (kinds.len > 0 && !str_has_word(STR("all queues"), kinds) &&
-        !str_starts_with(kinds,
-                         object_says(queue, "type", "quorum") ? STR("quorum") : STR("classic")))
+        !str_starts_with(kinds, type.len > 0 ? type : STR("classic")))
         return false;
     if (source.len == 0)
         return true;
@@ -112,6 +113,7 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
                     bool is_arguments)
 {
     const char *overflow = json_string_in(table, is_arguments ? "x-overflow" : "overflow");
+    const json_t *max_age = json_object_get(table, is_arguments ? "x-max-age" : "max-age");
     bool refuses =
         strcmp(overflow, "reject-publish") == 0 ||
         (strcmp(overflow, "reject-publish-dlx") == 0 && !object_says(queue, "type", "quorum"));
@@ -121,6 +123,8 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
         if (json_is_integer(json_object_get(table, key)))
             limits->most[i] = MIN(limits->most[i], object_number(table, key));
     }
+    if (max_age)
+        limits->max_age = max_age;
     limits->asks_to_refuse |= refuses;
     limits->asks_to_drop |= overflow[0] && !refuses;
 }
@@ -246,6 +250,23 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
     return worst;
 }
 
+/* The source keeps the messages of a stream, so a warning is enough. */
+static void check_retention(const struct backlog_check *check, const json_t *stream)
+{
+    const json_t *copy = objects_find(check->move->survey.target_queues, stream, "name");
+    struct queue_limits before = limits_of(stream, &check->of_source, false);
+    struct queue_limits after = limits_of(copy ? copy : stream, &check->of_target, false);
+    bool may_keep_less = after.max_age && !json_equal(after.max_age, before.max_age);
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        may_keep_less |=
+            strcmp(rules[i].key, "max-length-bytes") == 0 && after.most[i] < before.most[i];
+    if (may_keep_less)
+        report_warn(&check->move->report, PART_LIMITS, stream,
+                    "These streams have another retention at the new broker, so their copies may "
+                    "keep fewer messages");
+}
+
 void backlogs_check(struct move *move)
 {
     struct backlog_check check = {move, read_policies(move, &move->source),
@@ -257,7 +278,9 @@ void backlogs_check(struct move *move)
         struct backlog_verdict verdict =
             judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
                           !move->options.with_definitions);
-        if (verdict.risk == RISK_DROPPED)
+        if (object_says(queue, "type", "stream"))
+            check_retention(&check, queue);
+        else if (verdict.risk == RISK_DROPPED)
             report_warn(
                 &move->report, PART_LIMITS, queue,
                 "With %s %lld, the new broker could drop the backlog of these queues, which "
