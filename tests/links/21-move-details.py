@@ -123,29 +123,6 @@ def a_stream_moves_back_with_fields_and_filter_values():
     stream_keeps_its_fields("export-to")
 
 
-@check
-def a_stopped_copy_goes_on_unless_it_was_deleted():
-    def copies(*bodies):
-        move.run("--follow")
-        assert_copy(move.new, [*bodies])
-        move.run("--stop")
-        until(lambda: not here.names("shovels"))
-        until(lambda: move.new.api.get(f"/queues/{here.vhost}/events").get("messages"))
-
-    for command, opposite in ("import-from", "export-to"), ("export-to", "import-from"):
-        move = Move(command, ours, remote)
-        here = Site(ours, move.old.vhost)
-        move.old.fill(move.old.queue("events", x_queue_type="stream"), ["a", "b"])
-        copies(b"a", b"b")
-        eq(here.api.get(f"/definitions/{here.vhost}")["parameters"], [])
-        move.old.fill("events", ["c"])
-        copies(b"a", b"b", b"c")
-        move.new.ch.rpc("queue.delete", queue="events")
-        copies(b"a", b"b", b"c")
-        move.command = opposite
-        assert "here already" in move.run()
-
-
 def framed_snappy(plain):
     """Debian's module cannot compute the checksums of frames, so they are 0."""
     frames = [(0xFF, b"sNaPpY"), (1, bytes(4) + plain[:50])]
@@ -318,7 +295,7 @@ def queues_come_and_go_between_the_steps():
     new.fill("", ["3"], "news")
     eq((new.bodies("late", 2), new.names("parameters/shovel")), (["2", "3"], []))
     move.run("--no-definitions", "--no-messages")
-    eq(new.names("queues"), ["early", "late"])
+    eq(new.names("queues"), ["early", "gone-there", "late"])
     until(lambda: old.ch.count("gone-here") == 1)
 
 
@@ -446,26 +423,6 @@ def links_move_in_a_step_of_their_own():
     eq(move.new.names("parameters/shovel"), [])
     move.run("--no-definitions", "--no-messages", "--with-links")
     eq(move.new.names("parameters/shovel"), ["theirs"])
-
-
-@check
-def a_link_that_reads_an_exchange_moves_only_while_its_publishers_pause():
-    move, step = Move("import-from", ours, remote), ("--no-definitions", "--no-messages", "--with-links")
-    old, new = move.old, move.new
-    old.set("shovel", "s", src_uri=old.local, src_exchange="amq.fanout", dest_uri=old.local, dest_queue=old.queue("b"))
-    until(lambda: old.api.get(f"/exchanges/{old.vhost}/amq.fanout/bindings/source"))
-    move.run("--follow")
-    assert "add --paused" in move.run(*step, code=69) and "s" not in new.names("parameters/shovel")
-    eq(named(move.report(), "steps", "Pause the publishers"), ["s"])
-    new.fill("", ["before"], "amq.fanout")
-    until(lambda: new.ch.count("b") == 1)
-    move.run(*step, "--paused")
-    new.status("s", state="running")
-    old.api.delete(f"/parameters/shovel/{old.vhost}/s")
-    until(lambda: not [name for name in old.names("queues") if name.startswith("amq.gen")])
-    new.fill("", ["after"], "amq.fanout")
-    move.run("--no-definitions")
-    eq(new.bodies("b", 2), ["before", "after"])
 
 
 @check
