@@ -348,14 +348,14 @@ static void steer(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
     bool is_starting = bridge->state == BRIDGE_STARTING;
-    bool rests;
+    bool rests = self->course == COURSE_REST || self->linger_ends_ms != 0;
 
     if (is_starting)
         prepare_choice(self);
     else if (bridge->state != BRIDGE_RUNNING)
         return;
     compare_limits(self);
-    rests = self->course == COURSE_REST || self->linger_ends_ms != 0 || self->stricter_limit;
+    rests |= self->stricter_limit != NULL;
     self->awaits_turn =
         !rests && self->choice.wants_amqp10 && (self->length > 0 || self->choice.is_stream);
     if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
