@@ -139,7 +139,8 @@ static void log_in(struct mqtt_client *client, const struct move *move, struct s
     writer_u8(&w, CONNECT_WITH_LOGIN_AND_CLEAN_START);
     writer_u16(&w, 0); /* no keepalive */
     put_no_properties(client, &w);
-    mqtt_write_binary(&w, arena_print(&side->arena, MOVE_MARK "-%d", getpid()));
+    mqtt_write_binary(&w, arena_print(&side->arena, MOVE_MARK "-%d-%llu", getpid(),
+                                      (unsigned long long)clock_mono_ms()));
     mqtt_write_binary(&w, arena_print(&side->arena, "%s%s%s", vhost, vhost[0] ? ":" : "",
                                       move->address.uri.user));
     mqtt_write_binary(&w, str_from_c(move->address.uri.password));
@@ -241,7 +242,8 @@ static struct mqtt_packet take_packet(struct reading *reading)
     return packet;
 }
 
-static void subscribe(struct reading *reading, struct str topic)
+/* `type` is MQTT_SUBSCRIBE or MQTT_UNSUBSCRIBE. Returns the answer. */
+static struct mqtt_packet ask(struct reading *reading, enum mqtt_type type, struct str topic)
 {
     size_t size = REQUEST_MAX + topic.len;
     struct writer w = writer_of(mem_alloc(size), size);
@@ -250,12 +252,20 @@ static void subscribe(struct reading *reading, struct str topic)
     writer_u16(&w, PACKET_ID);
     put_no_properties(&reading->from, &w);
     mqtt_write_binary(&w, topic);
-    writer_u8(&w, 1); /* QoS */
-    send_packet(&reading->from, MQTT_SUBSCRIBE, SUBSCRIBE_FLAGS, writer_text(&w));
+    if (type == MQTT_SUBSCRIBE)
+        writer_u8(&w, 1); /* QoS */
+    send_packet(&reading->from, type, SUBSCRIBE_FLAGS, writer_text(&w));
     mem_free(w.start);
     do
         answer = take_packet(reading);
     while (answer.type == MQTT_PUBLISH);
+    return answer;
+}
+
+static void subscribe(struct reading *reading, struct str topic)
+{
+    struct mqtt_packet answer = ask(reading, MQTT_SUBSCRIBE, topic);
+
     if (answer.type != MQTT_SUBACK || answer.body.len == 0 ||
         (uint8_t)answer.body.data[answer.body.len - 1] >= MQTT_UNSPECIFIED)
         wire_fail(&reading->from.wire, "the subscription to '%.*s' is refused", STR_ARG(topic));
@@ -277,6 +287,9 @@ static bool read_messages(struct move *move, struct side *side, const char *vhos
         while (wire_works(wire) && clock_mono_ms() < reading.quiet_from_ms + QUIET_MS &&
                wire_await(wire, QUIET_MS))
             (void)take_packet(&reading);
+        /* RabbitMQ may disconnect a publisher whose message meets a queue that is being deleted. */
+        for (size_t i = first; i < end && wire_works(wire); i++)
+            (void)ask(&reading, MQTT_UNSUBSCRIBE, json_text(json_array_get(topics, i)));
         if (!log_out(&reading.from, side))
             return false;
     }
