@@ -58,6 +58,8 @@ static bool count_what_is_left(struct account *account, const json_t *queues)
     for (size_t i = 0; i < account->count; i++) {
         struct queue_account *each = &account->queues[i];
         const json_t *row = objects_find(listed, each->queue, "name");
+        if (each->outcome == OUTCOME_STAYS && row)
+            each->left = object_number(row, "messages");
         if (each->outcome != OUTCOME_DONE)
             continue;
         each->left = object_number(row, "messages");
