@@ -10,7 +10,7 @@ import snappy
 import zstandard
 from broker import free_port
 from certificates import Authority
-from harness import TARGET, check, eq, main, skip, until
+from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Site, ctl, numbers
 from moving import Move, amqp10, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
@@ -386,7 +386,9 @@ def late_definitions_move_and_deleted_ones_stay_deleted():
         new.fill("early", ["unwanted"], "amq.topic")
         new.fill("late", ["arrives"], "amq.topic")
         eq((new.bodies("work", 1), "unbound" in new.names("exchanges")), (["arrives"], True))
-        mqtt(new, "device", **session).gets("arrives")
+        eq("cannot unsubscribe" in said, command == "export-to")
+        kept_by_rabbitmq = ["unwanted"] if command == "export-to" and not TOKKI else []
+        mqtt(new, "device", **session).gets(*kept_by_rabbitmq, "arrives")
 
 
 @check

@@ -179,6 +179,27 @@ static void check_queue(struct move *move, const json_t *queue)
                     survey_mqtt_extension(queue));
 }
 
+/* RabbitMQ unbinds by the exact arguments, and JSON does not keep the types of their numbers. */
+static void check_mqtt5_sessions(struct move *move)
+{
+    json_t *queues = objects_index(move_defined(move, "queues"));
+    json_t *named = json_object();
+
+    FOR_EACH_OBJECT (binding, move_defined(move, "bindings")) {
+        json_t *queue = objects_find(queues, binding, "destination");
+
+        if (!queue || !object_argument(binding, "x-mqtt-subscription-opts") ||
+            objects_find(named, queue, "name"))
+            continue;
+        objects_put(named, queue);
+        report_warn(&move->report, PART_CHANGES, queue,
+                    "At RabbitMQ, these MQTT 5 sessions cannot unsubscribe from the subscriptions "
+                    "that move. A clean start removes them");
+    }
+    json_decref(named);
+    json_decref(queues);
+}
+
 void remove_what_rabbitmq_lacks(struct move *move)
 {
     FOR_EACH_OBJECT (user, move_defined(move, "users")) {
@@ -200,6 +221,7 @@ void remove_what_rabbitmq_lacks(struct move *move)
             struct str key = text_cut(&keys, ' ');
             json_object_deln(json_object_get(queue, "arguments"), key.data, key.len);
         }
+    check_mqtt5_sessions(move);
     objects_filter(move_defined(move, "exchanges"), keeps_exchange, move);
     objects_filter(move_defined(move, "policies"), keeps_policy, move);
     objects_filter(move_defined(move, "parameters"), keeps_parameter, move);
