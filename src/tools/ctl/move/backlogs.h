@@ -10,7 +10,7 @@
 
 /* This is one of the checks before a move (checks.h). */
 void backlogs_check(struct move *move);
-/* Returns true for a policy, or the parameter of an operator policy, whose limits could drop what the target has now. */
+/* Returns true for a policy or operator policy whose limits could drop what the target has now. */
 bool backlogs_policy_would_drop(const struct move *move, const json_t *row);
 /* After the import, this puts the source's queues into the index `found` (objects.h). Each gets REMOTE_LIMITS, and
  * "why" if it must have no shovel. Returns the exit code; errors are printed. */

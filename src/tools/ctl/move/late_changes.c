@@ -180,7 +180,7 @@ static bool was_passed_on(const struct comparison *self, const json_t *binding)
            has_source_of_type(self, binding, STR("direct fanout topic headers match"));
 }
 
-/* Without a record, an import could restore a right that was taken away. A user of the same name may be somebody else. */
+/* Without a record, an import could restore a revoked right. A user of the same name may be somebody else. */
 static bool needs_operator(const struct comparison *self, const json_t *object)
 {
     const struct move *move = self->move;
@@ -255,7 +255,7 @@ static bool sort_object(void *context, json_t *object)
     return fate != FATE_DELETED;
 }
 
-/* Definitions may lack what is transient, and listings what is new or down. The caller owns the result, or gets NULL. */
+/* Definitions may lack what is transient, and listings what is new or down. The caller owns the result, if any. */
 static json_t *read_target(struct move *move)
 {
     static const char *const listings[][2] = {

@@ -124,7 +124,8 @@ static void put_no_properties(const struct mqtt_client *client, struct writer *w
         mqtt_write_varint(w, 0);
 }
 
-/* The vhost "" is MQTT's default. */
+/* The vhost "" is MQTT's default. Each session has its own client id, because RabbitMQ may close a connection whose
+ * predecessor's queue is still being deleted. */
 static void log_in(struct mqtt_client *client, const struct move *move, struct side *side,
                    const char *vhost)
 {

@@ -8,7 +8,7 @@
 /* A stream of the survey has this flag if its copy goes on. */
 #define STREAM_RESUMES "resumes"
 
-/* This is the last part of the survey, and may renew its `target_queues`. Both return the exit code, and print errors. */
+/* This ends the survey, and may renew its `target_queues`. Both return the exit code, and print errors. */
 MUST_CHECK int stream_copies_survey(struct move *move);
 /* Call this before shovels start. */
 MUST_CHECK int stream_copies_prepare(struct move *move);
