@@ -375,6 +375,8 @@ def late_definitions_move_and_deleted_ones_stay_deleted():
         new.fill(new.queue("own"), numbers(2))
         until(lambda: new.api.get(f"/queues/{new.vhost}/own").get("messages") == 2)
         old.api.put(f"/policies/{old.vhost}/drops", {"pattern": "^own", "definition": {"max-length": 1}})
+        if command == "export-to":  # The end of its forwarding passes all our bindings on again.
+            move.run("--stop")
         new.api.delete(f"/policies/{new.vhost}/early")
         new.ch.rpc("queue.unbind", queue="work", exchange="amq.topic", routing_key="early")
         device = mqtt(new, "device", **session)
