@@ -10,7 +10,7 @@ import snappy
 import zstandard
 from broker import free_port
 from certificates import Authority
-from harness import TARGET, check, eq, main, skip, until
+from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Site, ctl, numbers
 from moving import Move, amqp10, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
@@ -223,6 +223,8 @@ def mixed_queues_keep_the_fields_of_both_protocols():
     move = Move("import-from", ours, remote)
     queues = [move.old.queue(kind, x_queue_type=kind) for kind in ("classic", "quorum")]
     old, new, nested = amqp10(move.old), amqp10(move.new), {"limits": [1, {"soft": 2}]}
+    until(lambda: named(move.report(), "steps", "--follow --mixed PATTERN") == [])
+    eq(named(move.report(), "steps", "match their names"), queues)
     assert "regular expression" in move.run("--mixed", "(", code=64)
     move.run("--follow", "--mixed", "^(classic|quorum)$")
     eq(named(move.report(), "changes", "--mixed"), None, "later runs remember the option")
@@ -266,32 +268,69 @@ def fields_are_kept_when_their_publisher_has_left():
 
 
 @check
+def a_hand_made_death_can_be_read_after_the_way_back():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    move = Move("export-to", ours, remote)
+    connection = amqp10(move.old)
+    sender = connection.create_sender(f"/queues/{move.old.queue('q')}")
+    for name in "x-opt-deaths", "x-death":
+        death = {symbol("count"): 3, symbol("queue"): 7, symbol("note"): "own"}
+        sender.send(Message(b"own", inferred=True, subject="kept", annotations={symbol(name): [death]}))
+    connection.close()
+    said = move.run()
+    deaths = [message.props["headers"]["x-death"][0] for message in move.new.take("q", 2)]
+    eq([death["count"] for death in deaths], [3, 3])
+    eq(sorted(deaths[0]), "count exchange queue reason routing-keys time".split())
+    assert "2 of them were converted" in said, said
+
+
+@check
 def queues_come_and_go_between_the_steps():
     move = Move("import-from", ours, remote)
     old, new = move.old, move.new
     old.fill(old.queue("early"), ["1"])
     old.queue("gone-there")
-    old.queue("gone-here")
+    old.queue("gone-here", x_expires=10**8)
     move.run("--follow")
     until(lambda: new.ch.count("early") == 1)
     old.api.delete(f"/queues/{old.vhost}/gone-there")
     new.api.delete(f"/queues/{old.vhost}/gone-here")
     old.ch.bind(old.queue("late"), old.ch.exchange("news", "fanout", durable=True))
     old.fill("late", ["2"])
+    old.fill("gone-here", ["stays"])
     said = move.run("--no-definitions")
-    assert "3 of 3 queues done, 2 messages moved, 0 left" in said, said
+    assert "2 of 2 queues done, 2 messages moved, 0 left" in said and "deleted at the new broker" in said, said
     assert "migration" not in said and "have consumers" not in said, said
     new.fill("", ["3"], "news")
-    eq((new.bodies("late", 2), new.ch.count("gone-here"), new.names("parameters/shovel")), (["2", "3"], 0, []))
+    eq((new.bodies("late", 2), new.names("parameters/shovel")), (["2", "3"], []))
+    move.run("--no-definitions", "--no-messages")
+    eq(new.names("queues"), ["early", "gone-there", "late"])
+    until(lambda: old.ch.count("gone-here") == 1)
+
+
+@check
+def a_queue_that_may_have_expired_comes_back_with_its_bindings():
+    move = Move("import-from", ours, remote)
+    move.old.ch.bind(move.old.queue("q", x_expires=10**8), "amq.fanout")
+    move.run("--no-messages")
+    move.new.ch.rpc("queue.delete", queue="q")
+    move.run("--no-definitions", "--no-messages")
+    move.new.fill("", ["arrives"], "amq.fanout")
+    eq(move.new.bodies("q", 1), ["arrives"])
 
 
 @check
 def a_backlog_that_the_new_broker_would_drop_stays():
     for command, options in ("import-from", []), ("export-to", ["--follow"]):
-        move, kept = Move(command, ours, remote), ["brief", "capped", "heavy", "short"]
+        move, kept = Move(command, ours, remote), ["both", "brief", "capped", "drops", "heavy", "roomy", "short"]
         old, new = move.old, move.new
-        for name in *kept, "roomy":
-            old.fill(old.queue(name), numbers(20))
+        limits = {"both": {"x_max_length": 20}, "drops": {"x_max_length": 99, "x_overflow": "reject-publish"}}
+        for name in *kept, "refuses":
+            old.fill(old.queue(name, **limits.get(name, {})), numbers(20))
+        new.fill(new.queue("both", x_max_length=20), ["own"])
+        new.queue("drops", x_max_length=99)
+        new.queue("refuses", x_max_length=20, x_overflow="reject-publish")
         old.fill(old.queue("same", x_max_length=20, x_message_ttl=10**8), numbers(20))
         new.queue("short", x_max_length=3)
         new.queue("heavy", x_max_length_bytes=3)
@@ -300,17 +339,38 @@ def a_backlog_that_the_new_broker_would_drop_stays():
         cap = {"pattern": "^cap", "apply-to": "queues", "definition": {"max-length": 3}}
         new.api.put(f"/operator-policies/{new.vhost}/cap", cap)
         until(lambda: {row.get("messages") for row in old.api.get(f"/queues/{old.vhost}")} == {20})
+        until(lambda: new.api.get(f"/queues/{new.vhost}/both").get("messages"))
         eq(named(move.report(), "limits", "drop the backlog"), kept)
         said = move.run(*options, code=69)
         for name in kept:
             assert f"'{name}' in vhost '{old.vhost}' has failed: 0 messages moved, 20 left" in said, said
-        eq([new.bodies(name, 20) for name in ("roomy", "same")], [numbers(20)] * 2)
-        eq([old.ch.count(name) for name in kept], [20] * 4)
+        eq([new.bodies(name, 20) for name in ("refuses", "same")], [numbers(20)] * 2)
+        eq([old.ch.count(name) for name in kept], [20] * len(kept))
         move.run("--stop")
 
 
 @check
-def late_routes_move_and_late_policies_are_named():
+def a_followed_queue_sends_nothing_to_a_stricter_one():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    new.queue(old.queue("empty"), x_max_length=3)
+    old.queue(new.queue("back"), x_max_length=3)
+    old.ch.rpc("basic.qos", prefetch_count=1)
+    old.ch.consume("back")
+    old.queue("later")
+    said = move.run("--follow", code=69)
+    assert f"'empty' in vhost '{old.vhost}' has failed" in said and "no backlog back" in said, said
+    new.api.put(f"/policies/{new.vhost}/ttl", {"pattern": "later", "definition": {"message-ttl": 1}})
+    for site, name, key in (old, "later", "message-ttl"), (new, "back", "max-length"):
+        site.fill(name, numbers(20))
+        new.status(f"import-from {name}", reason=f"stricter {key}", src_messages=20, forwarded=0)
+    new.api.delete(f"/policies/{new.vhost}/ttl")
+    eq([new.bodies(name, 20) for name in ("later", "back")], [numbers(20)] * 2)
+    move.run("--stop")
+
+
+@check
+def late_definitions_move_and_deleted_ones_stay_deleted():
     for command in "import-from", "export-to":
         move, session = Move(command, ours, remote), {"clean": False, "session_expiry": 600}
         old, new = move.old, move.new
@@ -322,11 +382,25 @@ def late_routes_move_and_late_policies_are_named():
         device.subscribe("late", 1).disconnect()
         old.ch.exchange("unbound", "fanout", durable=True)
         old.api.put(f"/policies/{old.vhost}/later", {"pattern": "^none", "definition": {"max-length": 9}})
+        new.fill(new.queue("own"), numbers(2))
+        until(lambda: new.api.get(f"/queues/{new.vhost}/own").get("messages") == 2)
+        old.api.put(f"/policies/{old.vhost}/drops", {"pattern": "^own", "definition": {"max-length": 1}})
+        if command == "export-to":  # The end of its forwarding passes all our bindings on again.
+            move.run("--stop")
+        new.api.delete(f"/policies/{new.vhost}/early")
+        new.ch.rpc("queue.unbind", queue="work", exchange="amq.topic", routing_key="early")
+        device = mqtt(new, "device", **session)
+        device.unsubscribe("early")
+        device.disconnect()
         said = move.run("--no-definitions")
-        assert "'later'" in said and "'unbound'" in said and "'early'" not in said, said
+        assert "'later'" in said and "'unbound'" in said and "'drops'" in said, said
+        eq(new.names("policies"), ["later"])
+        new.fill("early", ["unwanted"], "amq.topic")
         new.fill("late", ["arrives"], "amq.topic")
         eq((new.bodies("work", 1), "unbound" in new.names("exchanges")), (["arrives"], True))
-        mqtt(new, "device", **session).gets("arrives")
+        eq("cannot unsubscribe" in said, command == "export-to")
+        kept_by_rabbitmq = ["unwanted"] if command == "export-to" and not TOKKI else []
+        mqtt(new, "device", **session).gets(*kept_by_rabbitmq, "arrives")
 
 
 @check
@@ -416,6 +490,27 @@ def the_retained_message_of_a_long_topic_is_copied():
     said = move.run("--no-messages", "--retained", topics_file(topic))
     assert "1 retained messages copied" in said and "no retained" not in said, said
     mqtt(move.new).subscribe(topic).gets("locked")
+
+
+@check
+def the_last_step_updates_retained_messages():
+    def retain(site, **values):
+        client = mqtt(site)
+        for topic, value in values.items():
+            client.publish(topic, value, retain=True)
+        client.disconnect()
+
+    move = Move("import-from", ours, remote)
+    first = dict.fromkeys(("same", "changed", "cleared", "moved", "both"), "first")
+    retain(move.old, **first)
+    move.run("--no-messages", "--retained", topics_file("\n".join([*first, "late"])))
+    retain(move.old, changed="old", cleared="", late="old", both="old")
+    retain(move.new, moved="new", both="new")
+    said = move.run("--no-definitions")
+    client = mqtt(move.new).subscribe("cleared")
+    for topic, value in {"same": "first", "changed": "old", "late": "old", "moved": "new", "both": "new"}.items():
+        client.subscribe(topic).gets(value)
+    assert "3 retained messages updated" in said and "'both' has changed at both" in said, said
 
 
 @check

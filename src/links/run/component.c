@@ -79,6 +79,7 @@ static const struct definition_key migration_keys[] = {
     KEY("trust-user-id", FLAG),
     KEY("detect-amqp10", FLAG),
     KEY("mixed-protocols", FLAG),
+    KEY("remote-limits", TABLE),
     KEY("filter-properties", NAME),
     NUMBER("src-stream-port", 1, UINT16_MAX),
     NUMBER("reconnect-delay", 1, INT32_MAX),
@@ -213,6 +214,11 @@ static void check_destination(struct str definition, struct mistakes *mistakes)
                    "dest-message-annotations"),
                "needs the 'dest-protocol' amqp10", mistakes);
     check_properties(definition_bytes(definition, "dest-publish-properties"), mistakes);
+}
+
+bool shovel_is_of_move(struct str name)
+{
+    return str_starts_with(name, STR("import-from ")) || str_starts_with(name, STR("export-to "));
 }
 
 bool shovel_is_forwarding(struct str definition)

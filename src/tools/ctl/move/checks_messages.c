@@ -24,14 +24,6 @@ static void check_definitions(struct move *move)
             report_note(&move->report, PART_MOVES, NULL, "Definitions of %s: %zu", kind,
                         json_array_size(list));
     }
-    FOR_EACH_OBJECT (link, move->survey.links) {
-        if (move->options.with_links)
-            report_note(&move->report, PART_MOVES, link, "Shovels and upstreams");
-        else
-            report_note(
-                &move->report, PART_STAYS, link,
-                "Shovels and upstreams stay at the old broker until --with-links takes them");
-    }
 }
 
 static void check_static_shovels(struct move *move)
@@ -193,6 +185,13 @@ static const char *converted_messages(const struct move *move, const json_t *que
            "AMQP 1.0, unless --mixed names it";
 }
 
+bool move_needs_mixed(const struct move *move, const json_t *queue)
+{
+    const char *which = survey_why_it_stays(move, queue) ? NULL : converted_messages(move, queue);
+
+    return which && strstr(which, "--mixed");
+}
+
 /* A dry run asks for attention only where clients are likely to use such fields. */
 static void check_conversion(struct move *move, const json_t *queue)
 {
@@ -222,6 +221,9 @@ static void check_queue(struct move *move, const json_t *queue, struct move_tota
         report_warn(&move->report, PART_STAYS, queue,
                     "A queue is left alone if %s. Delete it at the new broker to get a whole copy",
                     why);
+    else if (objects_find(move->survey.deleted_queues, queue, "name"))
+        report_warn(&move->report, PART_STAYS, queue,
+                    "A queue is left alone if %s. Declare it there to get its messages", why);
     else if (why && object_number(queue, "messages") > 0 && object_number(queue, "consumers") == 0)
         report_warn(&move->report, PART_STAYS, queue,
                     "These queues have messages and no consumer, but each is left alone because %s",
@@ -249,9 +251,10 @@ static void check_retained(struct move *move)
     if (!side_speaks(&move->source, "mqtt"))
         return;
     if (move->options.follows || move->options.is_dry_run)
-        MOVE_ANNOUNCE(move, PART_STAYS, NULL,
-                      "--retained copies once. If a retained message is changed or cleared at the "
-                      "old broker afterwards, the new broker keeps the earlier one");
+        MOVE_ANNOUNCE(
+            move, PART_STAYS, NULL,
+            "If a message of --retained is changed or cleared at the old broker, the new broker "
+            "keeps the earlier one until the last step. Its subscribers then get the change again");
     if (move->options.retained_file || !move->options.with_definitions)
         report_note(
             &move->report, PART_STAYS, NULL,

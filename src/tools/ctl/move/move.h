@@ -4,6 +4,7 @@
 #define TOKKI_TOOLS_CTL_MOVE_MOVE_H
 
 #include "auth/user/pattern.h"
+#include "tools/ctl/move/record.h"
 #include "tools/ctl/move/report.h"
 #include "tools/ctl/move/side.h"
 
@@ -19,6 +20,7 @@ struct move_options {
     bool with_definitions;
     bool with_messages;
     bool with_links;
+    bool are_publishers_paused;
 };
 
 /* What was read (survey.h), of the source unless a field says otherwise. Every object names its vhost. A list that could not be read is NULL. */
@@ -33,7 +35,9 @@ struct survey {
         has_amqp10_client; /* False proves nothing, since a client may be away or not listed yet. */
     bool samples_backlogs; /* Shovels search the whole backlog of a classic queue for AMQP 1.0. */
 
-    json_t *target_queues; /* an index (objects.h) */
+    json_t *target_queues;  /* an index (objects.h) */
+    json_t *missing;        /* the definitions that the target lacks (late_changes.h) */
+    json_t *deleted_queues; /* an index of those that the target has deleted */
     json_t *target_vhosts;
     json_t *target_settings;
     json_t *shovels; /* those of earlier runs (shovels_find) */
@@ -48,6 +52,7 @@ struct move {
     struct side source;
     struct side target;
     struct survey survey;
+    struct move_record record;
     struct move_report report;
 };
 

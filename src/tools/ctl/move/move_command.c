@@ -5,6 +5,8 @@
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/late_changes.h"
+#include "tools/ctl/move/link_handover.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/retained.h"
 #include "tools/ctl/move/shovels.h"
@@ -37,6 +39,7 @@ static struct move_options read_options(const struct invocation *invocation,
         .with_definitions = !invocation_option(invocation, "no-definitions"),
         .with_messages = !invocation_option(invocation, "no-messages"),
         .with_links = invocation_option(invocation, "with-links") != NULL,
+        .are_publishers_paused = invocation_option(invocation, "paused") != NULL,
     };
 }
 
@@ -119,14 +122,22 @@ static int check_direction(struct move *move)
     return EXIT_SUCCESS;
 }
 
+static int choose_what_moves(struct move *move, bool imports_all)
+{
+    int code = survey_take(move);
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    topology_prepare(move);
+    return imports_all || !move->target.overview ? code : late_changes_find(move);
+}
+
 static struct move_totals check(struct move *move)
 {
-    struct move_totals totals;
+    struct move_totals totals = move_check_messages(move);
 
-    topology_prepare(move);
-    topology_report_left_out(move);
-    totals = move_check_messages(move);
     move_check_clients(move);
+    link_handover_check(move);
     move_check_limits(move, &totals);
     return totals;
 }
@@ -166,19 +177,24 @@ static int move_definitions(struct move *move, const json_t *topics)
         code = retained_copy(move, topics);
     if (code == EXIT_SUCCESS && move->options.with_definitions)
         code = topology_import_all(move);
-    else if (code == EXIT_SUCCESS && move->options.with_messages)
-        code = topology_import_missing(move);
+    if (code == EXIT_SUCCESS)
+        code = move->options.with_definitions ? late_changes_note_full_import(move)
+                                              : late_changes_import(move);
     if (code == EXIT_SUCCESS && move->options.with_links)
-        code = topology_import_links(move);
+        code = link_handover_import(move);
     return code;
 }
 
 /* Queues that have gone since an earlier run leave their shovels behind. */
 static int delete_orphans(struct move *move)
 {
-    json_t *queues = objects_index(move->survey.queues);
-    int code = shovels_delete_others(move, queues, &(size_t){0});
+    json_t *queues = json_object();
+    int code;
 
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        if (!objects_find(move->survey.deleted_queues, queue, "name"))
+            objects_put(queues, queue);
+    code = shovels_delete_others(move, queues, &(size_t){0});
     json_decref(queues);
     return code;
 }
@@ -192,11 +208,11 @@ static int drain(struct move *move, struct account *account)
             return code;
         puts("Checking that the old queues are empty");
         code = account_verify(account, move, &has_more);
-        if (code != EXIT_SUCCESS || !has_more || (code = survey_take(move)) != EXIT_SUCCESS)
+        if (code != EXIT_SUCCESS || !has_more ||
+            (code = choose_what_moves(move, false)) != EXIT_SUCCESS)
             return code;
         account_add_survey(account, move);
-        topology_prepare(move);
-        if (round == ROUNDS || (code = topology_import_missing(move)) != EXIT_SUCCESS)
+        if (round == ROUNDS || (code = late_changes_import(move)) != EXIT_SUCCESS)
             return code;
     }
 }
@@ -226,6 +242,9 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
     if (code == EXIT_SUCCESS)
         code = move_offsets(move, &account);
+    if (!follows && forwarding == EXIT_SUCCESS &&
+        !(move->options.retained_file && move->options.with_definitions))
+        code = first_error(code, retained_update(move));
     if (!follows)
         batches_count(move, &account);
     if (!account_close(&account, move))
@@ -240,7 +259,9 @@ static int perform(struct move *move, struct invocation *invocation, const json_
 
     (void)check(move);
     report_print_brief(&move->report);
-    code = move_definitions(move, topics);
+    code = move->options.with_messages ? record_delete_opposite(move) : EXIT_SUCCESS;
+    if (code == EXIT_SUCCESS)
+        code = move_definitions(move, topics);
     return code == EXIT_SUCCESS && move->options.with_messages ? move_messages(move, invocation)
                                                                : code;
 }
@@ -258,7 +279,9 @@ static int run(struct move *move, struct invocation *invocation)
     if (code == EXIT_SUCCESS)
         code = check_direction(move);
     if (code == EXIT_SUCCESS)
-        code = survey_take(move);
+        code = record_load(move);
+    if (code == EXIT_SUCCESS)
+        code = choose_what_moves(move, move->options.with_definitions);
     if (code == EXIT_SUCCESS)
         code = move->options.is_dry_run ? rehearse(move, invocation)
                                         : perform(move, invocation, topics);
@@ -293,6 +316,7 @@ int move_command(struct invocation *invocation, const struct command *command)
                                                      : run(&move, invocation);
     pattern_fini(&move.mixed);
     move_report_fini(&move.report);
+    record_fini(&move.record);
     survey_fini(&move.survey);
     side_close(&move.source);
     side_close(&move.target);

@@ -8,6 +8,7 @@
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 #include "tools/ctl/move/shovels.h"
+#include "tools/ctl/move/stream_copies.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -219,7 +220,7 @@ int survey_take(struct move *move)
         survey->shovels = shovels_find(move, move->options.command);
     batches_try_stream_port(move);
     survey->user = side_get(move_remote_side(move), "users", move->address.uri.user, NULL);
-    return EXIT_SUCCESS;
+    return stream_copies_survey(move);
 }
 
 void survey_fini(struct survey *survey)
@@ -227,7 +228,8 @@ void survey_fini(struct survey *survey)
     json_t *all[] = {survey->definitions,   survey->links,         survey->queues,
                      survey->bindings,      survey->connections,   survey->consumers,
                      survey->target_queues, survey->target_vhosts, survey->target_settings,
-                     survey->shovels,       survey->user};
+                     survey->shovels,       survey->user,          survey->missing,
+                     survey->deleted_queues};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         json_decref(all[i]);
@@ -251,7 +253,7 @@ const char *survey_mqtt_extension(const json_t *queue)
 
 bool survey_would_repeat(const struct move *move, const json_t *queue)
 {
-    return object_says(queue, "type", "stream") &&
+    return object_says(queue, "type", "stream") && !object_flag(queue, STREAM_RESUMES) &&
            !objects_find(move->survey.shovels, queue, "name") &&
            object_number(objects_find(move->survey.target_queues, queue, "name"), "messages") > 0;
 }
@@ -268,6 +270,8 @@ const char *survey_why_it_stays(const struct move *move, const json_t *queue)
         return "the broker has chosen its name";
     if (move->options.is_export && survey_mqtt_extension(queue))
         return "it serves a feature of MQTT that RabbitMQ lacks";
+    if (objects_find(move->survey.deleted_queues, queue, "name"))
+        return "it was deleted at the new broker";
     if (survey_would_repeat(move, queue))
         return move->options.is_export ? "it is a stream that has messages there already"
                                        : "it is a stream that has messages here already";

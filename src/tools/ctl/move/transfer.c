@@ -3,8 +3,9 @@
 #include "tools/ctl/move/transfer.h"
 
 #include "base/clock.h"
-#include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/shovels.h"
+#include "tools/ctl/move/stream_copies.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -141,7 +142,7 @@ static void begin_more(struct transfer *transfer)
     }
 }
 
-/* After a failure, a shovel of --follow keeps trying. That of a stream always stays, since nothing else knows how far the copy has come. */
+/* After a failure, a shovel of --follow keeps trying. That of a stream stays until --stop. */
 static void end(struct transfer *transfer, struct watch *watch, enum queue_outcome outcome,
                 const char *why)
 {
@@ -289,12 +290,14 @@ static void poll_shovels(struct transfer *transfer)
 static int keep_endangered_backlogs(struct move *move, struct account *account)
 {
     json_t *found = json_object();
-    int code = move_find_endangered_backlogs(move, found);
+    int code = backlogs_judge(move, found);
 
     for (size_t i = 0; i < account->count && code == EXIT_SUCCESS; i++) {
         struct queue_account *each = &account->queues[i];
         const json_t *row = objects_find(found, each->queue, "name");
-        if (!row || each->outcome != OUTCOME_OPEN)
+
+        json_object_set(each->queue, REMOTE_LIMITS, json_object_get(row, REMOTE_LIMITS));
+        if (!json_object_get(row, "why") || each->outcome != OUTCOME_OPEN)
             continue;
         each->outcome = OUTCOME_FAILED;
         each->left = object_number(row, "messages");
@@ -311,6 +314,8 @@ int transfer_run(struct move *move, struct account *account)
         .move = move, .account = account, .code = keep_endangered_backlogs(move, account)};
     uint64_t told_ms = clock_mono_ms();
 
+    if (transfer.code == EXIT_SUCCESS)
+        transfer.code = stream_copies_prepare(move);
     for (;;) {
         poll_shovels(&transfer);
         begin_more(&transfer);

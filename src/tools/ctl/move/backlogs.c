@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A queue confirms a message that its limit drops, so the limits of both brokers are compared beforehand. */
+#include "tools/ctl/move/backlogs.h"
+
+#include "tools/ctl/move/survey.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- the limits of a queue ---- */
+
+#define UNLIMITED LLONG_MAX
+
+static const struct {
+    const char *key;
+    const char *argument;
+    const char *count; /* the member of a listed queue that it limits; NULL for a time */
+} rules[] = {
+    {"max-length", "x-max-length", "messages"},
+    {"max-length-bytes", "x-max-length-bytes", "message_bytes"},
+    {"message-ttl", "x-message-ttl", NULL},
+    {"expires", "x-expires", NULL},
+};
+
+struct queue_limits {
+    long long most[ARRAY_LEN(rules)];
+    bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
+    bool asks_to_drop;
+    const json_t *max_age; /* of a stream; borrowed, or NULL */
+};
+
+/* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
+struct policy_indexes {
+    json_t *of_users;
+    json_t *of_operators;
+};
+
+static struct policy_indexes read_policies(const struct move *move, struct side *side)
+{
+    const char *vhost = move->options.vhost;
+    json_t *users = side->overview ? side_get(side, "policies", vhost, NULL) : NULL;
+    json_t *operators = side->overview ? side_get(side, "operator-policies", vhost, NULL) : NULL;
+    struct policy_indexes policies = {objects_index(users), objects_index(operators)};
+
+    json_decref(users);
+    json_decref(operators);
+    return policies;
+}
+
+static void add_imported_policies(const struct move *move, struct policy_indexes *policies)
+{
+    FOR_EACH_OBJECT (policy, move_defined(move, "policies"))
+        objects_put(policies->of_users, policy);
+    FOR_EACH_OBJECT (parameter, move_defined(move, "parameters"))
+        if (object_says(parameter, "component", "operator_policy"))
+            objects_put(policies->of_operators, parameter);
+}
+
+static void policies_fini(struct policy_indexes *policies)
+{
+    json_decref(policies->of_users);
+    json_decref(policies->of_operators);
+}
+
+static bool applies_to(const json_t *policy, const json_t *queue)
+{
+    struct str source = str_from_c(json_string_in(policy, "pattern"));
+    struct str name = str_from_c(json_string_in(queue, "name"));
+    struct str kinds = str_from_c(json_string_in(policy, "apply-to"));
+    struct str type = str_from_c(json_string_in(queue, "type"));
+    struct pattern_prefix prefix = pattern_prefix_of(source);
+    struct pattern pattern;
+    char why[128];
+    bool matches;
+
+    if (kinds.len > 0 && !str_has_word(STR("all queues"), kinds) &&
+        !str_starts_with(kinds, type.len > 0 ? type : STR("classic")))
+        return false;
+    if (source.len == 0)
+        return true;
+    if (!str_starts_with(name, str_of(prefix.bytes, prefix.len)))
+        return false;
+    matches =
+        pattern_init(&pattern, source, why, sizeof why) == 0 && pattern_matches(&pattern, name);
+    pattern_fini(&pattern);
+    return matches;
+}
+
+static double priority_of(const json_t *policy)
+{
+    return json_number_value(json_object_get(policy, "priority"));
+}
+
+/* Returns the definition of the policy that the queue is expected to get, or NULL. */
+static const json_t *choose_policy(const json_t *index, const json_t *queue)
+{
+    json_t *of_vhost = json_object_get(index, json_string_in(queue, "vhost"));
+    const json_t *best = NULL;
+    const char *name;
+    json_t *row;
+
+    json_object_foreach(of_vhost, name, row)
+    {
+        const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
+        if ((!best || priority_of(policy) > priority_of(best)) && applies_to(policy, queue))
+            best = policy;
+    }
+    return json_object_get(best, "definition");
+}
+
+static void tighten(struct queue_limits *limits, const json_t *queue, const json_t *table,
+                    bool is_arguments)
+{
+    const char *overflow = json_string_in(table, is_arguments ? "x-overflow" : "overflow");
+    const json_t *max_age = json_object_get(table, is_arguments ? "x-max-age" : "max-age");
+    bool refuses =
+        strcmp(overflow, "reject-publish") == 0 ||
+        (strcmp(overflow, "reject-publish-dlx") == 0 && !object_says(queue, "type", "quorum"));
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+        const char *key = is_arguments ? rules[i].argument : rules[i].key;
+        if (json_is_integer(json_object_get(table, key)))
+            limits->most[i] = MIN(limits->most[i], object_number(table, key));
+    }
+    if (max_age)
+        limits->max_age = max_age;
+    limits->asks_to_refuse |= refuses;
+    limits->asks_to_drop |= overflow[0] && !refuses;
+}
+
+/* The broker's own choice of policies counts if the queue's row is current and shows it. */
+static struct queue_limits limits_of(const json_t *queue, const struct policy_indexes *policies,
+                                     bool is_current)
+{
+    const json_t *effective = json_object_get(queue, "effective_policy_definition");
+    struct queue_limits limits = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        limits.most[i] = UNLIMITED;
+    tighten(&limits, queue, json_object_get(queue, "arguments"), true);
+    if (is_current && effective) {
+        tighten(&limits, queue, effective, false);
+    } else {
+        tighten(&limits, queue, choose_policy(policies->of_users, queue), false);
+        tighten(&limits, queue, choose_policy(policies->of_operators, queue), false);
+    }
+    return limits;
+}
+
+static bool refuses_overflow(const struct queue_limits *limits, size_t rule)
+{
+    return rules[rule].count && limits->asks_to_refuse && !limits->asks_to_drop;
+}
+
+/* Returns the length or age above which the queue drops messages. */
+static long long drop_limit(const struct queue_limits *limits, size_t rule)
+{
+    return refuses_overflow(limits, rule) ? UNLIMITED : limits->most[rule];
+}
+
+/* A queue that a shovel uses does not expire. */
+static bool acts_during_move(size_t rule)
+{
+    return strcmp(rules[rule].key, "expires") != 0;
+}
+
+/* The shovel compares these with the limits that our queue has at each moment (links/run/stricter_limit.h). */
+static json_t *describe_for_shovel(const struct queue_limits *remote)
+{
+    bool is_overflow_known = !(remote->asks_to_refuse && remote->asks_to_drop);
+    json_t *limits = json_object();
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (acts_during_move(i) && (is_overflow_known || !rules[i].count))
+            json_object_set_new(
+                limits, rules[i].key,
+                json_integer(drop_limit(remote, i) == UNLIMITED ? -1 : drop_limit(remote, i)));
+    return limits;
+}
+
+/* ---- backlogs that the target would drop ---- */
+
+/* They are in the order of their weight. */
+enum backlog_risk { RISK_NONE, RISK_FITS, RISK_LOOSER, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
+
+struct backlog_verdict {
+    enum backlog_risk risk;
+    const char *key;
+    long long limit;
+    struct queue_limits remote;
+};
+
+struct backlog_check {
+    struct move *move;
+    struct policy_indexes of_source;
+    struct policy_indexes of_target;
+};
+
+/* A queue without statistics may have any length. Unacknowledged messages may exceed the source's own limit. */
+static bool exceeds(const json_t *queue, const json_t *present, const char *count, long long before,
+                    long long after)
+{
+    long long backlog =
+        json_object_get(queue, count) ? MIN(object_number(queue, count), before) : before;
+
+    return backlog > 0 && backlog > after - object_number(present, count);
+}
+
+/* No length at the time of the check makes a stricter limit safe, because clients may still publish. Under equal
+ * limits, a followed queue drops no more than one broker would. */
+static enum backlog_risk judge_rule(const struct move *move, const json_t *queue,
+                                    const json_t *present, const struct queue_limits *before,
+                                    const struct queue_limits *after, size_t rule)
+{
+    bool will_follow =
+        (move->options.follows || move->options.is_dry_run) && acts_during_move(rule);
+    bool is_followed = move->options.follows && objects_find(move->survey.shovels, queue, "name");
+    bool has_length_limit = rules[rule].count && after->most[rule] != UNLIMITED && !is_followed;
+
+    if (drop_limit(after, rule) < drop_limit(before, rule))
+        return will_follow || exceeds(queue, NULL, "messages", UNLIMITED, 0) ? RISK_DROPPED
+                                                                             : RISK_STRICTER;
+    if (has_length_limit &&
+        exceeds(queue, present, rules[rule].count, before->most[rule], after->most[rule]))
+        return refuses_overflow(after, rule) ? RISK_REFUSED : RISK_DROPPED;
+    if (will_follow && drop_limit(after, rule) > drop_limit(before, rule))
+        return RISK_LOOSER;
+    return has_length_limit && !refuses_overflow(after, rule) ? RISK_FITS : RISK_NONE;
+}
+
+/* `present` is the queue at the target, or NULL. */
+static struct backlog_verdict judge_backlog(const struct backlog_check *check, const json_t *queue,
+                                            const json_t *present, bool is_current)
+{
+    const struct move *move = check->move;
+    struct queue_limits before = limits_of(queue, &check->of_source, true);
+    struct queue_limits after =
+        limits_of(present ? present : queue, &check->of_target, present && is_current);
+    struct backlog_verdict worst = {
+        .risk = RISK_NONE, .key = "", .remote = move->options.is_export ? after : before};
+
+    if (survey_why_it_stays(move, queue) || object_says(queue, "type", "stream"))
+        return worst;
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+        enum backlog_risk risk = judge_rule(move, queue, present, &before, &after, i);
+        if (risk > worst.risk)
+            worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
+    }
+    return worst;
+}
+
+/* The source keeps the messages of a stream, so a warning is enough. */
+static void check_retention(const struct backlog_check *check, const json_t *stream)
+{
+    const json_t *copy = objects_find(check->move->survey.target_queues, stream, "name");
+    struct queue_limits before = limits_of(stream, &check->of_source, false);
+    struct queue_limits after = limits_of(copy ? copy : stream, &check->of_target, false);
+    bool may_keep_less = after.max_age && !json_equal(after.max_age, before.max_age);
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        may_keep_less |=
+            strcmp(rules[i].key, "max-length-bytes") == 0 && after.most[i] < before.most[i];
+    if (may_keep_less)
+        report_warn(&check->move->report, PART_LIMITS, stream,
+                    "These streams have another retention at the new broker, so their copies may "
+                    "keep fewer messages");
+}
+
+void backlogs_check(struct move *move)
+{
+    struct backlog_check check = {move, read_policies(move, &move->source),
+                                  read_policies(move, &move->target)};
+
+    if (move->options.with_definitions)
+        add_imported_policies(move, &check.of_target);
+    FOR_EACH_OBJECT (queue, move->survey.queues) {
+        struct backlog_verdict verdict =
+            judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
+                          !move->options.with_definitions);
+        if (object_says(queue, "type", "stream"))
+            check_retention(&check, queue);
+        else if (verdict.risk == RISK_DROPPED)
+            report_warn(
+                &move->report, PART_LIMITS, queue,
+                "With %s %lld, the new broker could drop the backlog of these queues, which "
+                "then stays at the old broker. Raise that limit first",
+                verdict.key, verdict.limit);
+        else if (verdict.risk == RISK_REFUSED)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "These queues would exceed their length limit at the new broker, which "
+                        "then refuses messages");
+        else if (verdict.risk == RISK_STRICTER)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "With %s %lld, the new broker may drop later messages of these queues that "
+                        "the old one would keep",
+                        verdict.key, verdict.limit);
+        else if (verdict.risk == RISK_LOOSER)
+            report_warn(&move->report, PART_LIMITS, queue,
+                        "The old broker has a stricter %s for these queues, so --follow sends no "
+                        "backlog back to it. Move their consumers first",
+                        verdict.key);
+    }
+    policies_fini(&check.of_source);
+    policies_fini(&check.of_target);
+}
+
+bool backlogs_policy_would_drop(const struct move *move, const json_t *row)
+{
+    const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
+    const json_t *keys = survey_policy_keys(row);
+    json_t *queues = json_object_get(move->survey.target_queues, json_string_in(row, "vhost"));
+    const char *name;
+    json_t *queue;
+
+    json_object_foreach(queues, name, queue)
+    {
+        for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+            const char *count = rules[i].count ? rules[i].count : "messages";
+            long long room = rules[i].count ? object_number(keys, rules[i].key) : 0;
+
+            if (json_object_get(keys, rules[i].key) &&
+                exceeds(queue, NULL, count, UNLIMITED, room) && applies_to(policy, queue))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Judges `queues` by a new listing of the target. */
+static int judge_backlogs(const struct backlog_check *check, const json_t *queues, json_t *found,
+                          bool *has_limits)
+{
+    json_t *listed = survey_queues(check->move, &check->move->target);
+    json_t *index;
+
+    if (!listed)
+        return side_complain(&check->move->target, "read the queues of");
+    index = objects_index(listed);
+    FOR_EACH_OBJECT (queue, queues) {
+        const json_t *present = objects_find(index, queue, "name");
+        struct backlog_verdict verdict = judge_backlog(check, queue, present, true);
+
+        *has_limits = *has_limits || verdict.risk != RISK_NONE ||
+                      judge_backlog(check, queue, present, false).risk != RISK_NONE;
+        json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
+        json_object_del(queue, "why");
+        if (verdict.risk == RISK_DROPPED)
+            json_object_set_new(
+                queue, "why",
+                json_sprintf("with %s %lld, the new broker could drop messages. Raise "
+                             "that limit, and run the command again",
+                             verdict.key, verdict.limit));
+        objects_put(found, queue);
+    }
+    json_decref(index);
+    json_decref(listed);
+    return EXIT_SUCCESS;
+}
+
+/* Listings lag behind, so the command waits for new ones if any queue has a limit that matters. */
+int backlogs_judge(struct move *move, json_t *found)
+{
+    struct backlog_check check = {move, read_policies(move, &move->source),
+                                  read_policies(move, &move->target)};
+    bool has_limits = false;
+    int code = judge_backlogs(&check, move->survey.queues, found, &has_limits);
+
+    if (code == EXIT_SUCCESS && has_limits) {
+        json_t *queues;
+
+        sleep((side_is_tokkimq(move_remote_side(move)) ? TOKKIMQ_STATISTICS_MS
+                                                       : RABBITMQ_STATISTICS_MS) /
+              1000);
+        queues = survey_queues(move, &move->source);
+        code = queues ? judge_backlogs(&check, queues, found, &has_limits)
+                      : side_complain(&move->source, "read the queues of");
+        json_decref(queues);
+    }
+    policies_fini(&check.of_source);
+    policies_fini(&check.of_target);
+    return code;
+}
