@@ -38,7 +38,7 @@ struct queue_scope job_scope(const struct job_choice *choice)
     if (choice->action != JOB_UNDO && choice->action != JOB_REWIND)
         return (struct queue_scope){.has_delay_lane = true,
                                     .delayed =
-                                        choice->action == JOB_FORK ? DELAYED_TOO : DELAYED_NOT};
+                                        choice->action == JOB_REQUEUE ? DELAYED_NOT : DELAYED_TOO};
     return (struct queue_scope){
         .has_delay_lane = true,
         .is_past = true,

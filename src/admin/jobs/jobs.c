@@ -50,7 +50,7 @@ struct job {
     enum job_state state;
     uint64_t read;
     uint64_t done;
-    uint64_t left; /* chosen, but no queue took them */
+    uint64_t left; /* chosen, but delayed or taken by no queue */
     char reason[REFUSAL_TEXT_MAX];
     struct drop_risk risk;
 };
@@ -265,6 +265,25 @@ static void note_results(struct job *job, const struct message_change *change)
     pthread_mutex_unlock(&job->jobs->mutex);
 }
 
+static void leave_message(struct job *job, const char *reason)
+{
+    pthread_mutex_lock(&job->jobs->mutex);
+    job->left++;
+    snprintf(job->reason, sizeof job->reason, "%s", reason);
+    pthread_mutex_unlock(&job->jobs->mutex);
+}
+
+/* Most jobs leave delayed messages in place. They count them, so that nobody takes the queue for empty. */
+static bool may_take(struct job *job, const struct browsed_message *message)
+{
+    if (message->due_ms == 0 || job->choice.action == JOB_FORK ||
+        job_is_of_delayed(job->choice.action))
+        return true;
+    leave_message(
+        job, "some messages are delayed; wait for them, or use deliver_delayed or delete_delayed");
+    return false;
+}
+
 /* A message that the user may not send stays where it is. */
 static bool may_send(struct job *job, const struct chosen_message *chosen)
 {
@@ -272,10 +291,7 @@ static bool may_send(struct job *job, const struct chosen_message *chosen)
 
     if (is_permitted(job, chosen, &refusal))
         return true;
-    pthread_mutex_lock(&job->jobs->mutex);
-    job->left++;
-    snprintf(job->reason, sizeof job->reason, "%s", refusal.text);
-    pthread_mutex_unlock(&job->jobs->mutex);
+    leave_message(job, refusal.text);
     return false;
 }
 
@@ -342,7 +358,7 @@ static int change_batch(struct job *job, struct browsing *browsing)
 
     for (uint32_t i = 0; i < browsing->count && rc == 0 && job->refusal.code == 0; i++) {
         count += job_chooses(&job->choice, &browsing->batch[i], &list[count]) &&
-                 may_send(job, &list[count]);
+                 may_take(job, &browsing->batch[i]) && may_send(job, &list[count]);
         if (job->rate == 0 || count < most)
             continue;
         rc = change_part(job, browsing, list, count);

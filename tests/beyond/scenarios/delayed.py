@@ -103,7 +103,11 @@ def jobs_keep_a_message_delivered_early(site):
         site.ctl("deliver_delayed", queue, "--filter", "body=early")
     site.channel().rpc("queue.purge", queue=purged)
     yield
-    site.ctl("move_messages", moved, target)
+    for words, done in (["move_messages", moved, target], 1), (["copy_messages", moved, target], 0):
+        code, out, error = site.node.tool(*words)
+        assert code == 69 and f"{done} messages done, 1 left" in out and "are delayed" in error, (code, out, error)
+    assert "0 messages done, 0 left" in site.ctl("delete_messages", moved, "--filter", "body=other")
+    eq(payloads(waiting(site, moved)), ["stays"])
     site.expect(target, [b"early"])
     site.ctl("undelete_queue", purged)
     site.expect(purged, [b"early"])
