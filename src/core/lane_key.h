@@ -27,7 +27,8 @@ struct lane_key {
     uint8_t kind;  /* enum lane_key_kind */
     uint8_t flags; /* enum lane_key_flag */
 
-    bool is_uncommitted; /* During a replay, no committed record has named the key yet. */
+    bool is_uncommitted : 1; /* During a replay, no committed record has named the key yet. */
+    bool is_outdated : 1; /* The value was replaced while a consumer held it. This is not stored. */
     /* These two belong to the key's table. */
     bool is_removed;
     uint32_t older;

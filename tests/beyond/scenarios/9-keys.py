@@ -152,3 +152,18 @@ def a_replaced_retry_frees_its_group(site):
     until(lambda: site.api.get(f"/queues/%2F/{queue}").get("messages_delayed") == 1, "the delayed retry")
     site.fill(queue, [b"newer"], k=1)
     site.expect(queue, [b"newer"])
+
+
+@scenario
+def an_outdated_value_gets_no_delayed_retry(site):
+    retries = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}
+    for more in {}, {"x-message-group": "k"}:
+        queue, ch = site.declare(LAST | retries | more), site.channel()
+        site.fill(queue, [b"outdated"], k=1)
+        site.fill(queue, [b"current"], k=2)
+        tags = [until(lambda: ch.get(queue, no_ack=False), "a message").delivery_tag for _ in range(2)]
+        site.fill(queue, [b"newer"], k=1)
+        ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=True)
+        rows = until(lambda: site.api.get(f"/queues/%2F/{queue}/delayed")["messages"], "the delayed retry")
+        eq([row["payload"] for row in rows], ["current"])
+        site.expect(queue, [b"newer"])

@@ -154,6 +154,7 @@ static void drop_below_rank(struct queue *queue, const uint64_t word[2], int64_t
 
         for (struct lane_key *key = newest_in(lane, word); key && held < HELD_BY_CONSUMERS_MAX;
              key = skip_unused(lane, key_table_find_older(table_of(lane), key))) {
+            key->is_outdated |= key->order < rank;
             if (!is_waiting(lane, key->position))
                 held++;
             else if (key->order < rank)
