@@ -179,6 +179,7 @@ sources += files(
   'views/queue_views.c',
   'views/reasons.c',
   'views/remote_consumers.c',
+  'views/replica_readers.c',
   'views/stream_copies.c',
 )
 

@@ -61,6 +61,8 @@ enum counter {
     /* Of a queue and the node: messages. Nodes before PEER_VERSION_0_12 know only the counters above. */
     COUNTER_DISK_READS,
     COUNTER_DISK_WRITES,
+    /* Of a queue: its delayed messages and kept dead letters. */
+    COUNTER_WITHHELD,
     COUNTER_COUNT,
 };
 
@@ -72,11 +74,14 @@ typedef uint64_t counter_set;
 static_assert(COUNTER_COUNT <= 64, "a bit for each counter");
 #define COUNTER_BIT(counter) ((counter_set)1 << (counter))
 
+/* These add up to the messages of a queue. */
+#define COUNTER_LENGTHS                                                                            \
+    (COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED) | COUNTER_BIT(COUNTER_WITHHELD))
+
 /* These go up and down. All others only rise, or begin anew at 0. */
 #define COUNTER_LEVELS                                                                             \
-    (COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED) | COUNTER_BIT(COUNTER_SOCKETS) |    \
-     COUNTER_BIT(COUNTER_FILES) | COUNTER_BIT(COUNTER_MEMORY_BYTES) |                              \
-     COUNTER_BIT(COUNTER_DISK_FREE_BYTES))
+    (COUNTER_LENGTHS | COUNTER_BIT(COUNTER_SOCKETS) | COUNTER_BIT(COUNTER_FILES) |                 \
+     COUNTER_BIT(COUNTER_MEMORY_BYTES) | COUNTER_BIT(COUNTER_DISK_FREE_BYTES))
 
 /* What an object has counted; 0 for what it does not have. */
 struct counters {

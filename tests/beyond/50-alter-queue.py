@@ -134,6 +134,12 @@ def a_change_that_can_lose_messages_needs_force():
 
 
 @check
+def another_overflow_ends_at_least_once():
+    keeping = {"x-dead-letter-exchange": "", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+    assert "dead letters" in alter(declare(keeping), {"x-overflow": None}, 400)["reason"]
+
+
+@check
 def policies_of_the_new_type_count():
     queue = declare(prefix="bounded")
     policy = {"pattern": "^bounded", "apply-to": "quorum_queues", "definition": {"max-length": 1}}

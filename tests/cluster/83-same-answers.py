@@ -131,7 +131,7 @@ def counts_before_a_loss_are_of_all_nodes():
         channel.confirms(2)
     for api in apis:
         preview = api.post("/policies/%2F/preview", CAP)
-        eq((preview["queue_count"], preview["messages_dropped"]), (3, 21))
+        eq((preview["queue_count"], preview["messages_dropped"]), (3, 22))
         eq({row["name"]: row["messages"] for row in preview["matches"]}, {"on-a": 12, "on-b": 13, "on-c": 12})
         eq(api.get("/vhosts/%2F/contents"), {"queues": 4, "messages": 38})
 
@@ -171,6 +171,28 @@ def every_get_route():
     paths = [fill_path(route) for route in routes if not re.match(OF_ONE_NODE, route)]
     statuses = [status for status, _ in await_same(paths, read, apis)]
     assert statuses.count(200) > 80, list(zip(paths, statuses))
+
+
+@check
+def readers_of_replicas_count():
+    until(lambda: all(row["synchronised"] for row in apis[1].get("/queues/%2F/stream/replicas")), "the replicas")
+    b.publish("stream", b"")
+    for node in nodes:
+        channels.append(reader := node.connect().channel())
+        reader.rpc("basic.qos", prefetch_count=1)
+        reader.consume("stream", "reader", arguments={"x-stream-offset": "first"})
+        reader.delivery()
+
+    def figures(api):
+        query = "?msg_rates_age=5&msg_rates_incr=1&lengths_age=9&lengths_incr=1"
+        rows = [api.get("/queues/%2F/stream" + query), *api.get(f"/queues{query}&page=1&name=stream")["items"]]
+        return [(row["consumers"], sum(row["readers"].values()), row.get("message_stats", {}).get("deliver")) for row in rows]
+
+    for api in apis:
+        until(lambda: figures(api) == [(3, 3, 3)] * 2, "all readers in the stream's row")
+    total = len(apis[0].get("/consumers"))
+    until(lambda: apis[0].get("/overview")["object_totals"]["consumers"] == total, "the total of consumers")
+    assert "stream\t3" in c.ctl("list_queues", "name", "consumers").splitlines()
 
 
 @check

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # What a policy would do and where a message would go, before anything is done.
+import time
+
+import metrics
 from harness import *
 from management import Api
 
@@ -128,6 +131,58 @@ def a_queue_that_falls_to_another_policy_is_counted():
     answer, rows = preview({"max-length": 99}, pattern="^none", name="roomy")
     eq(answer["messages_dropped"], 9)
     eq(rows["other"]["policy_after"], "tight")
+
+
+KEEPING = {"dead-letter-exchange": "amq.direct", "dead-letter-strategy": "at-least-once", "overflow": "reject-publish"}
+
+
+def fill_with_each_state(ch, queue, arguments=None):
+    """Leaves a dead letter that nobody takes, an unacknowledged message, 2 delayed and 4 ready ones."""
+    ch.rpc("queue.declare", queue=queue, durable=True, arguments={"x-queue-type": "quorum", **(arguments or {})})
+    for headers in [{}] * 6 + [{"x-opt-delivery-time": int(time.time() + 3600) * 1000}] * 2:
+        ch.publish("", queue, b"", {"headers": headers})
+    ch.confirms(8)
+    ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=False)
+    ch.get(queue, no_ack=False)
+    until(lambda: api.get(f"/queues/{vhost}/{queue}").get("messages_dlx") == 1, "the dead letter")
+
+
+@check
+def the_preview_equals_the_loss():
+    changes = [KEEPING, {"alert-length": 99}, {"max-length": 3}, {"max-length": 1}, {**KEEPING, "overflow": "drop-head"}]
+    c, left = connect(vhost=vhost), {}
+    ch = c.channel()
+    ch.rpc("confirm.select")
+    for i, (definition, lost) in enumerate(zip(changes, [0, 1, 4, 5, 1])):
+        name = f"mixed{i}"
+        api.put(f"/policies/{vhost}/{name}", {"pattern": name, "definition": KEEPING})
+        fill_with_each_state(ch, name)
+        row = preview(definition, pattern=name, name=name)[1][name]
+        eq((row["messages"], row["messages_dropped"], row["dead_letter_exchange"]), (8, lost, None), definition)
+        api.put(f"/policies/{vhost}/{name}", {"pattern": name, "definition": definition})
+        left[name] = [8 - lost, int(not lost)]
+    for name, counts in left.items():
+        until(lambda: [api.get(f"/queues/{vhost}/{name}")[key] for key in ("messages", "messages_dlx")] == counts, name)
+        ch.rpc("queue.delete", queue=name)
+    c.end()
+
+
+@check
+def every_total_has_each_state():
+    own = unique("total")
+    c = connect(vhost=vhost)
+    ch = c.channel()
+    ch.rpc("confirm.select")
+    fill_with_each_state(ch, own, {f"x-{key}": value for key, value in KEEPING.items()})
+
+    def listed():
+        return sum(row["messages"] for row in api.get(f"/queues/{vhost}"))
+
+    until(lambda: api.get(f"/vhosts/{vhost}/contents")["messages"] == listed(), "the contents of the vhost")
+    until(lambda: api.get(f"/vhosts/{vhost}")["messages"] == listed(), "the total of the vhost", 15)
+    series = f'rabbitmq_queue_messages{{vhost="{vhost}",queue="{own}"}}'
+    until(lambda: metrics.read("/metrics/per-object").get(series) == 8, "the metric", 15)
+    c.end()
 
 
 @check

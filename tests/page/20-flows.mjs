@@ -195,6 +195,25 @@ check("a policy that shortens a stream's retention says so", async ({ open, api 
   await api("DELETE", "queues/%2F/journal");
 });
 
+check("a policy that drops waiting dead letters says so", async ({ open, api }) => {
+  const definition = { "dead-letter-exchange": "missing", "dead-letter-strategy": "at-least-once", overflow: "reject-publish" };
+  await api("PUT", "policies/%2F/keeping", { pattern: "^letters", definition, priority: -1 });
+  await api("PUT", "queues/%2F/letters", { durable: true, arguments: { "x-queue-type": "quorum" } });
+  await api("POST", "exchanges/%2F/amq.default/publish", { routing_key: "letters", payload: "a", payload_encoding: "string", properties: {} });
+  await api("POST", "queues/%2F/letters/get", { count: 1, ackmode: "reject_requeue_false", encoding: "auto" });
+  const page = await open();
+  page.mayLog = /400/; // while the form is not finished
+  await page.goto("/#/policies");
+  await page.getByRole("link", { name: "Add policy" }).click();
+  await page.getByLabel(/^Pattern/).fill("^letters");
+  await page.getByLabel("Key").first().selectOption("max-length");
+  await page.getByLabel("max-length", { exact: true }).fill("9");
+  await page.getByText("Dead letters wait in letters.").waitFor();
+  await button(page, "Save and drop 1 message").waitFor();
+  await api("DELETE", "queues/%2F/letters");
+  await api("DELETE", "policies/%2F/keeping");
+});
+
 check("definitions go out and come in again", async ({ open, api }) => {
   await api("PUT", "queues/%2F/exported", { durable: true });
   const page = await open();

@@ -1129,6 +1129,8 @@ export default {
   "Queues are not shown for virtual hosts in which you have no permissions.": "권한이 없는 가상 호스트의 큐는 표시되지 않습니다.",
   "The queues of the nodes that answer are empty.": "응답하는 노드의 큐는 모두 비어 있습니다.",
   "unknown": "알 수 없음",
+  "Dead letters wait in {who}.": "{who}에 데드 레터가 대기 중입니다.",
+  "They are no longer kept when you save. This cannot be undone.": "저장하면 더 이상 보관되지 않습니다. 되돌릴 수 없습니다.",
   "The length of {who} is unknown.": "{who}의 길이를 알 수 없습니다.",
   "A node does not answer. The policy takes effect there when the node is back.": "응답하지 않는 노드가 있습니다. 그 노드가 복구되면 정책이 적용됩니다.",
   "Save and drop an unknown number of messages": "저장하고 메시지 버리기(개수 알 수 없음)",

@@ -8,6 +8,7 @@
 #include "core/catalog/catalog.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/model/queue.h"
+#include "core/queue/model/total.h"
 
 #define SHARDS_MS 4000U
 /* A queue that has not changed for so long has no trend, which would be costly to read. */
@@ -177,7 +178,7 @@ static void look_at_queue(struct listing *symptoms, const struct queue *queue)
         add_deaths(symptoms, queue);
     if (counts.dead > 0 && queue->dead && queue->dead->is_put_off)
         symptom_set_figures(add(symptoms, FINDING_STUCK_LETTERS, queue), counts.dead, 0);
-    add_thresholds(symptoms, queue, counts.ready + counts.unacked);
+    add_thresholds(symptoms, queue, queue_total(queue, &counts));
     if (queue->consumer_count == 0 && !queue->settings.exclusive &&
         str_starts_with(queue->name, STR("amq.gen-")))
         symptom_add(symptoms, FINDING_SERVER_NAMED_LEAK, queue->vhost, queue->vhost)->amount = 1;

@@ -5,7 +5,7 @@
 #include "admin/views/stream_copies.h"
 #include "auth/user/pattern.h"
 #include "core/stream/stream.h"
-#include "admin/views/queue_lengths.h"
+#include "core/queue/model/total.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/remote/replicas.h"
@@ -237,6 +237,8 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     if (queue->ref.type == QUEUE_QUORUM && !queue->is_hidden &&
         (all->subjects & SUBJECT_BIT(OF_REPLICA)))
         add_replica(listing, queue);
+    if (queue->ref.type == QUEUE_STREAM && queue->state == QUEUE_FOLLOWING)
+        all->node.consumers += queue_listed_consumers(queue);
     if (queue->is_hidden || queue->state != QUEUE_LIVE)
         return;
     all->node.queues++;
@@ -259,7 +261,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     all->queue->oldest_age_s = MAX(all->queue->oldest_age_s, queue_oldest_age_s(queue));
     all->queue->ready += counts.ready;
     all->queue->unacked += counts.unacked;
-    all->queue->messages += counts.ready + counts.unacked + queue_kept_letters(queue, &counts);
+    all->queue->messages += queue_total(queue, &counts);
     all->queue->consumers += queue_listed_consumers(queue);
     all->queue->capacity_ppm += (uint64_t)(queue_capacity(queue) * 1e6);
 }

@@ -44,7 +44,7 @@ static const struct stat publish_in = {"publish_in", BIT(PUBLISH_IN)};
 static const struct stat publish_out = {"publish_out", BIT(PUBLISH_OUT)};
 
 static const struct stat lengths[] = {
-    {"messages", BIT(READY) | BIT(UNACKED)},
+    {"messages", COUNTER_LENGTHS},
     {"messages_ready", BIT(READY)},
     {"messages_unacknowledged", BIT(UNACKED)},
 };

@@ -126,8 +126,7 @@ static void rates_are_found_by_their_place(void **state)
     assert_int_equal(queue_rate_find("message_stats.publish_details.rate", &needed),
                      COUNTER_BIT(COUNTER_PUBLISH));
     assert_int_equal(needed, COUNTER_BIT(COUNTER_PUBLISH));
-    assert_int_equal(queue_rate_find("messages_details.rate", &needed),
-                     COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED));
+    assert_int_equal(queue_rate_find("messages_details.rate", &needed), COUNTER_LENGTHS);
     assert_int_equal(needed, 0);
     assert_int_equal(queue_rate_find("message_stats.ack", &needed), 0);
     assert_int_equal(queue_rate_find("messages", &needed), 0);

@@ -46,7 +46,8 @@ static void count_connection(struct listing *listing, struct connection *connect
 
 static void count_queue(struct listing *listing, const struct queue *queue)
 {
-    if (queue->consumer_count > 0)
+    if (queue->consumer_count > 0 &&
+        (queue->state == QUEUE_LIVE || queue->ref.type == QUEUE_STREAM))
         row_of(listing, false, queue->vhost)->consumers += queue_listed_consumers(queue);
 }
 
@@ -54,7 +55,8 @@ json_t *object_totals_own_rows(struct request *request)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct count_row),
                                                .connection = count_connection,
-                                               .queue = count_queue};
+                                               .queue = count_queue,
+                                               .takes_followers = true};
     struct listing *listing;
     json_t *rows;
     int rc = listing_collect(request->node, &collector, NULL, ANSWER_MS, &listing);

@@ -123,7 +123,7 @@ json_t *sums_own_rows(struct request *request, enum tally_kind kind,
                 rows,
                 json_pack("{s:o, s:I, s:o, s:I}", "name", json_of_text(part->name), "incarnation",
                           (json_int_t)part->incarnation, "reading",
-                          reading_to_json(part->reading, ranges), "complete_s",
+                          sum_to_json(request->node, part->reading, ranges), "complete_s",
                           (json_int_t)(part->reading->complete_s
                                            ? MAX((int64_t)part->reading->complete_s - moved_s, 0)
                                            : 0)));

@@ -2,11 +2,13 @@
 /* A reading is [columns, changed_s, value and rate of each column ..., samples ...]. */
 #include "admin/totals/sums_json.h"
 
+#include "broker/state/peers.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Every release has so many counters. Later ones are in no sum while the cluster has an older node. */
+/* Every release has so many counters. Later ones are not sent while the cluster has an older node. */
 #define COMMON_COUNTERS COUNTER_DISK_READS
 
 void sums_path_write(enum tally_kind kind, const struct sample_ranges *ranges,
@@ -59,6 +61,15 @@ json_t *reading_to_json(const struct reading *reading, const struct sample_range
     for (uint32_t i = 0; i < samples; i++)
         json_array_append_new(json, json_integer((json_int_t)reading->samples[i]));
     return json;
+}
+
+json_t *sum_to_json(const struct node *node, const struct reading *sum,
+                    const struct sample_ranges *ranges)
+{
+    const struct reading common =
+        reading_slice(sum, ranges, COUNTER_PUBLISH_IN, COMMON_COUNTERS - 1);
+
+    return reading_to_json(peers_have_older(node, PEER_VERSION_0_12) ? &common : sum, ranges);
 }
 
 static uint64_t integer_at(const json_t *json, size_t i)

@@ -17,6 +17,9 @@ MUST_CHECK bool sums_path_read(const struct request *request, enum tally_kind *k
 
 /* An array of numbers; the caller's. */
 json_t *reading_to_json(const struct reading *reading, const struct sample_ranges *ranges);
+/* Leaves out the counters that an older node of the cluster would refuse. */
+json_t *sum_to_json(const struct node *node, const struct reading *sum,
+                    const struct sample_ranges *ranges);
 /* The listing's. NULL: it is malformed, or the listing has too many samples. `complete_s` travels beside the
  * array, because older nodes refuse an array of another length. */
 const struct reading *reading_from_json(struct listing *listing, const json_t *json,

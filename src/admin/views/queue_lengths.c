@@ -5,12 +5,13 @@
 #include "admin/request/live.h"
 #include "admin/request/reach.h"
 #include "base/percent.h"
+#include "core/queue/model/total.h"
 
 #include <stdlib.h>
 
 #define QUERY                                                                                      \
     "?" REACH_ARGUMENT "=tool&columns=name,consumers,messages_ready,messages_unacknowledged,"      \
-    "messages_delayed,message_bytes_ready"
+    "messages,messages_delayed,message_bytes_ready"
 
 static void add_own(struct listing *listing, const struct queue *queue)
 {
@@ -21,7 +22,8 @@ static void add_own(struct listing *listing, const struct queue *queue)
         return;
     row = listing_add(listing);
     *row = (struct queue_length){listing_keep(listing, queue->name), queue_count(queue),
-                                 queue->consumer_count};
+                                 queue->consumer_count, 0};
+    row->messages = queue_total(queue, &row->counts);
 }
 
 static void add_those_of_others(const struct request *request, struct str vhost,
@@ -41,6 +43,7 @@ static void add_those_of_others(const struct request *request, struct str vhost,
 
         length->name = listing_keep(listing, json_text(json_object_get(row, "name")));
         length->consumers = (uint32_t)json_count(row, "consumers");
+        length->messages = json_count(row, "messages");
         length->counts.ready = json_count(row, "messages_ready");
         length->counts.unacked = json_count(row, "messages_unacknowledged");
         length->counts.delayed = json_count(row, "messages_delayed");

@@ -10,25 +10,12 @@ struct queue_length {
     struct str name;
     struct queue_counts counts;
     uint32_t consumers;
+    uint64_t messages; /* queue_total */
 };
 
 /* Returns a listing of struct queue_length, which the caller frees. NULL: the request is refused. */
 struct listing *queue_lengths_list(struct request *request, struct str vhost);
 /* Returns NULL if no node has reported the queue, so that its length is unknown. */
 const struct queue_length *queue_lengths_find(const struct listing *lengths, struct str name);
-
-static inline uint64_t queue_length_total(const struct queue_length *length)
-{
-    return length->counts.ready + length->counts.unacked + length->counts.delayed;
-}
-
-/* With the strategy at-least-once, dead letters stay until a queue takes them. RabbitMQ counts them as messages. */
-static inline uint64_t queue_kept_letters(const struct queue *queue,
-                                          const struct queue_counts *counts)
-{
-    return queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE
-               ? counts->dead
-               : 0;
-}
 
 #endif

@@ -10,6 +10,7 @@
 #include "core/mqtt_names.h"
 #include "core/queue/classic/classic.h"
 #include "core/queue/features/alter.h"
+#include "core/queue/model/total.h"
 
 #define TYPE_ARGUMENT STR("x-queue-type")
 /* A declaration is compared with each of these sets, and the new and the former arguments are in one record. */
@@ -231,6 +232,7 @@ static bool loses_dead_letters(const struct alteration_request *request,
     return !next->dead_letter_exchange.data ||
            (old->dead_letters_on_delete && !next->dead_letters_on_delete) ||
            next->dead_letter_strategy < old->dead_letter_strategy ||
+           (dead_letters_are_kept(old) && !dead_letters_are_kept(next)) ||
            (view_find_exchange(request->view, old->dead_letter_exchange) &&
             !view_find_exchange(request->view, next->dead_letter_exchange));
 }

@@ -3,7 +3,7 @@
 #include "broker/stats/counting.h"
 
 #include "broker/session/session.h"
-#include "core/queue/model/queue.h"
+#include "core/queue/model/total.h"
 #include "io/stream.h"
 
 void queue_read_counters(const struct queue *queue, struct counters *out)
@@ -29,6 +29,8 @@ void queue_read_counters(const struct queue *queue, struct counters *out)
         return; /* the leader counts the messages, so that sums have each of them once */
     out->values[COUNTER_READY] = counts.ready;
     out->values[COUNTER_UNACKED] = counts.unacked;
+    if (!queue->is_hidden)
+        out->values[COUNTER_WITHHELD] = queue_total(queue, &counts) - counts.ready - counts.unacked;
 }
 
 /* Publishes without a queue are those of routes without a target. */

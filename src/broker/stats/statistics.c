@@ -29,7 +29,7 @@ bool sample_range_set(struct sample_range *range, uint64_t age_s, uint64_t incr_
 
 static enum sample_group group_of(counter_set counter)
 {
-    if (counter == COUNTER_READY || counter == COUNTER_UNACKED)
+    if (COUNTER_LENGTHS & COUNTER_BIT(counter))
         return SAMPLES_OF_LENGTHS;
     if (counter < COUNTER_READY || counter >= COUNTER_DISK_READS)
         return SAMPLES_OF_MESSAGES;
@@ -70,6 +70,19 @@ struct reading *reading_new(struct listing *listing, counter_set columns)
     reading->rates = (double *)(reading->values + width);
     reading->samples = (uint64_t *)(reading->rates + width);
     return reading;
+}
+
+struct reading reading_slice(const struct reading *reading, const struct sample_ranges *ranges,
+                             enum counter first, enum counter last)
+{
+    counter_set skipped = reading->columns & (COUNTER_BIT(first) - 1);
+    struct reading slice = *reading;
+
+    slice.columns &= (COUNTER_BIT(last) << 1) - COUNTER_BIT(first);
+    slice.values += counter_place(reading->columns, first);
+    slice.rates += counter_place(reading->columns, first);
+    slice.samples += statistics_count_samples(ranges, skipped);
+    return slice;
 }
 
 static void read_samples(struct reading *reading, const struct history *history,

@@ -61,6 +61,9 @@ struct reading {
 uint32_t statistics_count_samples(const struct sample_ranges *ranges, counter_set columns);
 /* All 0. It has no room for samples once the listing's `sample_count` is above LISTED_SAMPLES_MAX. */
 struct reading *reading_new(struct listing *listing, counter_set columns);
+/* Returns the columns from `first` to `last`. The result borrows the numbers of `reading`. */
+struct reading reading_slice(const struct reading *reading, const struct sample_ranges *ranges,
+                             enum counter first, enum counter last);
 
 /* These return NULL for an object that never did anything. With the listing's `ranges` they take samples, too. */
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue);

@@ -114,6 +114,7 @@ static bool lives(const struct node *node, const struct tally *tally)
     case TALLY_OF_VHOST:
         /* Its queues end after it, one by one, and leave the sum. */
         return tally->values[COUNTER_READY] + tally->values[COUNTER_UNACKED] != 0 ||
+               tally->values[COUNTER_WITHHELD] != 0 ||
                catalog_find_vhost(node->catalog, tally->key.name) != NULL;
     case TALLY_OF_USER:
         return user_lives(node, tally);

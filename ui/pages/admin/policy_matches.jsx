@@ -43,7 +43,8 @@ function Effects({ matches: all }) {
   const unknown = all.filter(({ messages }) => messages === null);
   const matches = all.filter(({ messages }) => messages !== null);
   const streams = matches.filter((match) => match.messages_dropped === null && !match.message_bytes_dropped_at_least);
-  const over = matches.filter((match) => match.message_bytes_dropped_at_least > 0 || match.messages_dropped > 0);
+  const over = matches.filter((match) => match.message_bytes_dropped_at_least > 0 || match.messages_dropped > (match.dead_letters_dropped || 0));
+  const waiting = matches.filter((match) => match.dead_letters_dropped > 0);
   const lost = over.filter((match) => match.dead_letter_exchange === null);
   const kept = over.filter((match) => match.dead_letter_exchange !== null);
   const expired = matches.filter((match) => typeof match.seconds_to_deletion === "number");
@@ -54,6 +55,9 @@ function Effects({ matches: all }) {
       )}
       {streams.length > 0 && (
         <Effect kind="need" title={t("The retention of {who} gets shorter.", { who: who(streams) })}>{t("Segments beyond it are deleted when you save. This cannot be undone.")}</Effect>
+      )}
+      {waiting.length > 0 && (
+        <Effect kind="need" title={t("Dead letters wait in {who}.", { who: who(waiting) })}>{t("They are no longer kept when you save. This cannot be undone.")}</Effect>
       )}
       {lost.length > 0 && <Dropped matches={lost} isLost />}
       {kept.length > 0 && <Dropped matches={kept} />}

@@ -10,6 +10,7 @@
 #include "broker/policy/policy.h"
 #include "broker/stats/listing.h"
 #include "core/catalog/catalog.h"
+#include "core/queue/model/total.h"
 
 #include <stdlib.h>
 
@@ -28,7 +29,8 @@ struct match {
     struct str after; /* and with the new one */
     uint64_t messages;
     uint64_t dropped;
-    uint64_t dropped_bytes; /* at least so many; then `dropped` is not known */
+    uint64_t dropped_letters; /* the part of `dropped` that is dead letters */
+    uint64_t dropped_bytes;   /* at least so many; then `dropped` is not known */
     struct str dead_letter_exchange;
     uint64_t expires_ms; /* it would be deleted; QUEUE_NO_TTL: not by this */
 };
@@ -90,32 +92,51 @@ static bool may_stream_drop(struct preview *preview, const struct queue_record *
             (!row || row->counts.ready_bytes > after->max_bytes));
 }
 
+/* Dead letters that wait for a target get at most one more attempt when the queue stops keeping them. */
+static void count_lost_letters(struct preview *preview, const struct queue_record *record,
+                               const struct queue_length *row, const struct queue_effective *after,
+                               struct match *match)
+{
+    const struct queue_effective now =
+        policy_queue_effective(&preview->now, preview->view, record->name, record->arguments);
+    uint64_t others = row ? row->counts.ready + row->counts.unacked + row->counts.delayed : 0;
+
+    if (!dead_letters_are_kept(&now) || dead_letters_are_kept(after))
+        return;
+    match->may_drop = !row;
+    match->dropped_letters = match->messages - MIN(match->messages, others);
+    match->dropped = match->dropped_letters;
+}
+
 /* Counts what the new limits would drop, as classic_length.c does. A TTL applies only to new messages. */
 static void count_loss(struct preview *preview, const struct queue_record *record,
                        const struct queue_length *row, struct match *match)
 {
     const struct queue_effective effective =
         policy_queue_effective(&preview->after, preview->view, record->name, record->arguments);
+    uint64_t room;
 
     match->is_unknown = !row;
-    match->messages = row ? queue_length_total(row) : 0;
+    match->messages = row ? row->messages : 0;
     if (record->ref.type == QUEUE_STREAM) {
         match->may_drop = may_stream_drop(preview, record, row, &effective);
         return;
     }
     if (!row || row->consumers == 0)
         match->expires_ms = effective.expires_ms;
+    count_lost_letters(preview, record, row, &effective, match);
     if (effective.overflow != OVERFLOW_DROP_HEAD)
         return;
-    if (effective.dead_letter_exchange.data &&
+    if (match->dropped_letters == 0 && !match->may_drop && effective.dead_letter_exchange.data &&
         view_find_exchange(preview->view, effective.dead_letter_exchange))
         match->dead_letter_exchange = effective.dead_letter_exchange;
     if (!row) {
-        match->may_drop =
+        match->may_drop |=
             effective.max_length != QUEUE_NO_LIMIT || effective.max_bytes != QUEUE_NO_LIMIT;
         return;
     }
-    match->dropped = row->counts.ready - MIN(row->counts.ready, effective.max_length);
+    room = effective.max_length - MIN(effective.max_length, row->counts.delayed);
+    match->dropped += row->counts.ready - MIN(row->counts.ready, room);
     match->dropped_bytes =
         row->counts.ready_bytes - MIN(row->counts.ready_bytes, effective.max_bytes);
 }
@@ -197,6 +218,9 @@ static json_t *describe(const struct match *match)
                                           : json_integer((json_int_t)match->messages));
     json_object_set_new(json, "messages_dropped",
                         is_known ? json_integer((json_int_t)match->dropped) : json_null());
+    if (match->dropped_letters > 0)
+        json_object_set_new(json, "dead_letters_dropped",
+                            json_integer((json_int_t)match->dropped_letters));
     json_object_set_new(json, "message_bytes_dropped_at_least",
                         json_integer((json_int_t)match->dropped_bytes));
     json_object_set_new(json, "dead_letter_exchange",

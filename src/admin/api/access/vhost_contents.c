@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What deleting a vhost would remove. Its statistics are seconds old and leave out delayed messages, so this counts anew. */
+/* What deleting a vhost would remove. Its statistics are old and omit delayed exchanges, so this counts anew. */
 #include "admin/api/routes.h"
 #include "admin/views/delayed_counts.h"
 #include "admin/views/queue_lengths.h"
@@ -19,7 +19,7 @@ static json_t *describe(const struct vhost_view *view, const struct listing *len
         const struct queue_length *length = queue_lengths_find(lengths, queue->name);
 
         is_known &= length != NULL;
-        messages += length ? queue_length_total(length) : 0;
+        messages += length ? length->messages : 0;
     }
     hamt_iter_init(&iter, &view->exchanges);
     while ((exchange = view_next_exchange(&iter))) {

@@ -8,17 +8,18 @@
 #include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "admin/views/queue_details.h"
-#include "admin/views/queue_lengths.h"
 #include "admin/views/queue_samples.h"
 #include "admin/views/queue_views.h"
 #include "admin/views/reasons.h"
 #include "admin/views/remote_consumers.h"
+#include "admin/views/replica_readers.h"
 #include "admin/request/row.h"
 #include "admin/views/stream_copies.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/stats/listing.h"
 #include "core/catalog/catalog.h"
+#include "core/queue/model/total.h"
 #include "core/queue/paging/measure.h"
 #include "broker/metadata/slots.h"
 
@@ -53,6 +54,7 @@ struct queue_row {
     struct queue_trend trend;
     const struct reading *counted;
     struct stream_figures *stream; /* NULL: it is none */
+    const struct replica_readers *readers;
 };
 
 /* Which are meant: those of a vhost, or one. A NULL string: all. The listing's context. */
@@ -76,8 +78,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->incarnation = queue->ref.incarnation;
     row->owner = queue->settings.owner;
     row->counts = queue_count(queue);
-    row->messages = row->counts.ready + row->counts.unacked + row->counts.delayed +
-                    queue_kept_letters(queue, &row->counts);
+    row->messages = queue_total(queue, &row->counts);
     row->history = queue_past_totals(queue, PAST_ACKED).count;
     row->consumers = queue_listed_consumers(queue);
     row->capacity = queue_capacity(queue);
@@ -376,6 +377,16 @@ static void describe_details(const struct request *request, json_t *json,
                             queue_owner(request, all->owners, row->owner));
 }
 
+static void add_replica_readers(json_t *json, const struct queue_row *row,
+                                struct statistics *statistics)
+{
+    for (const struct replica_readers *one = row->readers; one; one = one->next) {
+        statistics_add(statistics, one->deliveries);
+        json_object_setn_new(json_object_get(json, "readers"), one->node.data, one->node.len,
+                             json_integer(one->consumers));
+    }
+}
+
 /* A queue that was deleted meanwhile is left out. */
 static json_t *describe_row(const struct request *request, void *context, size_t i)
 {
@@ -402,6 +413,7 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     all->statistics.complete_s =
         row->counted ? node_date_s(request->node, request->node->started_s) : clock_wall_s();
     statistics_add(&all->statistics, row->counted);
+    add_replica_readers(json, row, &all->statistics);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);
     if (request->is_part && all->views.is_wanted)
@@ -515,6 +527,31 @@ static bool find_owners(struct request *request, const struct listing *queues,
         return true;
     *owners = queue_owners_list(request);
     return *owners != NULL;
+}
+
+/* The readings that this adds have the samples of the answer, also if those of the rows come late. */
+static void find_replica_readers(const struct request *request, struct listing *queues,
+                                 const struct sample_ranges *ranges)
+{
+    struct queue_row *rows = queues->rows;
+    json_t *answers = NULL;
+
+    if (!request->node->agreed ||
+        (!request_wants(request, "consumers") && !request_wants(request, "readers") &&
+         !request_wants(request, "message_stats")))
+        return;
+    queues->ranges = *ranges;
+    for (size_t i = 0; i < queues->count; i++) {
+        if (!rows[i].stream)
+            continue;
+        if (!answers)
+            answers =
+                replica_readers_ask(request, ranges, queues->count == 1 ? rows[i].incarnation : 0);
+        rows[i].readers = replica_readers_find(answers, rows[i].incarnation, queues);
+        for (const struct replica_readers *one = rows[i].readers; one; one = one->next)
+            rows[i].consumers += one->consumers;
+    }
+    json_decref(answers);
 }
 
 /* Returns all 0 unless one queue is named, and this node has it. */
@@ -636,6 +673,7 @@ static void answer(struct request *request, struct str vhost, struct str name, s
         if (request->sort)
             all.sort_rate = queue_rate_find(request->sort, &all.sort_needs);
         statistics_init(&all.statistics, &listing->ranges);
+        find_replica_readers(request, listing, &all.ranges);
         reclaim_pin(request->node->reclaim, &all.pin);
         if (name.data)
             answer_one(request, listing->count, &all);

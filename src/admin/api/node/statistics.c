@@ -4,6 +4,7 @@
 #include "admin/totals/object_totals.h"
 #include "admin/totals/sums.h"
 #include "admin/totals/sums_json.h"
+#include "admin/views/replica_readers.h"
 #include "base/mem.h"
 #include "broker/stats/sampler.h"
 #include "io/call.h"
@@ -85,5 +86,6 @@ static const struct admin_operation statistics_operations[] = {
           .help = "reset the statistics of one node", .is_parallel = true, .is_of_node = true),
     ROUTE("GET", "/api/cluster/sums", get_own_sums, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/totals", get_own_totals, FOR_TOOLS),
+    ROUTE("GET", REPLICA_READERS_PATH, replica_readers_answer, FOR_TOOLS),
 };
 const struct route_table statistics_routes = ROUTE_TABLE(statistics_operations);
