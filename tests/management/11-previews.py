@@ -138,6 +138,7 @@ KEEPING = {"dead-letter-exchange": "amq.direct", "dead-letter-strategy": "at-lea
 
 def fill_with_each_state(ch, queue, arguments=None):
     """Leaves a dead letter that nobody takes, an unacknowledged message, 2 delayed and 4 ready ones."""
+    ch.rpc("confirm.select")
     ch.rpc("queue.declare", queue=queue, durable=True, arguments={"x-queue-type": "quorum", **(arguments or {})})
     for headers in [{}] * 6 + [{"x-opt-delivery-time": int(time.time() + 3600) * 1000}] * 2:
         ch.publish("", queue, b"", {"headers": headers})
@@ -151,19 +152,17 @@ def fill_with_each_state(ch, queue, arguments=None):
 def the_preview_equals_the_loss():
     changes = [KEEPING, {"alert-length": 99}, {"max-length": 3}, {"max-length": 1}, {**KEEPING, "overflow": "drop-head"}]
     c, left = connect(vhost=vhost), {}
-    ch = c.channel()
-    ch.rpc("confirm.select")
     for i, (definition, lost) in enumerate(zip(changes, [0, 1, 4, 5, 1])):
         name = f"mixed{i}"
         api.put(f"/policies/{vhost}/{name}", {"pattern": name, "definition": KEEPING})
-        fill_with_each_state(ch, name)
+        fill_with_each_state(c.channel(i + 1), name)
         row = preview(definition, pattern=name, name=name)[1][name]
         eq((row["messages"], row["messages_dropped"], row["dead_letter_exchange"]), (8, lost, None), definition)
         api.put(f"/policies/{vhost}/{name}", {"pattern": name, "definition": definition})
         left[name] = [8 - lost, int(not lost)]
     for name, counts in left.items():
         until(lambda: [api.get(f"/queues/{vhost}/{name}")[key] for key in ("messages", "messages_dlx")] == counts, name)
-        ch.rpc("queue.delete", queue=name)
+        api.delete(f"/queues/{vhost}/{name}")
     c.end()
 
 
@@ -171,9 +170,7 @@ def the_preview_equals_the_loss():
 def every_total_has_each_state():
     own = unique("total")
     c = connect(vhost=vhost)
-    ch = c.channel()
-    ch.rpc("confirm.select")
-    fill_with_each_state(ch, own, {f"x-{key}": value for key, value in KEEPING.items()})
+    fill_with_each_state(c.channel(), own, {f"x-{key}": value for key, value in KEEPING.items()})
 
     def listed():
         return sum(row["messages"] for row in api.get(f"/queues/{vhost}"))
