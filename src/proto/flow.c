@@ -124,12 +124,51 @@ static uint64_t recent_bytes(struct flow *flow)
     return recent;
 }
 
+#define MEMORY_ALARMS ((uint32_t)ALARM_MEMORY | ALARM_FAR_MEMORY)
+/* Paging ends most memory alarms within this time. */
+#define PASS_AFTER_MS 500U
+
+static bool has_much_to_finish(const struct flow *flow)
+{
+    return flow->has_much_input || (flow->connection->safety.held_back > 0 &&
+                                    flow->stream->received_total >= SHARE_INCOMING_MIN);
+}
+
+static void ask_for_pass(struct flow *flow)
+{
+    uint32_t alarms = flow_alarms(flow) & ~(uint32_t)flow->passes;
+    uint64_t now_ms = flow->stream->shard->now_ms;
+
+    if ((alarms & ALARM_MEMORY) && !(alarms & ~MEMORY_ALARMS) && now_ms >= flow->asks_at_ms &&
+        has_much_to_finish(flow))
+        flow->pass = alarm_take_pass(flow_broker(flow)->node, flow->pass, now_ms);
+}
+
+static void return_pass_if_done(struct flow *flow)
+{
+    if (LIKELY(flow->pass == 0) || has_much_to_finish(flow))
+        return;
+    alarm_return_pass(flow_broker(flow)->node, flow->pass);
+    flow->pass = 0;
+}
+
+static bool renew_pass(struct flow *flow)
+{
+    return_pass_if_done(flow);
+    if (flow->pass != 0)
+        flow->pass =
+            alarm_take_pass(flow_broker(flow)->node, flow->pass, flow->stream->shard->now_ms);
+    return flow->pass != 0;
+}
+
 /* Returns the alarms that hold a frame which passes these. */
 static uint32_t alarms_beyond(struct flow *flow, uint32_t passes)
 {
     uint32_t all = flow_alarms(flow);
     uint32_t alarms = all & ~passes;
 
+    if (!(alarms & ~MEMORY_ALARMS) && renew_pass(flow))
+        alarms = 0;
     if (flow->buffers.incoming_bytes == 0 || !(all & ALARM_SHARE) ||
         (alarms & ~(uint32_t)ALARM_SHARE))
         return alarms;
@@ -168,6 +207,7 @@ bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
         return false;
     if (!flow->may_read_on)
         flow->blocked_ms = clock_wall_ms();
+    flow->asks_at_ms = flow->stream->shard->now_ms + PASS_AFTER_MS;
     flow_stop(flow, STOP_ALARM);
     tell_alarms(flow, alarms);
     return true;
@@ -267,6 +307,7 @@ void flow_check(struct flow *flow)
         if (UNLIKELY(flow->was_congested))
             flow_stop(flow, STOP_CONGESTION);
     }
+    return_pass_if_done(flow);
     flow->has_published = false;
     flow->may_be_congested = false;
     if (UNLIKELY(flow->stream->out_bytes > CONN_OUTPUT_STOP)) {
@@ -281,6 +322,8 @@ void flow_unblock(struct flow *flow)
 {
     struct broker_shard *broker = flow_broker(flow);
 
+    if (flow->stops & STOP_ALARM)
+        ask_for_pass(flow);
     if ((flow->stops & STOP_ALARM) && alarms_beyond(flow, flow->passes) == 0) {
         tell_alarms(flow, 0);
         flow_go_on(flow, STOP_ALARM);
@@ -313,7 +356,7 @@ uint32_t flow_read_limit(const struct flow *flow)
     uint64_t part = (uint64_t)queues->behind_length * READ_WHEN_BEHIND;
 
     if (UNLIKELY(flow_may_hold(flow)))
-        return has_turn(flow) ? READ_IN_TURN : READ_MIN;
+        return has_turn(flow) || flow->pass != 0 ? READ_IN_TURN : READ_MIN;
     return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
                      : INPUT_READ_MAX;
 }

@@ -48,6 +48,9 @@ struct flow {
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
     uint64_t answers_until_ms; /* flow_awaits_answers; 0 until the input has ended */
+    uint64_t pass;             /* alarm_take_pass; 0: it has none */
+    uint64_t asks_at_ms;       /* it asks for that pass if it is still blocked then */
+    bool has_much_input;       /* that no queue or transaction has taken */
     uint8_t stops;             /* enum flow_stop */
     uint8_t passes;            /* alarms that do not hold the frame at which STOP_ALARM was set */
     bool
@@ -112,7 +115,8 @@ uint32_t flow_alarms_for_rest(struct flow *flow);
  * transaction has taken. They count for the vhost's max-bytes. */
 static inline void flow_count_input(struct flow *flow, uint64_t bytes)
 {
-    if (UNLIKELY(bytes >= SHARE_INCOMING_MIN || flow->buffers.incoming_bytes > 0))
+    flow->has_much_input = bytes >= SHARE_INCOMING_MIN;
+    if (UNLIKELY(flow->has_much_input || flow->buffers.incoming_bytes > 0))
         share_buffers_count_incoming(&flow->buffers, flow->connection->vhost, bytes);
 }
 

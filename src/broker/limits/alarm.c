@@ -15,12 +15,15 @@
 
 /* How often blocked connections look whether they may go on. */
 #define BLOCK_LOOK_MS 20
+#define PASS_MS 2000U
+#define PASS_EXCESS_PART 4U
 
 /* Owner: the node. Thread: any. */
 struct node_alarm_counts {
     _Atomic uint64_t set[ALARM_COUNT]; /* how often each alarm was set */
     _Atomic uint64_t periods;          /* how often one was set while there was none */
     _Atomic uint32_t held;             /* alarms that an administrator has set by hand */
+    _Atomic uint64_t pass_until_ms;    /* when the pass expires, which also identifies it */
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -205,6 +208,30 @@ void broker_block(struct broker_shard *broker, struct connection *connection)
     if (!timer_is_running(&alarms_of(broker)->block_timer))
         timer_start(&broker->shard->timers, &alarms_of(broker)->block_timer,
                     broker->shard->now_ms + BLOCK_LOOK_MS);
+}
+
+/* Without paging, the queues fill the memory, and their consumers end the alarm. */
+static bool allows_pass(const struct node *node)
+{
+    uint64_t watermark = node_limits(node)->memory_bytes;
+
+    return !is_held(node, ALARM_MEMORY) && node_paging_budget(node) < watermark &&
+           node_memory_used(node) < watermark + watermark / PASS_EXCESS_PART;
+}
+
+uint64_t alarm_take_pass(struct node *node, uint64_t pass, uint64_t now_ms)
+{
+    _Atomic uint64_t *until_ms = &counts_of(node)->pass_until_ms;
+    uint64_t seen = atomic_load(until_ms);
+
+    if ((pass != 0 ? seen != pass : seen > now_ms) || !allows_pass(node))
+        return 0;
+    return atomic_compare_exchange_strong(until_ms, &seen, now_ms + PASS_MS) ? now_ms + PASS_MS : 0;
+}
+
+void alarm_return_pass(struct node *node, uint64_t pass)
+{
+    (void)atomic_compare_exchange_strong(&counts_of(node)->pass_until_ms, &pass, 0);
 }
 
 static void recheck(struct list *blocked)
