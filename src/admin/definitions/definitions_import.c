@@ -6,6 +6,7 @@
 #include "admin/json/json.h"
 #include "base/bug.h"
 #include "base/err.h"
+#include "broker/limits/disk_budget.h"
 #include "core/table.h"
 
 #include <openssl/evp.h>
@@ -15,10 +16,29 @@
 #define HASH_PARAMETER "imported_definition_hash_value"
 #define HEX_MAX (2 * EVP_MAX_MD_SIZE + 1)
 
+/* An import is written down, then applied, and is in each checkpoint and its copy. */
+#define DISK_COPIES 4U
+
+/* An import without room would stop the store, also for the purges that free room. */
+static void check_room(struct definitions *definitions, struct node *node)
+{
+    struct disk_need need = {.is_remote = true};
+    struct refusal refusal;
+    enum disk_verdict verdict;
+
+    for (uint32_t i = 0; i < definitions->import.count; i++)
+        need.bytes += (uint64_t)definitions->import.pieces[i].bytes * DISK_COPIES;
+    verdict = disk_budget_take(node, need, "import", &refusal);
+    if (verdict == DISK_ALARMED || verdict == DISK_REFUSED)
+        lines_add(&definitions->errors, "%s", refusal.text);
+}
+
 int definitions_import(struct definitions *definitions, struct node *node,
                        const struct identity *by)
 {
     definitions_check(definitions, node);
+    if (by && definitions->errors.count == 0) /* A node must start even on a full disk. */
+        check_room(definitions, node);
     if (definitions->errors.count > 0)
         return ERR_CORRUPT;
     return import_run(node, by, &definitions->import, &definitions->notes);

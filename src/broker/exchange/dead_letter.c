@@ -484,6 +484,12 @@ static const char *find_obstacle(struct dead_letters *letters, const struct queu
                                  const struct message *message, enum queue_death reason,
                                  bool is_new)
 {
+    const struct route_result *found = &letters->session.broker->route;
+    const struct route_cache *known = letters->session.route;
+
+    if (!letter_pace_take_room(&letters->pace, message, is_new ? found->queues : known->targets,
+                               is_new ? found->count : known->count))
+        return "the disk has no room for it";
     if (reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message)))
         return "its properties leave no room for x-death";
     return UNLIKELY(queue->gauge != NULL) ? check_share(letters, queue, message, is_new) : NULL;

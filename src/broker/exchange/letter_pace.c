@@ -3,12 +3,17 @@
 #include "broker/exchange/letter_pace.h"
 
 #include "base/log.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/state/broker_shard.h"
+#include "broker/state/memory_use.h"
 #include "storage/log/room.h"
 
 /* So much may have been written since the free space was measured. */
 #define UNSURE_BYTES (2ULL * 1024 * 1024 * 1024)
 #define LOOK_MS 100U
+/* Letters are in memory until they are written. They may take this part of the memory for messages. */
+#define MEMORY_PART 4U
+#define MEMORY_MIN_BYTES ((uint64_t)16 << 20)
 
 /* Letters that get no answer although the store keeps up wait for another node. They must not hold up all others. */
 static void on_timer(struct timer *timer)
@@ -51,6 +56,7 @@ void letter_pace_update(struct letter_pace *pace)
             "free_bytes=%llu", (unsigned long long)free_bytes);
     else if (!pace->is_tight)
         bytes += (free_bytes - UNSURE_BYTES) / 2;
+    bytes = MIN(bytes, MAX(node_message_room(node) / MEMORY_PART, MEMORY_MIN_BYTES));
     pace->window_bytes = bytes / shard->count;
     if (!timer_is_running(&pace->timer)) {
         pace->has_progressed = false;
@@ -62,6 +68,20 @@ bool letter_pace_allows(const struct letter_pace *pace)
 {
     /* Without the timer the window is out of date, and the next turn must update it. */
     return pace->unconfirmed_bytes < pace->window_bytes || !timer_is_running(&pace->timer);
+}
+
+bool letter_pace_take_room(const struct letter_pace *pace, const struct message *message,
+                           const struct queue_ref *targets, uint32_t count)
+{
+    struct node *node = pace->here->node;
+    struct disk_need need = {0};
+    struct refusal refusal;
+
+    if (LIKELY(entry_bytes(message) * count <= pace->window_bytes))
+        return true;
+    disk_need_add_for(&need, node, message, targets, count);
+    return need.bytes <= pace->window_bytes ||
+           disk_budget_take(node, need, "dead letter", &refusal) == DISK_GRANTED;
 }
 
 void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes)

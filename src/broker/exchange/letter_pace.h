@@ -9,6 +9,8 @@
 #include <stdint.h>
 
 struct broker_shard;
+struct message;
+struct queue_ref;
 
 /* A letter is written before its original goes. If letters used up the store's reserve, no acknowledgement could be
  * written behind them, and no room would ever be freed. So the unconfirmed letters of all shards must fit into a part
@@ -30,6 +32,9 @@ void letter_pace_fini(struct letter_pace *pace);
 /* Looks at the disk. Call it in each turn in which letters wait: it sees to a later turn while they are held back. */
 void letter_pace_update(struct letter_pace *pace);
 bool letter_pace_allows(const struct letter_pace *pace);
+/* A letter that is larger than the whole window needs a grant of the disk budget. False: the letter must wait. */
+bool letter_pace_take_room(const struct letter_pace *pace, const struct message *message,
+                           const struct queue_ref *targets, uint32_t count);
 /* The numbers of letters rise, and are never 0. */
 void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes);
 void letter_pace_note_answered(struct letter_pace *pace, uint64_t number, uint64_t bytes);

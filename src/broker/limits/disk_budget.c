@@ -91,23 +91,33 @@ static bool is_persistent(const struct message *message)
 }
 
 /* A transient message in classic queues needs no room: it is delivered from memory if it cannot be paged out. */
-void disk_need_add(struct disk_need *need, const struct session *session,
-                   const struct message *message)
+void disk_need_add_for(struct disk_need *need, const struct node *node,
+                       const struct message *message, const struct queue_ref *targets,
+                       uint32_t count)
 {
-    const struct node *node = session->broker->node;
-    const struct route_cache *route = session->route;
-    bool is_remote = route->replicated_in != NULL || route->is_leaderless;
+    bool is_remote = false;
     bool is_always_stored = false;
 
-    for (uint32_t i = 0; i < route->count; i++) {
-        is_remote |= route->targets[i].shard == node_link_shard(node);
-        is_always_stored |= route->targets[i].type != QUEUE_CLASSIC;
+    for (uint32_t i = 0; i < count; i++) {
+        is_remote |= targets[i].shard == node_link_shard(node);
+        is_always_stored |= targets[i].type != QUEUE_CLASSIC;
     }
     if (!is_always_stored && !is_persistent(message))
         return;
     need->is_remote |= is_remote;
-    need->bytes += entry_bytes(message) * route_count_copies(node, route->targets, route->count) +
-                   (uint64_t)route->count * ENTRY_OVERHEAD_BYTES;
+    need->bytes += entry_bytes(message) * route_count_copies(node, targets, count) +
+                   (uint64_t)count * ENTRY_OVERHEAD_BYTES;
+}
+
+void disk_need_add(struct disk_need *need, const struct session *session,
+                   const struct message *message)
+{
+    const struct route_cache *route = session->route;
+    uint64_t before = need->bytes;
+
+    disk_need_add_for(need, session->broker->node, message, route->targets, route->count);
+    need->is_remote |=
+        need->bytes > before && (route->replicated_in != NULL || route->is_leaderless);
 }
 
 static bool try_grant(struct node *node, uint64_t bytes, uint64_t room_bytes)

@@ -7,7 +7,7 @@
 
 /* The store writes in order, so a record without room would also hold up the acknowledgements and purges that free
  * room. For writes up to this size, the disk alarm and the store's reserve prevent that. */
-#define DISK_BUDGET_SMALL_BYTES (1024U * 1024U)
+#define DISK_BUDGET_SMALL_BYTES (256U * 1024U)
 #define DISK_BUDGET_UNLIMITED UINT64_MAX
 
 /* What a message or a transaction will store. It begins as zeros. */
@@ -26,6 +26,10 @@ enum disk_verdict {
 /* Adds the message that the session has just routed. */
 void disk_need_add(struct disk_need *need, const struct session *session,
                    const struct message *message);
+/* Adds a message for these queues. */
+void disk_need_add_for(struct disk_need *need, const struct node *node,
+                       const struct message *message, const struct queue_ref *targets,
+                       uint32_t count);
 /* Call it before anything is staged. A grant is not given back: it expires when measurements include the write.
  * `what` names the write in the refusal. Any thread. */
 MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_need need,
