@@ -62,6 +62,7 @@ static void replace(struct shard *shard, struct pool *descriptors, struct messag
         struct message_shared *shared = message->shared;
         block_unref(shard, shared->place.block, 1);
         shared->place = (struct message_place){block, 0, message->length};
+        shared->spilled_id = 0;
         return;
     }
     message->block = block;

@@ -199,6 +199,7 @@ static struct message_shared take_content(struct shard *shard, struct pool *pool
         pool_give(pool, shared);
     }
     content.refs = 1;
+    content.spilled_id = 0;
     return content;
 }
 

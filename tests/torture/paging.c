@@ -243,6 +243,8 @@ void page_out_random(struct sim *sim)
     if (hits(sim, 3, 4))
         at->host.page_pause = 0;
     spill_begin(sim, shard);
+    /* Memory is short from now on after some page-outs. No roll decides it, so that known seeds keep their steps. */
+    at->host.load_budget.room_bytes = bytes % 2 == 0 ? 0 : UINT64_MAX;
     queue_host_page_out(&at->host, bytes);
     after = count_pages(sim);
     torture_counts.pages += after.all - before.all;

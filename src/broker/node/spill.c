@@ -123,6 +123,19 @@ static void spill_begin(struct broker_shard *here)
  * not with everything that was written between them. */
 #define PAGE_OUT_PART 32U
 
+/* Messages that are read back may exceed the paging budget by this part of the memory for messages. */
+#define READ_BACK_PART 8U
+#define READ_BACK_MIN_BYTES ((uint64_t)8 << 20)
+
+/* Returns what is left of that for one shard. */
+static uint64_t read_back_room(const struct node *node, uint64_t used, uint64_t budget)
+{
+    uint64_t extra = MAX(node_message_room(node) / READ_BACK_PART, READ_BACK_MIN_BYTES);
+    uint64_t excess = used - MIN(used, budget);
+
+    return (extra - MIN(extra, excess)) / node->settings.shards;
+}
+
 /* All shards page out when all together hold too much: whose queues the messages are in, and in whose
  * blocks, differs. */
 void spill_page_out(struct broker_shard *broker)
@@ -134,6 +147,7 @@ void spill_page_out(struct broker_shard *broker)
     if (!broker->stage.stream)
         return;
     log_expect_reads(broker->stage.stream->log, used > budget - 2 * more);
+    broker->queues.load_budget.room_bytes = read_back_room(broker->node, used, budget);
     if (LIKELY(used <= budget))
         return;
     spill_begin(broker);

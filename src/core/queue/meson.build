@@ -65,6 +65,7 @@ sources += files(
   'model/queue.c',
   'model/shared_numbers.c',
   'paging/load_answer.c',
+  'paging/load_budget.c',
   'paging/load_request.c',
   'paging/measure.c',
   'paging/page.c',

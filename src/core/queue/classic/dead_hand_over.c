@@ -7,7 +7,7 @@
 #include "core/image_limits.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
-#include "core/queue/paging/load.h"
+#include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/load_internal.h"
 
 /* First its page is read, then its bytes. When these were not there after so many requests it counts as unreadable. */
@@ -53,14 +53,14 @@ void dead_restore(struct queue *queue)
 /* The messages of `run` that are in this chunk, from `position` on, and lack their bytes: as many as stay in memory
  * (page.c). */
 static struct entry_bits missing_bytes(const struct entry_chunk *chunk, uint64_t position,
-                                       const struct dead_run *run)
+                                       const struct dead_run *run, uint64_t window_bytes)
 {
     uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
     uint32_t end = i + (uint32_t)MIN((uint64_t)run->count, (uint64_t)(ENTRIES_PER_CHUNK - i));
     struct entry_bits missing = {0};
     uint64_t bytes = 0;
 
-    for (; i < end && bytes < LOAD_AHEAD_BYTES; i++) {
+    for (; i < end && bytes < window_bytes; i++) {
         const struct message *message = chunk_message(chunk, i);
         if (message->state != MESSAGE_UNACKED)
             continue;
@@ -82,14 +82,16 @@ static bool request(struct dead_queue *dead, struct lane *lane, const struct dea
     if (page ? page->is_loading
              : bits_has(&chunk->expected, (uint32_t)(position % ENTRIES_PER_CHUNK)))
         return true;
+    if (load_must_wait(lane, LOAD_FOR_LETTERS))
+        return true;
     if (++dead->requests > REQUESTS_MAX)
         return false;
     if (page) {
         load_page(lane, page, position / ENTRIES_PER_CHUNK, 0);
         return true;
     }
-    missing = missing_bytes(chunk, position, run);
-    load_bodies_again(lane, chunk, &missing, 0);
+    missing = missing_bytes(chunk, position, run, load_window_bytes(lane->host));
+    load_bodies_for(lane, chunk, &missing, LOAD_FOR_LETTERS);
     return true;
 }
 

@@ -3,7 +3,7 @@
 #include "core/content.h"
 #include "core/queue/features/turns_internal.h"
 #include "core/queue/classic/classic_internal.h"
-#include "core/queue/paging/load.h"
+#include "core/queue/paging/load_budget.h"
 #include "core/table.h"
 
 /* The scan stops at so many waiting messages, or keys: this bounds its memory. */
@@ -38,7 +38,8 @@ static struct message *find_or_request(struct lane *lane, uint64_t position)
 
     if (LIKELY(message && !(message->flags & MESSAGE_OUT)))
         return message;
-    (void)lane_load_from(lane, position);
+    if (!load_must_wait(lane, LOAD_FOR_OTHERS))
+        (void)lane_load_from(lane, position);
     return NULL;
 }
 

@@ -55,6 +55,7 @@ struct lane {
     uint64_t dated_below; /* these keep their date of expiry at a step (features/clock_step.c) */
     struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
     struct lane_keys *keys;    /* ids and last-value keys (keys.h); NULL if it has none */
+    uint64_t waiting_round;    /* when it last waited for the host's load_budget */
     /* Of a replicated queue (copy.h): */
     struct spans spans;
     struct receipts receipts;

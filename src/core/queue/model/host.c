@@ -10,6 +10,7 @@ void queue_host_init(struct queue_host *host, struct shard *shard, struct stage 
                      const struct queue_host_events *events)
 {
     *host = (struct queue_host){.shard = shard, .stage = stage, .events = events};
+    host->load_budget = (struct load_budget){.room_bytes = UINT64_MAX, .round = 1};
     host->table = mem_alloc_zero(sizeof *host->table);
     entry_store_init(&host->store, &shard->timers);
     pool_init(&host->descriptors, sizeof(struct message_shared), 256);
@@ -30,6 +31,7 @@ void queue_host_fini(struct queue_host *host)
     shared_numbers_fini(&host->table->ack_limits);
     shared_numbers_fini(&host->table->consumers);
     mem_free(host->table);
+    mem_free(host->load_budget.waiting.items);
     slot_table_fini(&host->consumer_slots);
     entry_store_fini(&host->store);
     pool_fini(&host->descriptors);

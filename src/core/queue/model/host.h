@@ -109,6 +109,17 @@ struct commit_source {
     struct ring waits; /* of struct durable_wait, in the order of their numbers */
 };
 
+/* Reads of each purpose are limited apart, so that none can starve another. */
+enum load_purpose { LOAD_FOR_DELIVERY, LOAD_FOR_LETTERS, LOAD_FOR_OTHERS, LOAD_PURPOSES };
+
+/* The memory that all queues of a shard may take for reading messages back (paging/load_budget.h). */
+struct load_budget {
+    uint64_t room_bytes;                   /* the broker sets it in each turn; 0: memory is short */
+    uint64_t reading_bytes[LOAD_PURPOSES]; /* of the requests that have no answer yet */
+    struct ring waiting;                   /* of struct queue_ref, the longest waiting first */
+    uint64_t round;                        /* it rises whenever `waiting` is emptied */
+};
+
 /* Owner: the broker's per-shard state. Thread: its shard, except `table` (above). */
 struct queue_host {
     struct shard *shard;
@@ -146,6 +157,9 @@ struct queue_host {
      * the length of one of these messages. Publishers are read in smaller parts then. */
     uint64_t behind_turn;
     uint32_t behind_length;
+    struct load_budget load_budget;
+    uint64_t last_spilled; /* the id of the newest body in the spill */
+    uint64_t last_swept;   /* the same, when a sweep last looked at these queues */
 };
 
 /* The new host knows no queue type. classic_type_add and stream_host_new add them. */

@@ -9,6 +9,7 @@
 #include "base/shortage.h"
 #include "core/queue/index/expiry.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/load_internal.h"
 #include "core/queue/paging/paging.h"
 #include "core/queue/paging/set_aside.h"
@@ -200,7 +201,7 @@ static void page_arrived(struct lane *lane, const struct load_request *load)
     }
     page->is_loading = false;
     install_page(lane, load);
-    if (load->number < lane->ahead_to)
+    if (load->number < lane->ahead_to && load_may_read_ahead(lane->host))
         (void)load_bodies(lane, entries_chunk(&lane->entries, base), LOAD_AHEAD_BYTES);
 }
 
@@ -259,6 +260,8 @@ static void request_chain(struct lane *lane, const struct load_request *load,
     struct message_shared *shared;
 
     chain->failures = load->failures; /* a retry begins with the image again */
+    chain->purpose = load->purpose;
+    chain->budget_bytes += from->body_bytes;
     chain->index = body->index;
     chain->message = message_of(load, body);
     block_ref(load->block, 1);
@@ -413,25 +416,28 @@ static void take_answer(struct queue_host *host, struct load_request *load)
         bodies_arrived(lane, load);
     else
         chain_arrived(lane, load);
-    queue_mark_dirty(queue);
-    dead_loaded(queue);
-    if (queue->getters)
-        host->events->loaded(queue);
+    load_wake(queue);
 }
 
 /* Take the answers of the log or the spill. `is_over`: the log has ended, they are only freed. */
 static void take_answers(struct queue_host *host, const struct stage *home, bool is_over)
 {
     struct log_fetch *fetch = home && home->stream ? log_fetch_take(home->stream) : NULL;
+    bool wakes = fetch && !is_over;
 
+    if (wakes)
+        load_line_up_waiting(host);
     while (fetch) {
         struct load_request *load = CONTAINER_OF(fetch, struct load_request, fetch);
         fetch = fetch->next;
         host->loads--;
+        host->load_budget.reading_bytes[load->purpose] -= load->budget_bytes;
         if (!is_over)
             take_answer(host, load);
         free_load(host, load);
     }
+    if (wakes)
+        load_wake_waiting(host);
 }
 
 void queue_host_fetched(struct queue_host *host)

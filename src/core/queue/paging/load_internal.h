@@ -39,8 +39,10 @@ struct load_request {
     uint32_t lane;
     uint64_t number; /* of the chunk */
     enum load_kind kind;
-    uint32_t failures; /* how often this read has failed before */
-    bool is_spilled;   /* the records are the spill's */
+    enum load_purpose purpose;
+    uint64_t budget_bytes; /* what it takes of the host's load_budget */
+    uint32_t failures;     /* how often this read has failed before */
+    bool is_spilled;       /* the records are the spill's */
     union {
         struct record_page_entry entries[ENTRIES_PER_CHUNK]; /* LOAD_PAGE */
         struct {                                             /* LOAD_BODIES */
@@ -70,6 +72,9 @@ void load_page(struct lane *lane, struct entry_page *page, uint64_t number, uint
 /* Request the bytes of these entries, all of them MESSAGE_OUT, once more. */
 void load_bodies_again(struct lane *lane, struct entry_chunk *chunk,
                        const struct entry_bits *entries, uint32_t failures);
+/* The same for the first time. */
+void load_bodies_for(struct lane *lane, struct entry_chunk *chunk, const struct entry_bits *entries,
+                     enum load_purpose purpose);
 /* Request missing bytes of the chunk's first ready messages, up to `budget` bytes, one message at
  * least. Messages that are in memory count as well, so a repeated call requests no more. Returns
  * the bytes counted. */

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/queue/lane/ready.h"
 #include "core/queue/model/scheduler.h"
+#include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/load_internal.h"
 
 /* Bytes of bodies per request. */
@@ -34,6 +35,8 @@ struct load_request *load_new(struct lane *lane, uint64_t number, enum load_kind
     load->kind = kind;
     load->is_spilled = is_spilled;
     load->failures = 0;
+    load->purpose = LOAD_FOR_DELIVERY;
+    load->budget_bytes = sizeof *load;
     return load;
 }
 
@@ -47,6 +50,9 @@ void load_submit(struct lane *lane, struct load_request *load)
     struct queue_host *host = lane->host;
 
     host->loads++;
+    if (UNLIKELY(load->failures > 0))
+        load->purpose = LOAD_FOR_OTHERS; /* other queues must not wait for a retry */
+    host->load_budget.reading_bytes[load->purpose] += load->budget_bytes;
     if (LIKELY(load->failures == 0)) {
         log_fetch_submit(load->fetch.stream->log, &load->fetch);
         return;
@@ -101,6 +107,7 @@ struct open_requests {
     struct load_request *loads[2];
     uint64_t bytes[2];
     uint32_t failures;
+    enum load_purpose purpose;
 };
 
 static void submit_bodies(struct lane *lane, struct load_request *load)
@@ -137,6 +144,7 @@ static void request_body(struct lane *lane, struct entry_chunk *chunk, uint32_t 
     if (!load) {
         load = new_bodies(lane, chunk->number, home);
         load->failures = open->failures;
+        load->purpose = open->purpose;
         open->loads[home] = load;
         open->bytes[home] = 0;
     }
@@ -146,6 +154,7 @@ static void request_body(struct lane *lane, struct entry_chunk *chunk, uint32_t 
         .index = (uint8_t)i,
     };
     load->block_bytes += length;
+    load->budget_bytes += queue_out_bytes(chunk_message(chunk, i));
     load->fetch.expected_bytes = MAX(load->fetch.expected_bytes, RECORD_OVERHEAD + length);
     load_add(load, *chunk_body(chunk, i));
     bits_set(&chunk->expected, i);
@@ -159,14 +168,24 @@ static void submit_open(struct lane *lane, const struct open_requests *open)
             submit_bodies(lane, open->loads[home]);
 }
 
-void load_bodies_again(struct lane *lane, struct entry_chunk *chunk,
-                       const struct entry_bits *entries, uint32_t failures)
+static void request_bodies(struct lane *lane, struct entry_chunk *chunk,
+                           const struct entry_bits *entries, struct open_requests open)
 {
-    struct open_requests open = {.failures = failures};
-
     for (uint32_t i = bits_next(entries, 0); i < ENTRIES_PER_CHUNK; i = bits_next(entries, i + 1))
         request_body(lane, chunk, i, &open);
     submit_open(lane, &open);
+}
+
+void load_bodies_again(struct lane *lane, struct entry_chunk *chunk,
+                       const struct entry_bits *entries, uint32_t failures)
+{
+    request_bodies(lane, chunk, entries, (struct open_requests){.failures = failures});
+}
+
+void load_bodies_for(struct lane *lane, struct entry_chunk *chunk, const struct entry_bits *entries,
+                     enum load_purpose purpose)
+{
+    request_bodies(lane, chunk, entries, (struct open_requests){.purpose = purpose});
 }
 
 /* True when all live messages of the chunk are ready, and have their bytes or are requested: then
@@ -179,7 +198,7 @@ static bool is_complete(const struct lane *lane, const struct entry_chunk *chunk
 
 uint64_t load_bodies(struct lane *lane, struct entry_chunk *chunk, uint64_t budget)
 {
-    struct open_requests open = {0};
+    struct open_requests open = {.purpose = LOAD_FOR_DELIVERY};
     uint64_t ahead = 0;
     uint32_t i;
     uint32_t to;
@@ -235,30 +254,13 @@ static void request_ahead(struct lane *lane, uint64_t first)
     lane->ahead_to = number;
 }
 
-void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
-{
-    uint64_t number = position / ENTRIES_PER_CHUNK;
-    struct entry_page *page = entries_page(&lane->entries, position);
-
-    if (!wants_body) {
-        if (page && !page->is_loading)
-            load_page(lane, page, number, 0);
-    } else if (lane->queue->consumer_count > 0) {
-        request_ahead(lane, number);
-    } else {
-        (void)load_chunk(lane, number, LOAD_BYTES);
-        lane->ahead_from = number;
-        lane->ahead_to = number + 1;
-    }
-}
-
 static struct entry_bits missing_bytes(const struct lane *lane, const struct entry_chunk *chunk,
                                        uint64_t position)
 {
     uint64_t end = MIN(chunk_end(position), lane->entries.tail);
     struct entry_bits missing = {0};
 
-    for (uint64_t bytes = 0; position < end && bytes < LOAD_AHEAD_BYTES; position++) {
+    for (uint64_t bytes = 0; position < end && bytes < load_window_bytes(lane->host); position++) {
         const struct message *message = entries_at(&lane->entries, position);
         if (!message || !(message->flags & MESSAGE_OUT))
             continue;
@@ -268,7 +270,7 @@ static struct entry_bits missing_bytes(const struct lane *lane, const struct ent
     return bits_without(&missing, &chunk->expected);
 }
 
-bool lane_load_from(struct lane *lane, uint64_t position)
+static bool request_from(struct lane *lane, uint64_t position, enum load_purpose purpose)
 {
     struct entry_page *page = entries_page(&lane->entries, position);
     struct entry_chunk *chunk = page ? NULL : entries_chunk(&lane->entries, position);
@@ -282,8 +284,35 @@ bool lane_load_from(struct lane *lane, uint64_t position)
         return true;
     }
     missing = missing_bytes(lane, chunk, position);
-    load_bodies_again(lane, chunk, &missing, 0);
+    load_bodies_for(lane, chunk, &missing, purpose);
     return true;
+}
+
+bool lane_load_from(struct lane *lane, uint64_t position)
+{
+    return request_from(lane, position, LOAD_FOR_OTHERS);
+}
+
+void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
+{
+    uint64_t number = position / ENTRIES_PER_CHUNK;
+    struct entry_page *page = entries_page(&lane->entries, position);
+
+    if (!wants_body) {
+        if (page && !page->is_loading)
+            load_page(lane, page, number, 0);
+        return;
+    }
+    if (load_must_wait(lane, LOAD_FOR_DELIVERY))
+        return;
+    lane->ahead_from = number;
+    lane->ahead_to = number + 1;
+    if (load_is_short(lane->host))
+        (void)request_from(lane, position, LOAD_FOR_DELIVERY);
+    else if (lane->queue->consumer_count > 0)
+        request_ahead(lane, number);
+    else
+        (void)load_chunk(lane, number, LOAD_BYTES);
 }
 
 /* The chunk of the first ready message. The queue has one. */
@@ -346,6 +375,8 @@ void lane_read_ahead(struct lane *lane)
         lane->ahead_to = 0;
         return;
     }
+    if (!load_may_read_ahead(lane->host))
+        return;
     first = first_chunk(lane);
     if (first < lane->ahead_from ||
         first >= lane->ahead_from + (lane->ahead_to - lane->ahead_from) / 4)

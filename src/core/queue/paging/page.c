@@ -7,7 +7,7 @@
 #include "core/queue/index/expiry.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/lane/unconfirmed.h"
-#include "core/queue/paging/load.h"
+#include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/sizes.h"
 
 /* The log has the bodies already: they were written when the messages were published. So leaving
@@ -38,6 +38,24 @@ static bool is_live(const struct entry_chunk *chunk, uint32_t i)
     return i >= chunk->first && chunk_message(chunk, i)->state != MESSAGE_GONE;
 }
 
+/* The queues of a broadcast share one record. A sweep frees the records to which it saw no reference, so a record from
+ * before a sweep gets no further references. */
+static uint64_t spill_once(struct queue_host *host, struct message *message, uint32_t *span)
+{
+    struct message_shared *shared = message->flags & MESSAGE_SHARED ? message->shared : NULL;
+
+    if (shared && shared->spilled_id > host->last_swept) {
+        *span = shared->spilled_span;
+        return shared->spilled_id;
+    }
+    host->last_spilled = stage_spill(host->spill, message, span);
+    if (shared) {
+        shared->spilled_id = host->last_spilled;
+        shared->spilled_span = *span;
+    }
+    return host->last_spilled;
+}
+
 /* Make sure that the log or the spill has the body of entry `i`. `*span` as in record.h. False: it
  * has to stay in memory. */
 static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint32_t i,
@@ -52,7 +70,7 @@ static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint
     if (!chunk->bodies)
         entries_add_bodies(&host->store, chunk);
     lane_of(chunk->owner)->queue->stats.disk_writes++;
-    *chunk_body(chunk, i) = stage_spill(host->spill, chunk_message(chunk, i), span);
+    *chunk_body(chunk, i) = spill_once(host, chunk_message(chunk, i), span);
     return true;
 }
 
@@ -237,7 +255,8 @@ static uint64_t page_out(struct queue_host *host, struct entry_chunk *chunk)
         (lane->queue->copy && lane->queue->copy->events->reads(lane, chunk->number)))
         return 0;
     needed =
-        (struct needed){lane_is_ahead(lane, chunk->number), dead_next_in(lane, chunk->number),
+        (struct needed){!load_give_up_read_ahead(lane) && lane_is_ahead(lane, chunk->number),
+                        dead_next_in(lane, chunk->number),
                         chunk->number >= lane->storing_from && chunk->number < lane->storing_to};
     freed = drop_bytes(host, chunk, &needed);
     if (needed.ready || needed.dead < ENTRIES_PER_CHUNK || needed.transient)

@@ -78,6 +78,32 @@ static void test_a_slow_consumer_keeps_a_window(void **state)
     end(&p);
 }
 
+static void test_short_memory_ends_the_read_ahead(void **state)
+{
+    struct paging p;
+    struct fake fake;
+    (void)state;
+
+    begin(&p);
+    fake_consume(&p.f, &fake, (struct consumer_settings){.prefetch = 1});
+    put(&p, 200, 100 * KIB, 0);
+    turn(&p);
+    p.f.host.load_budget.room_bytes = 0;
+    for (uint32_t i = 0; i < 200; i++) {
+        page_out(&p);
+        assert_int_equal(resident(&p), 0);
+        assert_log(&fake, i, i, false);
+        (void)settle_all(&p, &fake, i, 1, QUEUE_SETTLE_ACK);
+        for (int round = 0; round < 3; round++) {
+            turn(&p);
+            assert_true(resident(&p) < 200 * KIB);
+            page_out(&p);
+        }
+    }
+    leave(&p, &fake);
+    end(&p);
+}
+
 /* ---- expiry ---- */
 
 static void test_expiry_in_a_page(void **state)
@@ -123,6 +149,7 @@ int main(void)
         cmocka_unit_test(test_window_of_middling_bodies),
         cmocka_unit_test(test_window_of_large_bodies),
         cmocka_unit_test(test_a_slow_consumer_keeps_a_window),
+        cmocka_unit_test(test_short_memory_ends_the_read_ahead),
         cmocka_unit_test(test_expiry_in_a_page),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -183,6 +183,7 @@ bool queue_host_gather_spilled(struct queue_host *host, struct queue_walk *walk,
 
     if (!host->spill)
         return true; /* this shard has not spilled anything yet */
+    host->last_swept = host->last_spilled;
     state.stream = host->spill->stream;
     while (walk->slot < slots) {
         struct queue *queue = queue_table_get(host->table, walk->slot);

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A queue waits only while a request is under way, so an answer always comes to wake it. */
+#include "core/queue/paging/load_budget.h"
+
+#include "base/mem.h"
+#include "core/queue/lane/dead.h"
+#include "core/queue/model/consumer.h"
+
+static bool is_used_up(const struct load_budget *budget, enum load_purpose purpose)
+{
+    return budget->reading_bytes[purpose] >= MAX(budget->room_bytes, (uint64_t)LOAD_AHEAD_BYTES);
+}
+
+bool load_may_read_ahead(const struct queue_host *host)
+{
+    return !load_is_short(host) && !is_used_up(&host->load_budget, LOAD_FOR_DELIVERY);
+}
+
+bool load_must_wait(struct lane *lane, enum load_purpose purpose)
+{
+    struct load_budget *budget = &lane->host->load_budget;
+
+    if (LIKELY(!is_used_up(budget, purpose)))
+        return false;
+    if (lane->waiting_round != budget->round)
+        *RING_PUSH(&budget->waiting, struct queue_ref) = lane->queue->ref;
+    lane->waiting_round = budget->round;
+    return true;
+}
+
+/* A queue with fair turns reads messages even while no consumer is ready, so it would request them again at once. */
+bool load_give_up_read_ahead(struct lane *lane)
+{
+    const struct queue *queue = lane->queue;
+
+    if (LIKELY(!load_is_short(lane->host)) || queue->getters ||
+        queue->settings.effective.fair_header.len > 0)
+        return false;
+    LIST_FOR_EACH (link, &queue->consumers)
+        if (consumer_is_ready(CONTAINER_OF(link, struct consumer, link)))
+            return false;
+    lane->ahead_to = 0;
+    return true;
+}
+
+static void line_up(struct queue *queue)
+{
+    queue_mark_dirty(queue);
+    dead_loaded(queue);
+}
+
+void load_wake(struct queue *queue)
+{
+    line_up(queue);
+    if (queue->getters)
+        queue->host->events->loaded(queue);
+}
+
+static void visit(struct queue_host *host, const struct ring *refs, void (*action)(struct queue *))
+{
+    for (uint32_t i = 0; i < refs->count; i++) {
+        struct queue *queue = queue_find_for_letters(host, *RING_AT(refs, struct queue_ref, i));
+        if (queue)
+            action(queue);
+    }
+}
+
+void load_line_up_waiting(struct queue_host *host)
+{
+    visit(host, &host->load_budget.waiting, line_up);
+}
+
+void load_wake_waiting(struct queue_host *host)
+{
+    struct ring waiting = host->load_budget.waiting;
+
+    host->load_budget.waiting = (struct ring){0};
+    host->load_budget.round++;
+    visit(host, &waiting, load_wake);
+    mem_free(waiting.items);
+}

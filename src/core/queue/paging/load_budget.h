@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reading messages back takes a bounded amount of memory, however many queues do it. */
+#ifndef TOKKI_CORE_QUEUE_LOAD_BUDGET_H
+#define TOKKI_CORE_QUEUE_LOAD_BUDGET_H
+
+#include "core/queue/paging/load.h"
+
+/* While the requests under way fill the budget, further queues wait for an answer. While memory is short, a queue reads
+ * only what it needs now, and a queue whose consumers are busy loses its read-ahead. Thread: the host's shard. */
+
+#define LOAD_SHORT_BYTES (32U * 1024U)
+
+static inline bool load_is_short(const struct queue_host *host)
+{
+    return host->load_budget.room_bytes == 0;
+}
+
+/* A queue requests messages until it has this many bytes. */
+static inline uint64_t load_window_bytes(const struct queue_host *host)
+{
+    return load_is_short(host) ? LOAD_SHORT_BYTES : LOAD_AHEAD_BYTES;
+}
+
+bool load_may_read_ahead(const struct queue_host *host);
+/* True: the lane must request nothing now. Its queue is woken by the next answer that the host gets. */
+MUST_CHECK bool load_must_wait(struct lane *lane, enum load_purpose purpose);
+/* True: the lane's ready messages may all leave memory, and are read again only when a consumer can take them. */
+bool load_give_up_read_ahead(struct lane *lane);
+
+/* Lets all who wait for messages of the queue try again. */
+void load_wake(struct queue *queue);
+/* Call this before answers are taken, so that the waiting queues come before those that were just served. */
+void load_line_up_waiting(struct queue_host *host);
+/* Call this after answers were taken. */
+void load_wake_waiting(struct queue_host *host);
+
+#endif
