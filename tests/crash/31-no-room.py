@@ -10,6 +10,7 @@ from pathlib import Path
 
 import amqp10_client
 import backups
+import codec
 import mqtt_wire
 import stomp_client
 import stream_client
@@ -242,12 +243,16 @@ def a_backlog_is_dead_lettered_on_a_full_disk():
 
 @check
 def paged_messages_that_found_no_room_are_delivered():
-    """Each queue pages its own copy of a transient message, and together they exceed the volume."""
+    """The transient messages of one transaction exceed the volume."""
     with small_volume("tokkimq.queue_memory = 1MiB", "disk_free_limit.absolute = 0", options="size=64m") as site:
         names, large = [f"copy{index}" for index in range(30)], os.urandom(3_000_000)
         for name in names:
             site.ch.queue(name, exclusive=False, durable=True)
-        site.amqp().publish("", names[0], large, {"headers": {"CC": names[1:]}})
+        ch = site.amqp()
+        ch.rpc("tx.select")
+        for name in names:
+            ch.publish("", name, large)
+        ch.rpc("tx.commit")
         until(site.has_alarm, "the alarm")
         # Without acknowledgements nothing is freed meanwhile.
         for name in names:
@@ -255,6 +260,59 @@ def paged_messages_that_found_no_room_are_delivered():
         for name in names:
             site.ch.rpc("queue.delete", queue=name)
         site.is_served_again()
+
+
+@check
+def a_transient_broadcast_is_paged_once():
+    """A copy for each queue would need three times the volume. Only the queues of the publisher's shard share one."""
+    with small_volume("tokkimq.queue_memory = 1MiB", "tokkimq.shards = 1") as site:
+        broadcast(site, 200, 20, {})
+        for name in "copy0", "copy199":
+            eq(consume(site.ch, name, 20), list(range(20)))
+        site.is_served_again()
+
+
+@check
+def a_dead_letter_that_is_larger_than_the_reserve_waits_for_room():
+    with small_volume("max_message_size = 100000000") as site:
+        large = os.urandom(40_000_000)
+        broadcast(site, 1, 10, PERSISTENT)
+        site.ch.queue("large", exclusive=False, durable=True)
+        site.put("large", [large])
+        site.fill()
+        dead_letter_all(site, "^large")
+        until(lambda: re.search(rb"has no room for it|wait until the disk has room", site.broker.log()), "the warning")
+        eq(site.ch.rpc("queue.purge", queue="copy0").message_count, 10)
+        site.mount.give_back()
+        assert until(lambda: site.ch.get("work"), "the dead letter").body == large
+        site.is_served_again()
+
+
+@check
+def many_messages_that_end_at_once_do_not_stop_the_store():
+    with small_volume("disk_free_limit.absolute = 0", options="size=64m") as site:
+        broadcast(site, 1, 10, PERSISTENT)
+        channels = [site.amqp() for _ in range(120)]
+        piece = codec.frame(codec.BODY, 1, bytes(100_000))
+        begin = codec.method_frame(1, "basic.publish", routing_key="work") + codec.header_frame(1, 900_001, PERSISTENT)
+        for ch in channels:
+            ch.c.write(begin + piece * 9)
+            ch.c.channel(2)  # The answer shows that all was read.
+        for ch in channels:
+            ch.c.write(codec.frame(codec.BODY, 1, b"x"))
+        until(site.has_alarm, "the alarm", 2 * PATIENCE)
+        eq(site.ch.rpc("queue.purge", queue="copy0").message_count, 10)
+        site.ch.rpc("queue.delete", queue="work")
+        site.is_served_again()
+
+
+@check
+def an_import_that_does_not_fit_is_refused():
+    with small_volume() as site:
+        parameters = [{"name": f"p{index}", "value": "x" * 50_000} for index in range(150)]
+        site.fill()
+        status, _, text = site.api.send("POST", "/definitions", {"global_parameters": parameters})
+        eq((status, b"the import does not fit on the disk" in text), (400, True))
 
 
 @check
