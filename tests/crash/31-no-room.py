@@ -265,7 +265,9 @@ def paged_messages_that_found_no_room_are_delivered():
 @check
 def a_transient_broadcast_is_paged_once():
     """A copy for each queue would need three times the volume. Only the queues of the publisher's shard share one."""
-    with small_volume("tokkimq.queue_memory = 1MiB", "tokkimq.shards = 1") as site:
+    with small_volume("tokkimq.queue_memory = 1MiB") as site:
+        site.broker.options += ["--shards", "1"]
+        site.restart()
         broadcast(site, 200, 20, {})
         for name in "copy0", "copy199":
             eq(consume(site.ch, name, 20), list(range(20)))
