@@ -45,10 +45,13 @@ def await_end(seconds):
 
 @check
 def those_of_a_crashed_node_end():
-    subscribe()
+    old, _ = subscribe()
+    session = old.queue("mqtt-subscription-cleanqos1", exclusive=True)
     with a.visit() as channel:
         channel.bind("transient", "amq.fanout")
     c.kill()
+    until(lambda: session not in a.queues(), "the end of the MQTT session's queue", 50)
+    assert "exclusive" in a.queues(), "the session's queue has not ended before the others"
     await_end(50)
     with a.visit() as channel:
         channel.queue("transient", exclusive=False)
