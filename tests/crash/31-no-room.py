@@ -264,13 +264,13 @@ def paged_messages_that_found_no_room_are_delivered():
 
 @check
 def a_transient_broadcast_is_paged_once():
-    """A copy for each queue would need three times the volume. Only the queues of the publisher's shard share one."""
+    """A copy for each queue would need 15 times the volume. Only the queues of the publisher's shard share one."""
     with small_volume("tokkimq.queue_memory = 1MiB") as site:
         site.broker.options += ["--shards", "1"]
         site.restart()
-        broadcast(site, 200, 20, {})
+        broadcast(site, 200, 100, {})
         for name in "copy0", "copy199":
-            eq(consume(site.ch, name, 20), list(range(20)))
+            eq(consume(site.ch, name, 100), list(range(100)))
         site.is_served_again()
 
 
