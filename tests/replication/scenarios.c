@@ -329,6 +329,15 @@ static const struct scenario scenarios[] = {
     {"rescuer-leads",
      .script = "synced 01; publish 0; hold 0 1, publish 0; kill 01, free 0 1; heal 1, leads 1, "
                "mute 1, publish 1; heal 0, rescued, kill 1; serves; heal 1; wait 6000"},
+    /* A node that has lost its transient copy has not learned that a mirror leads now. */
+    {"stale-end",
+     .script =
+         "always 01 transient; mute 1, block 0 1; publish 0; wait 5000; kill 0, pause 0, start 0, "
+         "block 1 0, heal 1; wait 12000; leads 1, publish 1; heal 0, deafen 0; wait 3000"},
+    /* A first delivery outlives two leaders and a conversion, and still has its one retry. */
+    {"claimed-count",
+     .script = "synced 012 limit; subscribe 2; publish 0; hand-over 0 1; wait 2000; convert; wait "
+               "1000; hand-over 1 0; wait 2000; keeps 2, nack 2; wait 1000"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

@@ -43,6 +43,8 @@ static bool found_queue(struct sim *sim, const char *verb, const char *members, 
     queue->is_stream = is(option, "stream");
     queue->settings.single_active_consumer = is(option, "single");
     queue->settings.effective.deduplication_window_ms = is(option, "once") ? HOUR_MS : 0;
+    if (is(option, "limit"))
+        queue->settings.effective.delivery_limit = 1;
     if (is(option, "last"))
         queue->settings.effective.last_value_header = STR("k");
     for (queue->wanted = 0; *members; members++)
@@ -229,6 +231,8 @@ static bool act_as_holder(struct sim_copy *copy, const char *verb)
         holder_subscribe(copy, 1);
     else if (is(verb, "unsubscribe"))
         holder->is_wanted = false;
+    else if (is(verb, "nack"))
+        holder_settle(copy, QUEUE_SETTLE_FAILED);
     else if (is(verb, "ack"))
         holder_settle(copy, QUEUE_SETTLE_ACK);
     else if (is(verb, "keeps"))

@@ -392,8 +392,8 @@ void queue_delete_idle(struct queue *queue)
     request.vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
     if (!request.vhost || queue->state == QUEUE_DELETING)
         return;
-    /* A replicated queue comes here again when its replicas have agreed on the end, whoever asked for it. */
-    if (!queue->copy || !replica_of(queue)->group.is_ending) {
+    /* A leader comes here again when its replicas have agreed on the end, whoever asked for it. */
+    if (!queue->copy || !replica_of(queue)->group.is_ending || !replica_of(queue)->leader) {
         audit_unused_queue(here, queue);
         queue->has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
                              !(queue->settings.auto_delete && queue->abandoned_ms != 0);

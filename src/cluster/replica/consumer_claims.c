@@ -172,9 +172,7 @@ static enum claim_outcome decide(struct replica *replica, struct consumer *consu
         (queue_copy_name(queue, claim->position).epoch != claim->name.epoch &&
          OBEYS(replica, RULE_CLAIMNAME)))
         return CLAIM_GONE;
-    return queue_copy_claim(queue, claim->position, claim->was_redelivered, consumer)
-               ? CLAIM_GRANTED
-               : CLAIM_REFUSED;
+    return queue_copy_claim(queue, claim->position, consumer) ? CLAIM_GRANTED : CLAIM_REFUSED;
 }
 
 void replica_decide_claims(struct replica *replica, uint32_t epoch, struct consumer *consumer,

@@ -161,13 +161,25 @@ static bool may_claim(struct replica *replica, const struct replica_group *next)
            (count_present(replica, next, true) == 0 || !OBEYS(replica, RULE_UNCLALL));
 }
 
+static bool has_lost_transient_copy(const struct replica *replica)
+{
+    return replica->queue->copy_id == 0 && !replica->queue->settings.durable;
+}
+
+/* This node's group may be outdated, and another member may lead by now. Then the proposal fails, and the queue stays. */
+static void propose_end(struct replica *replica, struct replica_group *next)
+{
+    next->is_ending = true;
+    replica_propose(replica, next);
+}
+
 /* If a node without a copy wins, no other has one. */
 static void lead_unsynced(struct replica *replica, struct replica_group *next)
 {
     struct lane *lane = queue_lane(replica->queue, 0);
 
-    if (replica->queue->copy_id == 0 && !replica->queue->settings.durable) {
-        replica->host->events->abandoned(replica);
+    if (has_lost_transient_copy(replica)) {
+        propose_end(replica, next);
         return;
     }
     if (replica_name_copy(replica) && lane)
@@ -192,8 +204,14 @@ static void claim(struct replica *replica, struct replica_group *next)
 {
     struct replica_host *host = replica->host;
     struct group_claim own = own_claim(replica);
+    bool has_claimed = next->claim.is_made && next->claim.node == host->node;
 
-    if (next->claim.is_made && next->claim.node == host->node) {
+    if (next->is_ending && has_lost_transient_copy(replica) &&
+        (has_claimed || group_in_sync_count(next) == 0)) {
+        host->events->abandoned(replica);
+        return;
+    }
+    if (has_claimed) {
         if (host_now(host) >= replica->group_ms + CLAIM_MS || !OBEYS(replica, RULE_UNCLWAIT))
             lead_unsynced(replica, next);
         return;
@@ -211,7 +229,7 @@ static void admit_loss(struct replica *replica, struct replica_group *next)
     group_set_copy(next, replica->host->node, 0);
     if (!replica->queue->settings.durable && group_in_sync_count(next) == 0 &&
         count_present(replica, next, false) == 1)
-        replica->host->events->abandoned(replica);
+        propose_end(replica, next);
     else
         replica_propose(replica, next);
 }

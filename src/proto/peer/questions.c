@@ -101,7 +101,7 @@ static struct str write_claims(const struct far_question *asked)
 
     for (uint32_t i = 0; i < asked->claim_count; i++) {
         peer_name_write(&w, asked->claims[i].name);
-        writer_u8(&w, asked->claims[i].was_redelivered);
+        writer_u8(&w, asked->claims[i].was_redelivered); /* Leaders before 0.12.0 use it. */
     }
     return writer_text(&w);
 }

@@ -34,8 +34,7 @@ bool queue_copy_find(const struct queue *queue, uint64_t sequence, uint64_t *pos
 /* Returns whether an earlier leader has marked the live message as rejected. */
 bool queue_copy_is_rejected(const struct queue *queue, uint64_t position);
 /* The live message counts as delivered to `consumer`, or by basic.get if that is NULL. False: it is not ready. */
-bool queue_copy_claim(struct queue *queue, uint64_t position, bool was_redelivered,
-                      struct consumer *consumer);
+bool queue_copy_claim(struct queue *queue, uint64_t position, struct consumer *consumer);
 
 /* ---- changes that a leader orders (copy_edit.c) ---- */
 

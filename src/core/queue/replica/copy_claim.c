@@ -55,8 +55,7 @@ static void pass_claimed(struct lane *lane, uint64_t position)
     lane->has_gaps = true;
 }
 
-bool queue_copy_claim(struct queue *queue, uint64_t position, bool was_redelivered,
-                      struct consumer *consumer)
+bool queue_copy_claim(struct queue *queue, uint64_t position, struct consumer *consumer)
 {
     struct lane *lane = queue_lane(queue, (uint32_t)(position >> LANE_SHIFT));
     struct turns *turns = classic_of(queue)->policy ? steering_of(queue)->turns : NULL;
@@ -71,8 +70,8 @@ bool queue_copy_claim(struct queue *queue, uint64_t position, bool was_redeliver
         turns_claimed(turns, lane, p, consumer);
     else
         pass_claimed(lane, p);
-    if (was_redelivered)
-        lane_resume_delivery(lane, p);
+    /* A first delivery may be counted too, since a leader that took it over saw it as redelivered. */
+    lane_resume_delivery(lane, p);
     if (consumer)
         consumer->unacked++;
     queue_note_change(queue);
