@@ -15,6 +15,7 @@ struct scenario {
     const char *script;
 };
 
+#define RESTART_0 "kill 0, heal 0; serves; "
 #define RULE(name) #name, RULE_##name
 
 static const struct scenario scenarios[] = {
@@ -338,6 +339,11 @@ static const struct scenario scenarios[] = {
     {"claimed-count",
      .script = "synced 012 limit; subscribe 2; publish 0; hand-over 0 1; wait 2000; convert; wait "
                "1000; hand-over 1 0; wait 2000; keeps 2, nack 2; wait 1000"},
+    /* The leader restarts until its oldest gaps are joined over the commit point of an absent mirror. */
+    {"joined-gaps",
+     .script = "synced 01; publish 0; kill 01, heal 0; serves; heal 1; wait 3000; publish 0; stall "
+               "0, publish 0; unplug 01, heal 0; serves; " RESTART_0 RESTART_0 RESTART_0 RESTART_0
+                   RESTART_0 RESTART_0 RESTART_0 RESTART_0 "heal 1, rescued"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

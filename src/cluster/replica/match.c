@@ -323,6 +323,18 @@ bool match_has_doubtful(struct feed *feed)
     return false;
 }
 
+static enum rescue_cause cause_of_rescue(const struct feed *feed, bool is_committed)
+{
+    const struct copy_history *history = copy_history_of(feed->replica->queue);
+
+    if (!is_committed)
+        return RESCUE_DOUBTFUL;
+    if (history->gap_count == COPY_GAPS_MAX &&
+        feed->member.committed.epoch < history->gaps[0].next_epoch)
+        return RESCUE_WIDE_GAP;
+    return RESCUE_COMMITTED;
+}
+
 void match_order_rescue(struct feed *feed, bool is_committed)
 {
     struct comparison c = {.feed = feed};
@@ -331,7 +343,7 @@ void match_order_rescue(struct feed *feed, bool is_committed)
         feed_send(feed, (struct replica_note){.kind = NOTE_RESCUE,
                                               .lane = (uint16_t)i,
                                               .first = first_to_rescue(&c, i, is_committed),
-                                              .value = is_committed});
+                                              .value = cause_of_rescue(feed, is_committed)});
 }
 
 void match_copies(struct feed *feed, const struct replica_note *state)

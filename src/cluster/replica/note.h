@@ -38,7 +38,7 @@ enum note_kind {
     NOTE_COMMITTED, /* the round `value` is committed */
     NOTE_FORGET,    /* forget your history (core/queue/replica/copy_history.h) */
     NOTE_GAP,       /* the history has a gap between the round (first, end) and the epoch `value` */
-    NOTE_RESCUE, /* I never had your messages from `first` on: rescue them, then answer HELLO again; `value` 1: some are committed */
+    NOTE_RESCUE, /* I never had your messages from `first` on: rescue them, then answer HELLO again; `value` is the rescue_cause */
     NOTE_RESIGN, /* my disk hangs: ask for the lead */
     NOTE_UNWITNESSED, /* the next GAP is unwitnessed, and begins at the sequence `first` of `lane` */
     /* Since version 9 of the protocol, between a leader and any node (consumer_claims.c). */
@@ -50,6 +50,13 @@ enum note_kind {
     NOTE_KEY, /* the next ADD or PASS_ID has the key (first, end), with the age or rank `value` */
     NOTE_PASS_ID, /* the message (value, first) is gone already: keep only its id and its receipt */
     NOTE_KINDS,
+};
+
+/* Releases before 0.12.0 read the last cause as the second. */
+enum rescue_cause {
+    RESCUE_DOUBTFUL,  /* Nobody knows whether the messages were confirmed. */
+    RESCUE_COMMITTED, /* The member's commit point lies in a gap. */
+    RESCUE_WIDE_GAP, /* It lies in a gap that may have been joined from several, which proves no loss. */
 };
 
 enum note_flag {

@@ -22,10 +22,10 @@ struct rescue {
     uint32_t lanes_named; /* by NOTE_RESCUE; the work begins when all are */
     uint32_t lane;        /* the lanes before this one are done */
     uint32_t requests;
-    uint32_t epoch;    /* of the leader that has ordered it */
-    bool is_committed; /* else nobody knows whether the messages were confirmed */
-    uint64_t next;     /* the position behind the open batch */
-    uint32_t count;    /* the messages of the open batch; 0: there is none */
+    uint32_t epoch; /* of the leader that has ordered it */
+    enum rescue_cause cause;
+    uint64_t next;  /* the position behind the open batch */
+    uint32_t count; /* the messages of the open batch; 0: there is none */
     uint64_t bytes;
     uint64_t saved;
     uint64_t resting_until_ms;
@@ -140,7 +140,7 @@ void rescue_take_order(struct replica *replica, const struct replica_note *note)
         return;
     if (!rescue)
         rescue = replica->rescue = mem_alloc_zero(sizeof *rescue + lanes * sizeof *rescue->from);
-    rescue->is_committed = note->value != 0;
+    rescue->cause = (enum rescue_cause)MIN(note->value, (uint64_t)RESCUE_WIDE_GAP);
     rescue->epoch = note->epoch;
     rescue->from[rescue->lanes_named++] =
         lane ? lane_copy_position(lane, note->first) : note->first;
@@ -179,13 +179,13 @@ void rescue_cancel(struct replica *replica)
 static void finish(struct replica *replica)
 {
     bool is_same_leader = replica->rescue->epoch == replica->epoch;
-    bool is_committed = replica->rescue->is_committed;
+    enum rescue_cause cause = replica->rescue->cause;
 
-    replica->host->events->rescued(replica, replica->rescue->saved, is_committed);
+    replica->host->events->rescued(replica, replica->rescue->saved, cause == RESCUE_COMMITTED);
     rescue_cancel(replica);
     if (is_same_leader)
         replica->following.rescued_epoch = replica->epoch;
-    if (is_same_leader && is_committed)
+    if (is_same_leader && cause != RESCUE_DOUBTFUL)
         copy_history_forget(replica->queue);
     (void)replica_sync_log(replica);
     if (replica->following.feed != 0)
