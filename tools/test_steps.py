@@ -129,6 +129,9 @@ STEPS = [
     background("fuzz-replay", "test-full", "tools/replay-fuzzers $BUILD/asan", "build-asan-tests"),
     background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 150", "build-asan-tests"),
     background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
+    # In this history a worker publishes its result first, and acknowledges the job in a transaction.
+    background("promise-commit", "test-full", "$BUILD/asan/promise --seed 1798575650700004689 --histories 1",
+               "build-asan-tests"),
     background("replication-rules", "test-full", "$BUILD/asan/replication --scenarios", "build-asan-tests"),
     background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 150", "build-asan-tests"),
     background("simulator", "test-full", simulate("asan", 1, 80), "build-asan-tests"),

@@ -16,6 +16,7 @@ struct barrier {
     /* transaction.c's: a barrier may end a transaction. */
     uint64_t transaction;   /* 0: none */
     bool has_records;       /* something of it may have been staged */
+    bool writes_deferred;   /* see client_fence_commit */
     uint64_t stream_shards; /* bit i: streams of shard i wait for its commit */
 
     uint64_t shards_left; /* on the way: bit i for shard i */

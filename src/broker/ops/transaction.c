@@ -6,8 +6,10 @@
 #include "base/array.h"
 #include "base/bug.h"
 #include "base/mem.h"
+#include "broker/session/client_ack.h"
 #include "broker/session/mail.h"
 #include "broker/state/service.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/stream/transaction.h"
 
 /* Transactions begun on this shard that have no commit record yet. */
@@ -81,6 +83,7 @@ static uint64_t end(struct broker_shard *here, struct barrier *barrier)
 void transaction_end(struct session *session, struct barrier *barrier)
 {
     (void)end(session->broker, barrier);
+    barrier->writes_deferred = client_fence_commit(session);
 }
 
 void transaction_run_last_step(struct barrier *barrier, struct broker_shard *here)
@@ -96,6 +99,8 @@ void transaction_run_last_step(struct barrier *barrier, struct broker_shard *her
 
 void transaction_passes(struct barrier *barrier, struct broker_shard *here)
 {
+    if (barrier->writes_deferred)
+        queue_host_write_deferred(&here->queues);
     if (barrier->transaction != 0 && here->queues.streams &&
         stream_host_stage_transaction(here->queues.streams, barrier->transaction))
         barrier->stream_shards |= 1ULL << here->shard->id;

@@ -131,6 +131,19 @@ static bool needs_fence(const struct session *session, const struct ledger_run *
            safety->fence > fences_of(session->broker)->passed;
 }
 
+bool client_fence_commit(struct session *session)
+{
+    const struct connection *connection = session->connection;
+    uint64_t all = UINT64_MAX >> (SHARDS_MAX - session->broker->node->settings.shards);
+    bool awaits_fence;
+
+    if (!connection || !connection->safety.consumes)
+        return false;
+    awaits_fence = connection->safety.fence > fences_of(session->broker)->passed;
+    session->touched |= awaits_fence ? all : connection->safety.shards & all;
+    return awaits_fence || connection->safety.has_deferred;
+}
+
 static void acknowledge_run(const struct ledger_run *run, void *context)
 {
     struct session *session = context;

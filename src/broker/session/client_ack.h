@@ -49,6 +49,10 @@ static inline void client_note_consuming(struct connection *connection)
     safety->consumes = true;
 }
 
+/* A commit may acknowledge a job whose result was published outside the transaction, so its barrier acts as a fence,
+ * except for streams. This adds the shards to visit. Returns true if their deferred messages must be written. */
+MUST_CHECK bool client_fence_commit(struct session *session);
+
 /* Its publishes get no answers from now on. */
 void client_note_session_end(struct session *session);
 
