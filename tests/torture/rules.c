@@ -176,6 +176,16 @@ static void die_at_once(struct sim *sim, const struct sim_queue *queue, struct l
     model_note_dead(&sim->model, queue->queue->ref.incarnation, live->position);
 }
 
+/* As in RabbitMQ, a classic queue that could never hold an expired message names its length limit. */
+static enum queue_death death_on_arrival(const struct sim_queue *queue,
+                                         const struct live_message *live)
+{
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+    bool fits = rules->max_length > 0 && body_bytes(live->number) <= rules->max_bytes;
+
+    return fits || queue->queue->ref.type != QUEUE_CLASSIC ? DEATH_EXPIRED : DEATH_MAXLEN;
+}
+
 /* What became of a message as it came. `live` is the note of it, which says whether somebody has it already. */
 void rules_enqueued(struct sim *sim, struct sim_queue *queue, struct live_message *live,
                     bool is_refused)
@@ -194,7 +204,7 @@ void rules_enqueued(struct sim *sim, struct sim_queue *queue, struct live_messag
         return;
     }
     if (is_late && !is_given && rules_keep_letters(queue))
-        die_at_once(sim, queue, live, DEATH_EXPIRED);
+        die_at_once(sim, queue, live, death_on_arrival(queue, live));
     CHECK(sim, is_late || overflow == OVERFLOW_DROP_HEAD || !is_over(queue, 0, 0),
           "queue %u takes message %u, and has no room", queue->name, live->number);
 }
