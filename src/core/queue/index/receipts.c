@@ -73,13 +73,29 @@ static void drop_below_floor(struct sender_receipts *sender)
     }
 }
 
+/* Returns the last run that stays, or NULL. */
+static struct receipt_run *forget_numbers_from(struct sender_receipts *sender, uint64_t number)
+{
+    struct receipt_run *last;
+
+    while ((last = last_run(sender)) && last->number >= number)
+        sender->runs.count--;
+    if (last)
+        last->count = MIN(last->count, number - last->number);
+    return last;
+}
+
 void receipts_add(struct receipts *receipts, const struct receipt *receipt)
 {
     struct sender_receipts *sender = find_or_add(receipts, receipt->sender);
     const struct receipt_run run = {receipt->number, receipt->first, receipt->end - receipt->first};
     struct receipt_run *last = last_run(sender);
 
-    /* Only a damaged log goes back, or a restore that begins anew. Searches need the order, so the older runs give way. */
+    /* A leader that has lost a transient message in a restart takes its number again. The lower numbers stay taken. */
+    if (last && UNLIKELY(run.number < last->number + last->count) && run.number >= sender->floor &&
+        !sender_restores(sender->id))
+        last = forget_numbers_from(sender, run.number);
+    /* Else only a damaged log goes back, or a restore that begins anew. Searches need the order, so the older runs give way. */
     if (last && UNLIKELY(run.number < last->number + last->count ||
                          run.first < last->first + last->count)) {
         sender->runs.count = 0;

@@ -35,6 +35,19 @@ static void a_number_that_was_passed_over_stays_refused(void **state)
     receipts_clear(&receipts);
 }
 
+static void a_number_that_is_taken_again_keeps_the_lower_ones(void **state)
+{
+    struct receipts receipts = some_receipts();
+
+    (void)state;
+    receipts_add(&receipts, &(struct receipt){one, 1, 5, 20, 21});
+    assert_int_equal(receipts_look_up(&receipts, one, 1), NUMBER_TAKEN);
+    assert_int_equal(receipts_look_up(&receipts, one, 4), NUMBER_TAKEN);
+    assert_int_equal(receipts_look_up(&receipts, one, 5), NUMBER_TAKEN);
+    assert_int_equal(receipts_look_up(&receipts, one, 6), NUMBER_NEW);
+    receipts_clear(&receipts);
+}
+
 static void a_restore_has_no_gaps_and_ends_by_a_receipt(void **state)
 {
     const struct sender_id restore = {SOURCE_RESTORE | 7, 33};
@@ -117,6 +130,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_number_that_was_passed_over_stays_refused),
+        cmocka_unit_test(a_number_that_is_taken_again_keeps_the_lower_ones),
         cmocka_unit_test(a_restore_has_no_gaps_and_ends_by_a_receipt),
         cmocka_unit_test(a_cut_takes_numbers_back),
         cmocka_unit_test(receipts_come_in_the_order_of_sequences),
