@@ -48,7 +48,7 @@ struct forwarding {
     struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
     struct unbindings unbindings;
     bool has_deleted_bindings;
-    bool has_local_detour; /* A route to a common queue passes an exchange that is only here. */
+    bool has_local_detour; /* Only this broker has some route to a common queue. */
     uint64_t round_began_ms;
     uint32_t rest_ms;           /* between two rounds */
     uint64_t wanted_ms;         /* A message waits for a round that begins at this time or later. */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/session/deliver.h"
+#include "links/run/exchange_copies.h"
 
 #include <stdlib.h>
 
@@ -82,7 +83,7 @@ static struct binding_set collect_local(const struct forwarding *self)
     while (self->stage < FORWARDING_DRAINS_TAP && (exchange = view_next_exchange(&exchanges))) {
         const struct binding *next;
         struct hamt_iter bindings;
-        if (!is_forwarded(self, exchange))
+        if (!is_forwarded(self, exchange) && !exchange_copies_is_due(self, exchange))
             continue;
         hamt_iter_init(&bindings, &exchange->bindings_from);
         while ((next = view_next_binding(&bindings))) {
@@ -206,6 +207,8 @@ static void bind_at(struct forwarding *self, struct end *end,
     end_replied *then = end == self->bridge.mover.source ? on_remote_bound : forwarding_note_reply;
 
     self->remote_binds += then == on_remote_bound;
+    if (then == on_remote_bound)
+        exchange_copies_make_there(self, binding->source);
     if (binding->is_to_exchange)
         end_try(end, AMQP_EXCHANGE_BIND, &to_exchange, then);
     else
@@ -236,7 +239,8 @@ static void unbind_at(struct forwarding *self, struct end *end,
                                               .arguments = binding->arguments};
 
     end_try(end, AMQP_QUEUE_UNBIND, &request, forwarding_note_reply);
-    if (self->stage != FORWARDING_RUNS && exchange && exchange->auto_delete)
+    if (self->stage != FORWARDING_RUNS && exchange && exchange->auto_delete &&
+        !exchange_copies_is_copy(self, end, exchange))
         declare_again(end, exchange);
 }
 
@@ -272,10 +276,12 @@ static void mirror(struct forwarding *self, const struct binding_set *listed, bo
     self->mirrored_version = view_of(self)->version;
     for (uint32_t i = 0; i < wanted.count; i++) {
         const struct topology_binding *binding = &wanted.all[i];
+        if (!is_of_tap(binding) && !binding_set_has(listed, binding) &&
+            stays_deleted(self, binding))
+            continue;
         bool is_new = !binding_set_has(&self->mirrored, binding);
         bool is_missing = !binding_set_has(listed, binding);
-        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new)
-                               : is_new && is_missing && !stays_deleted(self, binding))
+        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new) : is_new && is_missing)
             bind_at(self, self->bridge.mover.source, binding);
     }
     unbind_tap(self, &self->mirrored, &wanted);
@@ -306,11 +312,24 @@ static void add_name(struct binding_set *set, struct str list, struct str name)
                                                    .arguments = STR("")});
 }
 
-static void want_for_outbox(const struct forwarding *self, const struct binding_set *listed,
+static void want_for_copies(struct forwarding *self, struct binding_set *set)
+{
+    for (uint32_t i = 0; i < self->remote.bindings.count; i++) {
+        const struct topology_binding *binding = &self->remote.bindings.all[i];
+        if (is_own_object(binding->source) || is_own_object(binding->destination) ||
+            !exchange_copies_make_here(self, binding))
+            continue;
+        binding_set_add(set, redirected(*binding, STR(OUTBOX_QUEUE)));
+        add_name(set, STR(OUTBOX_COMMON_EXCHANGES), binding->source);
+    }
+}
+
+static void want_for_outbox(struct forwarding *self, const struct binding_set *listed,
                             struct binding_set *set)
 {
     const struct topology *remote = &self->remote;
 
+    want_for_copies(self, set);
     for (uint32_t i = 0; i < listed->count; i++)
         if (!is_own_object(listed->all[i].destination) &&
             !binding_set_has(&self->mirrored, &listed->all[i]))

@@ -116,9 +116,14 @@ void forwarding_update_history(struct forwarding *self, struct binding_set curre
     for (uint32_t i = 0; i < current.count; i++)
         write_record(wanted, &current.all[i]);
     for (uint32_t i = 0; i < deleted.count; i++) {
+        /* A queue that only the other broker has unbound is still owed what is published here. */
+        bool is_bound_here = binding_set_has(&self->unbindings.current, &deleted.all[i]);
+
+        self->has_local_detour |= is_bound_here;
         binding_set_add(&current, deleted.all[i]);
         /* RabbitMQ may not list the bindings of a queue that is down. */
-        if (keeps_deleted || binding_set_has(&self->unbindings.routes, &deleted.all[i]) ||
+        if (keeps_deleted || is_bound_here ||
+            binding_set_has(&self->unbindings.routes, &deleted.all[i]) ||
             topology_is_down(&self->remote, deleted.all[i].destination))
             write_record(wanted, &deleted.all[i]);
     }

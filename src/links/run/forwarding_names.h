@@ -10,5 +10,7 @@
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
 /* This exchange is on this broker (forwarding_history.c). */
 #define FORWARDING_HISTORY MIGRATION_NAME ".history"
+/* This argument marks an exchange of either broker (exchange_copies.h). */
+#define FORWARDING_COPY_MARK MIGRATION_NAME ".copy"
 
 #endif

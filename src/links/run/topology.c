@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "core/table.h"
+#include "links/run/forwarding_names.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -123,7 +124,19 @@ static struct topology_object read_queue(const json_t *row)
 
 static struct topology_object read_exchange(const json_t *row)
 {
-    return (struct topology_object){.is_private = json_is_true(json_object_get(row, "internal"))};
+    const json_t *arguments = json_object_get(row, "arguments");
+    struct topology_object exchange = {
+        .is_private = json_is_true(json_object_get(row, "internal")),
+        .is_durable = json_is_true(json_object_get(row, "durable")),
+        .is_copy = json_is_true(json_object_get(arguments, FORWARDING_COPY_MARK))};
+
+    if (exchange.is_private || !json_is_true(json_object_get(row, "auto_delete")) ||
+        json_object_get(arguments, "alternate-exchange"))
+        return exchange;
+    for (enum exchange_type type = EXCHANGE_DIRECT; type <= EXCHANGE_HEADERS; type++)
+        if (str_equals(text_in(row, "type"), str_from_c(exchange_type_name(type))))
+            exchange.type_of_copy = exchange_type_name(type);
+    return exchange;
 }
 
 static bool read_objects(struct arena *arena, struct str json,
@@ -238,12 +251,12 @@ bool topology_read_policies(struct topology *topology, struct str json)
 }
 
 /* Any other value becomes void, which matches every value of a header. A binding that matches too
- * much does no harm, because the other broker routes the message again. */
+ * much does no harm, because the other broker routes the message again. RabbitMQ lists void as "undefined". */
 static void write_argument(struct writer *w, const json_t *arguments, struct str name)
 {
     const json_t *value = json_object_get(arguments, name.data);
 
-    if (json_is_string(value))
+    if (json_is_string(value) && strcmp(json_string_value(value), "undefined") != 0)
         table_put_longstr(w, name, text_in(arguments, name.data));
     else if (json_is_integer(value))
         table_put_i64(w, name, json_integer_value(value));

@@ -35,6 +35,10 @@ struct topology_object {
     struct str name;
     bool is_private; /* an exclusive queue, or an internal exchange */
     bool is_down;    /* a queue or a node */
+    /* These three are about exchanges (exchange_copies.h). */
+    bool is_durable;
+    bool is_copy;
+    const char *type_of_copy; /* static; NULL if it gets no copy */
     /* The rest is about queues. */
     struct str home; /* the node of a queue that outlives a stop of that node; otherwise empty */
     bool is_classic;

@@ -106,7 +106,8 @@ static void fetch_all(struct work *work)
             topology_read_queues) &&
         get(self, "policies", "pattern,definition", topology_read_policies) &&
         get(self, "operator-policies", "pattern,definition", topology_read_policies) &&
-        get(self, "exchanges", "name,internal", topology_read_exchanges);
+        get(self, "exchanges", "name,internal,type,durable,auto_delete,arguments",
+            topology_read_exchanges);
     self->call.ended = on_call_ended;
     call_start(&self->call, self->site->broker->shard, on_fetched);
 }
