@@ -119,6 +119,10 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
     const struct side *remote = move_remote_side(move);
 
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
+                  "If both brokers have a queue or an MQTT session, unbinding or unsubscribing "
+                  "counts at one broker only. The other goes on sending to it, and the binding may "
+                  "return. Unbind at both, or at neither");
+    MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "If %s nacks a forwarded message because a queue is full, fails or is being "
                   "deleted, its other queues may get it twice. %sThis concerns exchanges with "
                   "bindings, including those that are declared later",
@@ -296,6 +300,10 @@ static void check_followed_queue(struct move *move, const json_t *queue)
     if (survey_queue_rule(queue, "expires"))
         report_warn(&move->report, PART_CLIENTS, queue,
                     "These queues do not expire while --follow is on");
+    if (str_equals(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish-dlx")))
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "While one of these queues is full, each attempt to move a message into it "
+                    "dead-letters a copy");
 }
 
 void move_check_clients(struct move *move)

@@ -126,6 +126,13 @@ static const char *name_of(const struct comparison *self, const json_t *object)
         .data;
 }
 
+/* Returns what a report needs. The caller owns it. */
+static json_t *as_named(const struct comparison *self, const json_t *object)
+{
+    return json_pack("{s:s, s:O*}", "name", name_of(self, object), "vhost",
+                     json_object_get(object, "vhost"));
+}
+
 /* ---- judging ---- */
 
 static void record_fate(const struct comparison *self, const json_t *object, enum fate fate)
@@ -219,8 +226,7 @@ static enum fate judge(const struct comparison *self, const json_t *object)
 
 static void report_left_out(const struct comparison *self, const json_t *object, enum fate fate)
 {
-    json_t *named = json_pack("{s:s, s:O*}", "name", name_of(self, object), "vhost",
-                              json_object_get(object, "vhost"));
+    json_t *named = as_named(self, object);
 
     if (fate == FATE_DELETED)
         report_note(&self->move->report, PART_STAYS, named,
@@ -282,19 +288,80 @@ static bool is_forwarding(void *context, json_t *parameter)
     return forwarding_owns(json_string_in(parameter, "name"));
 }
 
+/* A dry run goes on without the comparison. */
+static int complain_of_target(struct move *move)
+{
+    if (!move->options.is_dry_run)
+        return side_complain(&move->target, "read the definitions of");
+    report_warn(&move->report, PART_UNSEEN, NULL,
+                "The definitions of the new broker cannot be read, and are not compared: %s",
+                move->target.error);
+    return EXIT_SUCCESS;
+}
+
+/* They are not removed, since an operator may have unbound the old queue only because its consumers have moved. */
+static void report_stale_bindings(struct move *move, const json_t *target)
+{
+    struct comparison self = comparison_of(move);
+    json_t *seen = json_object();
+
+    self.kind = &kinds[ARRAY_LEN(kinds) - 1];
+    FOR_EACH_OBJECT (binding, move->survey.bindings)
+        json_object_set_new(seen, identity_of(&self, binding), json_true());
+    FOR_EACH_OBJECT (binding, move_defined(move, "bindings"))
+        json_object_set_new(seen, identity_of(&self, binding), json_true());
+    FOR_EACH_OBJECT (binding, json_object_get(target, "bindings")) {
+        const char *identity = identity_of(&self, binding);
+        json_t *named;
+
+        if (json_object_get(seen, identity) || !objects_find(self.queues, binding, "destination") ||
+            !record_get(move, "bindings", json_string_in(binding, "vhost"), identity))
+            continue;
+        json_object_set_new(seen, identity, json_true());
+        named = as_named(&self, binding);
+        report_warn(&move->report, PART_CHANGES, named,
+                    "These bindings were deleted at the old broker, but the new one still has "
+                    "them%s. Unbind them there unless they are wanted",
+                    move->options.is_export ? "" : ", and --follow may copy them back");
+        json_decref(named);
+    }
+    json_decref(seen);
+    comparison_fini(&self);
+}
+
+/* Until the tap is unbound, the other broker routes to both copies of such a queue. */
+static void report_late_queues(const struct comparison *self)
+{
+    struct move *move = self->move;
+
+    FOR_EACH_OBJECT (queue, json_object_get(move->survey.missing, "queues"))
+        if (objects_first(self->forwardings, "vhost", json_string_in(queue, "vhost")))
+            report_warn(&move->report, PART_CLIENTS, queue,
+                        "These new queues may get the messages of about a second twice");
+}
+
+int late_changes_check_full_import(struct move *move)
+{
+    json_t *target;
+
+    if (json_object_size(move->record.page_of_key) == 0)
+        return EXIT_SUCCESS;
+    target = read_target(move);
+    if (!target)
+        return complain_of_target(move);
+    report_stale_bindings(move, target);
+    json_decref(target);
+    return EXIT_SUCCESS;
+}
+
 int late_changes_find(struct move *move)
 {
     json_t *target = read_target(move);
     struct comparison self;
 
-    if (!target && !move->options.is_dry_run)
-        return side_complain(&move->target, "read the definitions of");
-    if (!target) {
-        report_warn(&move->report, PART_UNSEEN, NULL,
-                    "The definitions of the new broker cannot be read, and are not compared: %s",
-                    move->target.error);
-        return EXIT_SUCCESS;
-    }
+    if (!target)
+        return complain_of_target(move);
+    report_stale_bindings(move, target);
     self = comparison_of(move);
     if (move->options.is_export)
         self.forwardings = side_get(&move->source, "parameters/shovel", move->options.vhost, NULL);
@@ -308,6 +375,7 @@ int late_changes_find(struct move *move)
         json_object_set_new(move->survey.missing, self.kind->list, json_array());
         objects_filter(move_defined(move, self.kind->list), sort_object, &self);
     }
+    report_late_queues(&self);
     comparison_fini(&self);
     json_decref(target);
     return EXIT_SUCCESS;

@@ -129,7 +129,9 @@ static int choose_what_moves(struct move *move, bool imports_all)
     if (code != EXIT_SUCCESS)
         return code;
     topology_prepare(move);
-    return imports_all || !move->target.overview ? code : late_changes_find(move);
+    if (!move->target.overview)
+        return code;
+    return imports_all ? late_changes_check_full_import(move) : late_changes_find(move);
 }
 
 static struct move_totals check(struct move *move)

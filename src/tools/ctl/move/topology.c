@@ -97,6 +97,46 @@ static void name_queue_types(struct move *move)
     }
 }
 
+/* RabbitMQ exports a void value, which matches any value of a header, as a text. */
+static void restore_voids(struct move *move, json_t *binding, const json_t *named)
+{
+    json_t *arguments = json_object_get(binding, "arguments");
+    json_t *exact = json_copy(arguments);
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(arguments, key, value)
+    {
+        if (str_equals(json_text(value), STR("undefined")))
+            json_object_set_new(exact, key, json_null());
+    }
+    if (exact && !json_equal(exact, arguments)) {
+        json_object_set(binding, "arguments_with_nulls", exact);
+        report_warn(&move->report, PART_CHANGES, named,
+                    "RabbitMQ lists a void argument as the text 'undefined'. In the bindings to "
+                    "these, it is taken for void, which matches any value of a header");
+    }
+    json_decref(exact);
+}
+
+/* Returns false for a binding whose void values RabbitMQ would import as texts. */
+static bool keeps_voids(void *context, json_t *binding)
+{
+    struct move *move = context;
+    bool is_kept = !move->options.is_export || !json_object_get(binding, "arguments_with_nulls");
+    json_t *named = json_pack("{s:s, s:s}", "name", json_string_in(binding, "destination"), "vhost",
+                              json_string_in(binding, "vhost"));
+
+    if (!is_kept)
+        report_warn(&move->report, PART_LACKING, named,
+                    "RabbitMQ cannot import a binding with a void argument. Use --follow, which "
+                    "binds over AMQP, or let a client bind these there");
+    else if (!move->options.is_export && !side_is_tokkimq(&move->source))
+        restore_voids(move, binding, named);
+    json_decref(named);
+    return is_kept;
+}
+
 void topology_prepare(struct move *move)
 {
     struct queue_choice choice = {move, objects_index(move->survey.queues)};
@@ -113,6 +153,7 @@ void topology_prepare(struct move *move)
     ends = (struct ends){objects_index(move_defined(move, "queues")),
                          objects_index(move_defined(move, "exchanges"))};
     objects_filter(move_defined(move, "bindings"), has_both_ends, &ends);
+    objects_filter(move_defined(move, "bindings"), keeps_voids, move);
     json_decref(ends.queues);
     json_decref(ends.exchanges);
 }
