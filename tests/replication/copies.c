@@ -77,7 +77,7 @@ static void on_abandoned(struct replica *replica)
 
     say(sim, "q%u is abandoned by n%u", queue->id, replica->host->node);
     if (replica->leader && replica->group.is_ending) {
-        if (!queue->is_deleted)
+        if (!queue->is_deleted && (queue->has_expired || queue->settings.durable))
             client_check_last_letters(copy_of(replica->queue));
         queue->is_deleted = true;
         return;

@@ -184,7 +184,7 @@ static bool ends_with_letters(struct sim *sim, struct sim_queue *queue)
     if (queue->is_stream || !queue->settings.effective.dead_letters_on_delete)
         return true;
     if (leader && !queue->group.is_ending) {
-        leader->queue->has_expired = true;
+        queue->has_expired = leader->queue->has_expired = true;
         queue->has_stuck_letters = one_in(sim, 2);
         (void)replica_end(replica_of(leader->queue));
     } else if (leader && !queue->has_lost_ending_leader) {

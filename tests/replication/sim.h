@@ -85,6 +85,7 @@ struct sim_queue {
     bool awaits_winner;   /* what either has kept is known with its first commit */
     bool had_majority;    /* in sync, at some time */
     bool is_deleted;
+    bool has_expired; /* Else it can only end because its transient copies are lost. */
     bool has_lost_ending_leader;
     bool has_stuck_letters; /* no target takes its last dead letters */
     bool was_sync_cancelled;

@@ -3,6 +3,7 @@
 #include "torture.h"
 
 #include "core/recovery/state.h"
+#include "storage/log/log_internal.h"
 
 void checkpoint_begin(struct sim *sim)
 {
@@ -12,6 +13,7 @@ void checkpoint_begin(struct sim *sim)
     sim->wants_checkpoint = false;
     sim->model.clock.gathered = sim->model.clock.refreshed;
     run->checkpoint = log_checkpoint_begin(sim->log);
+    run->number_before = sim->log->checkpoint;
     run->last_mail = sim->last_mail;
     run->shard = 0;
     run->walk = (struct queue_walk){0};
@@ -101,7 +103,8 @@ void checkpoint_written(struct sim *sim)
     if (sim->checkpoint.step != CHECKPOINT_WRITE)
         return;
     sim->checkpoint.step = CHECKPOINT_NONE;
-    sim->model.clock.stored = sim->model.clock.gathered;
+    if (sim->log->checkpoint != sim->checkpoint.number_before) /* Else the disk had no room. */
+        sim->model.clock.stored = sim->model.clock.gathered;
     torture_counts.checkpoints++;
 }
 

@@ -296,6 +296,7 @@ enum checkpoint_step {
 };
 
 struct sim_checkpoint {
+    uint64_t number_before; /* of the newest checkpoint on the disk when this one began */
     enum checkpoint_step step;
     struct log_checkpoint *checkpoint;
     struct log_gather gather;
