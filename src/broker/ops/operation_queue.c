@@ -16,6 +16,7 @@
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/remote/locator.h"
+#include "broker/session/outbox_confirms.h"
 #include "broker/state/peers.h"
 #include "broker/metadata/propose.h"
 #include "broker/remote/replicas.h"
@@ -431,6 +432,8 @@ static void declare_count(struct operation *operation, struct broker_shard *here
         queue); /* what the client has published before is delivered, or too much */
     declare->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
     declare->consumer_count = queue_listed_consumers(queue);
+    if (queue->is_outbox && outbox_has_late_messages(queue))
+        declare->consumer_count += OUTBOX_LATE_CONSUMERS;
     if (!declare->passive && !declare->awaits_copies)
         sampler_count(here, COUNTER_QUEUE_DECLARED);
     declare_counted(declare, here);

@@ -145,6 +145,14 @@ void publish_to_stand_in(struct broker_shard *here, const struct queue_ref *targ
         failover_hold(here, target->incarnation, message, session, seq);
 }
 
+struct publish_part publish_hold_commit(struct broker_shard *here)
+{
+    struct publish_part part = {0};
+
+    part.seq = replicas_await_publish(here, &part.session);
+    return part;
+}
+
 /* ---- queues that are not live ---- */
 
 /* No commit source reaches this number: the end of the queue answers. */

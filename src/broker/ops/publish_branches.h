@@ -35,6 +35,9 @@ void publish_nowhere(struct session *session, struct message *message);
 void publish_to_stand_in(struct broker_shard *here, const struct queue_ref *target,
                          struct message *message, struct session_ref session, uint64_t seq);
 
+/* The transaction that works on this shard now commits only when the returned part has its answer. */
+COLD struct publish_part publish_hold_commit(struct broker_shard *here);
+
 /* The queue is a replica that follows, is being deleted, or (NULL) is gone. */
 COLD struct enqueue_result enqueue_not_live(struct broker_shard *broker, struct queue *queue,
                                             const struct message *message);

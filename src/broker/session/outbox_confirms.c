@@ -10,6 +10,8 @@
 /* A message that is older than this is delivered without the promise. */
 #define FRESH_MS 300U
 #define POLL_MS 1U
+/* A late message may come twice. So the first confirm stops waiting only after the outbox has stood still this long. */
+#define PATIENCE_MS 4000U
 
 /* This is either messages [first, end) of a lane, or confirms. */
 struct outbox_wait {
@@ -30,6 +32,8 @@ struct outbox_confirms {
     uint32_t flagged; /* This many of the oldest waits have flagged their messages. */
     uint64_t term;    /* of the leader that has noted these tails of the lanes */
     uint64_t tails[UINT8_MAX + 2];
+    uint64_t late_ends[UINT8_MAX + 2]; /* No confirm waits for the messages before these. */
+    uint64_t progress_ms;              /* when the oldest wait last got shorter, or began */
 };
 
 static void free_confirms(struct queue *queue);
@@ -83,6 +87,39 @@ static bool has_messages(const struct queue *queue, const struct outbox_wait *wa
            entries_next_live(&lane->entries, wait->first) < MIN(wait->end, lane->entries.tail);
 }
 
+static bool has_late_messages(const struct outbox_confirms *self)
+{
+    for (uint32_t i = 0; i < ARRAY_LEN(self->late_ends) && queue_lane(self->queue, i); i++)
+        if (has_messages(self->queue, &(struct outbox_wait){.lane = i, .end = self->late_ends[i]}))
+            return true;
+    return false;
+}
+
+/* Returns false if the oldest wait goes on. */
+static bool advance_oldest_wait(struct outbox_confirms *self, bool is_unserved)
+{
+    const struct shard *shard = self->queue->host->shard;
+    struct outbox_wait *wait = wait_at(self, 0);
+
+    if (has_messages(self->queue, wait)) {
+        uint64_t first =
+            entries_next_live(&queue_lane(self->queue, wait->lane)->entries, wait->first);
+
+        if (first > wait->first)
+            self->progress_ms = shard->now_ms;
+        wait->first = first;
+        if (!is_unserved && shard->now_ms < wait->due_ms)
+            return false;
+        if (shard->now_ms < self->progress_ms + PATIENCE_MS && !shard->stopping &&
+            !has_late_messages(self))
+            return false;
+        self->late_ends[wait->lane] = MAX(self->late_ends[wait->lane], wait->end);
+    }
+    self->progress_ms = shard->now_ms;
+    end_oldest_wait(self, false);
+    return true;
+}
+
 static void on_timer(struct timer *timer)
 {
     struct outbox_confirms *self = CONTAINER_OF(timer, struct outbox_confirms, timer);
@@ -100,9 +137,9 @@ static void on_timer(struct timer *timer)
             lane_flag_redelivered(lane, wait->first, MIN(wait->end, lane->entries.tail));
         wait->due_ms = shard->now_ms + OUTBOX_PROMISE_MS;
     }
-    while (self->waits.count > 0 && (is_unserved || shard->now_ms >= wait_at(self, 0)->due_ms ||
-                                     !has_messages(queue, wait_at(self, 0))))
-        end_oldest_wait(self, false);
+    while (self->waits.count > 0)
+        if (!advance_oldest_wait(self, is_unserved))
+            break;
     if (self->waits.count > 0)
         timer_start(&shard->timers, timer, shard->now_ms + POLL_MS);
 }
@@ -112,12 +149,14 @@ static void add_wait(struct outbox_confirms *self, struct outbox_wait wait)
     struct shard *shard = self->queue->host->shard;
 
     wait.due_ms = shard->now_ms + FRESH_MS;
+    if (self->waits.count == 0)
+        self->progress_ms = shard->now_ms;
     *RING_PUSH(&self->waits, struct outbox_wait) = wait;
     if (!timer_is_running(&self->timer))
         timer_start(&shard->timers, &self->timer, shard->now_ms + POLL_MS);
 }
 
-/* Messages of an earlier run or leader may have been confirmed, and a transaction's commit does not wait. */
+/* Messages of an earlier run or leader may have been confirmed. */
 static struct outbox_confirms *note_messages(struct queue *queue)
 {
     struct outbox_confirms *self = find_confirms(queue);
@@ -137,14 +176,21 @@ static struct outbox_confirms *note_messages(struct queue *queue)
             .lane = i, .first = are_inherited ? 0 : self->tails[i], .end = lane->entries.tail};
 
         self->tails[i] = wait.end;
+        if (are_inherited)
+            self->late_ends[i] = wait.end;
         if (wait.first >= wait.end)
             continue;
-        if (are_inherited || queue->host->stage->transaction != 0)
+        if (are_inherited)
             lane_flag_redelivered(lane, wait.first, wait.end);
         if (!are_inherited || queue->copy)
             add_wait(self, wait);
     }
     return self;
+}
+
+bool outbox_has_late_messages(struct queue *queue)
+{
+    return has_late_messages(note_messages(queue));
 }
 
 void outbox_note_messages(struct queue *queue)

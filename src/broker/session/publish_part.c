@@ -28,12 +28,27 @@ HOT void publish_part_answer(struct broker_shard *here, const struct publish_par
         session_answered(session, part->seq, 1, is_refused);
 }
 
+/* A transaction's commit waits like a confirm. Returns true if the outbox has taken over the answer. */
+static COLD bool wait_for_outbox(struct broker_shard *here, const struct publish_part *part,
+                                 struct queue *outbox, lsn_t lsn)
+{
+    if (here->stage.transaction != 0) {
+        const struct publish_part commit = publish_hold_commit(here);
+        const struct session_ref *holder = &commit.session;
+        const struct confirm_run run = {
+            holder->shard, holder->slot, holder->generation, commit.seq, 1, false};
+
+        outbox_hold_confirms(outbox, &run);
+    }
+    return outbox_note_publish(outbox, part, lsn);
+}
+
 /* A message for a queue that is gone counts as confirmed, as in RabbitMQ. */
 HOT void publish_part_enqueued(struct broker_shard *here, const struct publish_part *part,
                                struct queue *queue, struct enqueue_result result)
 {
     if (UNLIKELY(queue && queue->is_outbox) && queue_is_live(queue) && !result.is_refused &&
-        outbox_note_publish(queue, part, result.lsn))
+        wait_for_outbox(here, part, queue, result.lsn))
         return;
     if (part->seq == 0)
         return;
