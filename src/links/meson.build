@@ -58,6 +58,7 @@ sources += files(
   'run/topology_route.c',
   'run/unbindings.c',
   'run/vouchers.c',
+  'run/witnesses.c',
 )
 
 unit_tests += {

@@ -5,8 +5,8 @@ from harness import until
 FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
 
 
-def forward(here, there, role="forwarding", login="guest:guest"):
-    management = {"uri": f"http://{login}@127.0.0.1:{there.broker.http_port()}"}
+def forward(here, there, role="forwarding", login="guest:guest", http_port=None):
+    management = {"uri": f"http://{login}@127.0.0.1:{http_port or there.broker.http_port()}"}
     ends = {"src_uri": there.uri, "dest_uri": here.local, "dest_protocol": "local"}
     here.set("shovel", FORWARDING, migration=role, management=management, **ends)
 

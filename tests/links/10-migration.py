@@ -15,6 +15,8 @@ from proton import Message, symbol, ulong
 ours, other = start_ours(), start_other()
 # The nack of a full queue does not show which queue has failed, so each classic one gets the message again.
 COPIES = 2
+# The confirm of a message for a full queue takes seconds, so such messages are published without one.
+PERSISTENT = {"delivery_mode": 2}
 
 
 def sites():
@@ -165,7 +167,7 @@ def a_full_queue_of_the_other_broker_gets_its_messages_later():
     forward(here, there)
     here.status(FORWARDING, ready=True)
     for key, body in ("sport.chess", "1"), ("sport.golf", "2"), ("news", "3"):
-        here.fill(key, [body], "amq.topic")
+        here.ch.publish("amq.topic", key, body, PERSISTENT)
         for channel, is_proven in zip(subscribers, (not TOKKI, False)):
             copies = 1 if key == "news" or is_proven else COPIES
             eq([m.body.decode() for m in channel.deliveries(copies)], [body] * copies)
@@ -189,7 +191,7 @@ def a_full_queue_behind_an_alternate_that_only_the_other_broker_has_gets_its_mes
     subscriber = subscribe(there, "amq.direct", "k")
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    here.fill("k", ["second"], "amq.direct")
+    here.ch.publish("amq.direct", "k", "second", PERSISTENT)
     eq(subscriber.delivery().body, b"second")
     eq(there.bodies("full", 2), ["first", "second"])
 
@@ -201,7 +203,7 @@ def a_refusing_queue_that_is_deleted_ends_the_retries():
     subscriber = subscribe(there, "amq.headers", "")
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    here.fill("", ["once"], "amq.headers", headers={"league": 1})
+    here.ch.publish("amq.headers", "", "once", {"headers": {"league": 1}, **PERSISTENT})
     eq([m.body for m in subscriber.deliveries(COPIES)], [b"once"] * COPIES)
     there.ch.rpc("queue.delete", queue="leaves")
     here.status(FORWARDING + ".out", forwarded=1, pending=0)
@@ -278,7 +280,7 @@ def a_retry_for_the_tap_keeps_its_address():
     subscriber = subscribe(here, "amq.direct", "k")
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    here.fill("k", ["either queue may have refused it"], "amq.direct")
+    here.ch.publish("amq.direct", "k", "either queue may have refused it", PERSISTENT)
     got = [(m.exchange, m.routing_key, m.props.get("headers") or {}) for m in subscriber.deliveries(2)]
     eq(got, [("amq.direct", "k", {})] * 2)
     there.ch.rpc("queue.delete", queue="full")

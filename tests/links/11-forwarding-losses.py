@@ -5,11 +5,12 @@ import contextlib
 import os
 import shutil
 import subprocess
+import time
 
 from broker import free_port
 from forwarding import FORWARDING, OUTBOX, TAP, await_binding, forward, subscribe
 from harness import TARGET, TOKKI, check, eq, main, skip, until
-from links import Cable, Site, ctl, start_other, start_ours
+from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 OUTBOUND = FORWARDING + ".out"
@@ -25,17 +26,17 @@ def sites():
     return Site(ours, there.vhost), there
 
 
-def start(here, there):
-    forward(here, there)
+def start(here, there, http_port=None):
+    forward(here, there, http_port=http_port)
     here.status(FORWARDING, ready=True)
     here.status(OUTBOUND, state="running")
 
 
-def start_over_cable(here, there):
+def start_over_cable(here, there, http_port=None):
     """The cable passes nothing until the caller lets it."""
     cable = Cable(other.port)
     there.uri = there.uri_at(cable.port)
-    start(here, there)
+    start(here, there, http_port)
     cable.flows.clear()
     return cable
 
@@ -72,10 +73,11 @@ def bindings_are_deleted_while_messages_are_on_their_way():
     there.ch.rpc("queue.delete", queue="gone")
     cable.latency = 0.25
     cable.flows.set()
-    until(lambda: there.ch.count("stays") == 2)
+    until(lambda: there.ch.count("stays") >= 2)
     cable.latency = 0
     finish(here, there)
-    eq([there.ch.count(queue) for queue in ("alone", "leaves", "stays")] + [here.ch.count("common")], [2] * 4)
+    eq([there.ch.count(queue) for queue in ("alone", "leaves")] + [here.ch.count("common")], [2] * 3)
+    assert there.ch.count("stays") <= 4  # A message that became late on its way comes twice.
     eq(there.ch.get("alone").routing_key, "returned")
 
 
@@ -126,6 +128,111 @@ def a_queue_that_becomes_common_gets_what_was_in_the_tap():
 
 
 @check
+def what_the_tap_owes_is_remembered_through_a_crash():
+    here, there = sites()
+    here.ch.bind(here.queue("late"), "amq.direct", "k")
+    snapshots = Cable(other.http_port())
+    start(here, there, snapshots.port)
+    holder = there.channel()
+    holder.consume(TAP, arguments={"x-priority": 1})
+    there.fill("k", ["kept"], "amq.direct")
+    holder.delivery()
+    await_binding(there, there.queue("late"), "k")
+    there.ch.bind(there.queue("listed"), "amq.direct", "listed")
+    await_binding(here, OUTBOX, "listed")
+    snapshots.flows.clear()
+    here.ch.bind(here.queue("brief"), "amq.direct", "brief")
+    await_binding(there, TAP, "brief")
+    there.fill("brief", ["kept"], "amq.direct")
+    unbind(here, "brief", "brief")
+    ours.kill()
+    holder.c.end()
+    until(lambda: there.consumers(TAP) == 0)
+    snapshots.cut()
+    ours.start()
+    here = Site(ours, here.vhost)
+    finish(here, there)
+    eq([here.ch.count(queue) for queue in ("late", "brief")], [1, 1])
+
+
+@check
+def a_late_message_reaches_a_queue_that_is_bound_again_between_two_snapshots():
+    here, there = sites()
+    for queue in "returns", "stays":
+        there.ch.bind(there.ch.queue(queue, exclusive=True), "amq.direct", "k")
+    snapshots = Cable(other.http_port())
+    cable = start_over_cable(here, there, snapshots.port)
+    snapshots.flows.clear()
+    here.fill("k", ["kept"], "amq.direct")
+    unbind(there, "returns", "k")
+    cable.flows.set()
+    until(lambda: there.ch.count("stays"))
+    there.ch.bind("returns", "amq.direct", "k")
+    snapshots.flows.set()
+    here.status(OUTBOUND, forwarded=1, pending=0)
+    eq(there.ch.count("returns"), 1)
+
+
+@check
+def a_commit_waits_for_the_other_broker():
+    here, there = sites()
+    there.ch.bind(there.queue("far"), "amq.direct", "k")
+    cable = start_over_cable(here, there)
+    cable.latency = 0.1
+    cable.flows.set()
+    here.ch.rpc("tx.select")
+    here.ch.publish("amq.direct", "k", "kept")
+    here.ch.rpc("tx.commit")
+    eq(there.ch.count("far"), 1)
+
+
+@check
+def a_burst_in_a_busy_moment_comes_once_and_unchanged():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("must outwait the outbox's promise but not its patience; set TOKKI_LONG_WAITS")
+    here, there = sites()
+    subscriber = subscribe(there, "amq.direct", "k")
+    for site in here, there:
+        site.ch.bind(site.queue("common"), "amq.direct", "k")
+    cable = start_over_cable(here, there)
+    here.ch.rpc("confirm.select")
+    for body in numbers(12000):
+        here.ch.publish("amq.direct", "k", body)
+        if body == "100":
+            time.sleep(1.2)
+            cable.flows.set()
+    here.ch.confirms(12000)
+    finish(here, there)
+    eq({m.exchange for m in subscriber.deliveries(12000)}, {"amq.direct"})
+    eq((here.ch.count("common"), there.ch.count("common")), (0, 12000))
+
+
+@check
+def the_copy_of_a_common_queue_that_is_deleted_there_misses_nothing():
+    here, there = sites()
+    queues = "deleted", "declared-again", "stays"
+    for site in here, there:
+        for queue in queues:
+            site.ch.bind(site.queue(queue), "amq.direct", "k")
+    subscriber = subscribe(there, "amq.direct", "k")
+    snapshots = Cable(other.http_port())
+    start(here, there, snapshots.port)
+    snapshots.flows.clear()
+    for queue in queues[:2]:
+        there.ch.rpc("queue.delete", queue=queue)
+    there.queue("declared-again")
+    here.fill("k", ["kept"], "amq.direct")
+    snapshots.flows.set()
+    until(lambda: all(here.ch.count(queue) for queue in queues[:2]), "the message in both copies")
+    await_binding(there, "declared-again", "k")
+    finish(here, there)
+    eq(here.ch.count("stays"), 0)
+    eq((subscriber.delivery().body, there.ch.count("stays")), (b"kept", 1))
+    subscriber.quiet()
+    eq([name for name in there.names("exchanges") if "migration" in name], [])
+
+
+@check
 def a_reply_finds_its_caller_after_a_lost_connection():
     here, there = sites()
     server, caller = subscribe(there, "amq.direct", "k"), here.channel()
@@ -145,14 +252,16 @@ def a_reply_finds_its_caller_after_a_lost_connection():
 
 
 @check
-def deleted_exchanges_are_remembered_through_a_restart():
+def a_backlog_needs_no_bindings_or_exchanges_after_a_restart():
     here, there = sites()
     for site, queue in (here, "new"), (there, "old"):
         site.ch.exchange("news", "topic", durable=True)
         site.ch.bind(site.queue(queue), "news", "sport.*")
         site.ch.bind(site.queue(f"{queue}-unrelated"), "news", "weather.*")
+        site.ch.bind(site.queue(f"{queue}-backlog"), "amq.direct", "k")
     cable = start_over_cable(here, there)
     here.fill("sport.chess", ["kept"], "news")
+    here.fill("k", numbers(300), "amq.direct")
     for site in here, there:
         site.ch.rpc("exchange.delete", exchange="news")
     ours.kill()
@@ -162,6 +271,8 @@ def deleted_exchanges_are_remembered_through_a_restart():
     finish(here, there)
     for site, queue in (here, "new"), (there, "old"):
         eq((site.ch.count(queue), site.ch.count(f"{queue}-unrelated")), (1, 0))
+        got = [(m.exchange, m.routing_key, m.body.decode()) for m in site.take(f"{queue}-backlog", 300)]
+        eq(got, [("amq.direct" if site is here else "", "k", body) for body in numbers(300)])
 
 
 @check

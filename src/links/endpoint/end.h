@@ -16,6 +16,7 @@
 struct address;
 struct end;
 struct intake_router;
+struct retry_target;
 
 /* A message of a stream, by which a shovel knows that stream again (run/stream_offset.h). */
 struct stream_mark {
@@ -28,10 +29,13 @@ struct parcel {
     struct message_draft message;
     struct stream_mark mark;            /* set by a shovel */
     const struct intake_router *router; /* If set, it finds the queues of a local destination. */
+    struct retry_target *target;        /* of a late message's copy (run/forwarding_retries.c) */
+    struct str witnesses;               /* run/witnesses.h */
     uint64_t promised_ms; /* Its publisher gets no confirm from the outbox before this time. */
     uint64_t gate; /* It and all later messages wait until mover_open_gate has reached this. */
     uint32_t failed_deliveries; /* from the header of AMQP 1.0 */
     bool is_redelivered;
+    bool is_late;      /* It goes to its queues by name. */
     bool is_fence;     /* run/unbindings.h */
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */

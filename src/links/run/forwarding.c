@@ -275,6 +275,14 @@ void forwarding_want_snapshot(struct forwarding *self, uint64_t from_ms)
         timer_start(&shard->timers, timer, due_ms);
 }
 
+void forwarding_doubt_queue(const struct bridge *carrier, struct str queue)
+{
+    struct forwarding *self = forwarding_find(carrier->host, carrier->plan.vhost);
+
+    if (self && forwarding_is_common_queue(self, queue))
+        forwarding_want_snapshot(self, bridge_broker(carrier)->shard->now_ms + 1);
+}
+
 static void on_outbox_counted(void *context, const struct end_reply *reply)
 {
     struct forwarding *self = forwarding_of(context);
@@ -395,6 +403,7 @@ static void prepare(struct bridge *bridge)
     struct address address;
 
     binding_set_clear(&self->mirrored);
+    witnesses_clear(&self->witnesses);
     memset(self->callers, 0, sizeof self->callers);
     self->rounds = self->trouble_round = self->remote_binds = 0;
     if (address_parse(definition_uri(definition, "src-uri", 0), &address, why) != 0 ||
@@ -440,7 +449,9 @@ static void fini(struct bridge *bridge)
         topology_clear(&self->earlier[i]);
     binding_set_clear(&self->mirrored);
     binding_set_clear(&self->history);
+    binding_set_clear(&self->recorded);
     unbindings_clear(&self->unbindings);
+    witnesses_clear(&self->witnesses);
     mem_free(self->awaiting_local.items);
     mem_free(self->awaiting_remote.items);
 }

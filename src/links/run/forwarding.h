@@ -10,6 +10,7 @@
 #include "links/run/topology.h"
 #include "links/run/topology_route.h"
 #include "links/run/unbindings.h"
+#include "links/run/witnesses.h"
 
 /* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
  * both brokers current, and the other two carry messages. */
@@ -45,9 +46,10 @@ struct forwarding {
     struct topology earlier[FORWARDING_SNAPSHOTS - 1]; /* the newest first */
     struct binding_set mirrored;                       /* what the other broker was asked to bind */
     uint64_t mirrored_version;                         /* of the view that they were made from */
+    struct binding_set recorded;                       /* what the outbox was last asked to bind */
     struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
     struct unbindings unbindings;
-    bool has_deleted_bindings;
+    struct witnesses witnesses;
     bool has_local_detour; /* A route to a common queue passes an exchange that is only here. */
     uint64_t round_began_ms;
     uint32_t rest_ms;           /* between two rounds */
@@ -89,11 +91,18 @@ void forwarding_hurry(struct forwarding *self);
 /* Asks for a snapshot that begins at `from_ms` or later, as soon as the other broker has had a short rest. */
 void forwarding_want_snapshot(struct forwarding *self, uint64_t from_ms);
 
+/* A queue's shovel has failed. If the other broker has deleted the queue, the tap needs its bindings soon. */
+void forwarding_doubt_queue(const struct bridge *carrier, struct str queue);
+
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
 
 /* Returns true if the outbox may have messages from before the last snapshots. */
 bool forwarding_has_old_messages(const struct forwarding *self);
+/* Returns true if a message from before the tap's last fence is not stored here yet. */
+bool forwarding_has_fenced_messages(const struct forwarding *self);
+/* A message may have waited for this news of a witness. */
+void forwarding_wake_retries(const struct forwarding *self);
 /* Returns false if the message is malformed. */
 MUST_CHECK bool forwarding_read_address(const struct message_draft *message,
                                         struct publication *out);
@@ -143,6 +152,8 @@ struct topology_targets forwarding_route_in(const struct forwarding *forwarding,
 
 /* RabbitMQ with Mnesia may not list the queues of a stopped node. This adds them to the newest snapshot. */
 void forwarding_recall_down_queues(struct forwarding *self, const struct binding_set *bound);
+/* Adds the records of this broker's subscribers and their bindings. */
+void forwarding_record_subscribers(const struct forwarding *self, struct binding_set *records);
 /* Takes `current`, the bindings of both brokers. `bound` are those of the outbox. Adds the records to `wanted`. */
 void forwarding_update_history(struct forwarding *self, struct binding_set current,
                                const struct binding_set *bound, struct binding_set *wanted);

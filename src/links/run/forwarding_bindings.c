@@ -263,19 +263,21 @@ static bool stays_deleted(const struct forwarding *self, const struct topology_b
     return self->stage != FORWARDING_RUNS && binding_set_has(&self->history, &known);
 }
 
-/* A common queue's binding is the application's own. It is passed on once, and never removed. */
+/* A common queue's binding is the application's own. It is passed on once for each witness, and never removed. */
 static void mirror(struct forwarding *self, const struct binding_set *listed, bool is_listing_new)
 {
     struct binding_set wanted = collect_local(self);
 
     unbindings_update(self);
     self->mirrored_version = view_of(self)->version;
+    witnesses_update(self, is_listing_new);
     for (uint32_t i = 0; i < wanted.count; i++) {
         const struct topology_binding *binding = &wanted.all[i];
         bool is_new = !binding_set_has(&self->mirrored, binding);
         bool is_missing = !binding_set_has(listed, binding);
-        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new)
-                               : is_new && is_missing && !stays_deleted(self, binding))
+        bool is_due = is_of_tap(binding) ? is_new || (is_missing && is_listing_new)
+                                         : is_new && is_missing && !stays_deleted(self, binding);
+        if (is_due || (!binding->is_to_exchange && witnesses_is_new(self, binding->destination)))
             bind_at(self, self->bridge.mover.source, binding);
     }
     unbind_tap(self, &self->mirrored, &wanted);
@@ -283,6 +285,21 @@ static void mirror(struct forwarding *self, const struct binding_set *listed, bo
         unbind_tap(self, &self->remote.bindings, &wanted);
     binding_set_clear(&self->mirrored);
     self->mirrored = wanted;
+}
+
+/* A binding may be deleted again before the next snapshot, so its record does not wait for that. */
+static void record_changes(struct forwarding *self)
+{
+    struct binding_set before = self->recorded;
+    struct binding_set records = {0};
+
+    forwarding_record_subscribers(self, &records);
+    binding_set_sort(&records);
+    for (uint32_t i = 0; i < records.count; i++)
+        if (!binding_set_has(&before, &records.all[i]))
+            bind_at(self, self->bridge.mover.destination, &records.all[i]);
+    self->recorded = records;
+    binding_set_clear(&before);
 }
 
 void forwarding_mirror_changes(struct forwarding *self)
@@ -293,6 +310,7 @@ void forwarding_mirror_changes(struct forwarding *self)
         return;
     listed = collect_remote(self);
     mirror(self, &listed, false);
+    record_changes(self);
     binding_set_clear(&listed);
 }
 
@@ -380,7 +398,8 @@ void forwarding_reconcile(struct forwarding *self)
             unbind_at(self, here, &bound.all[i]);
     binding_set_clear(&listed);
     binding_set_clear(&bound);
-    binding_set_clear(&wanted);
+    binding_set_clear(&self->recorded);
+    self->recorded = wanted;
 }
 
 /* ---- where the other broker routes a message ---- */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A message in the outbox is owed to the queues that were bound when it was published. So a forwarding remembers a
  * deleted binding until the outbox has caught up. To survive a restart, each binding of both brokers has a record in
- * the catalog: a binding from FORWARDING_HISTORY to the outbox. So has the node of each durable classic queue. */
+ * the catalog: a binding from FORWARDING_HISTORY to the outbox. So has the node of each durable classic queue, and
+ * each subscriber of this broker (unbindings.h). */
 #include "base/mem.h"
 #include "links/run/forwarding.h"
 
@@ -92,10 +93,23 @@ static bool read_record(const struct topology_binding *record, struct topology_b
 static void add_if_deleted(const struct forwarding *self, const struct binding_set *current,
                            const struct topology_binding *binding, struct binding_set *deleted)
 {
-    if (!binding_set_has(current, binding) &&
+    if (binding->source.len > 0 && !binding_set_has(current, binding) &&
         (binding->is_to_exchange || topology_find(&self->remote.queues, binding->destination) ||
          view_find_queue(catalog_view(self->bridge.plan.vhost), binding->destination)))
         binding_set_add(deleted, *binding);
+}
+
+void forwarding_record_subscribers(const struct forwarding *self, struct binding_set *records)
+{
+    const struct unbindings *unbindings = &self->unbindings;
+    const struct binding_set *all =
+        unbindings->deleted.count > 0 ? &unbindings->routes : &unbindings->current;
+
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->all[i].is_to_exchange
+                ? !topology_find(&self->remote.exchanges, all->all[i].destination)
+                : unbindings_lists_subscriber(all, all->all[i].destination))
+            write_record(records, &all->all[i]);
 }
 
 void forwarding_update_history(struct forwarding *self, struct binding_set current,
@@ -103,12 +117,22 @@ void forwarding_update_history(struct forwarding *self, struct binding_set curre
 {
     bool keeps_deleted = forwarding_has_old_messages(self);
     struct binding_set deleted = {0};
+    bool keeps_records = forwarding_has_fenced_messages(self);
+    struct binding_set recalled = {0};
     struct topology_binding recorded;
 
-    for (uint32_t i = 0; i < bound->count; i++)
-        if (read_record(&bound->all[i], &recorded))
-            add_if_deleted(self, &current, &recorded, &deleted);
-    unbindings_recall(self, &deleted);
+    for (uint32_t i = 0; i < bound->count; i++) {
+        if (!read_record(&bound->all[i], &recorded))
+            continue;
+        add_if_deleted(self, &current, &recorded, &deleted);
+        if (!recorded.is_to_exchange || !binding_set_has(&current, &recorded))
+            binding_set_add(&recalled, recorded);
+        if (keeps_records)
+            binding_set_add(wanted, bound->all[i]);
+    }
+    unbindings_recall(self, &recalled);
+    binding_set_clear(&recalled);
+    forwarding_record_subscribers(self, wanted);
     for (uint32_t i = 0; keeps_deleted && i < self->history.count; i++)
         add_if_deleted(self, &current, &self->history.all[i], &deleted);
     if (!self->bridge.mover.source->is_tokkimq)
@@ -125,6 +149,5 @@ void forwarding_update_history(struct forwarding *self, struct binding_set curre
     binding_set_sort(&current);
     binding_set_clear(&self->history);
     self->history = current;
-    self->has_deleted_bindings = deleted.count > 0;
     binding_set_clear(&deleted);
 }

@@ -40,14 +40,10 @@ struct inbound {
     struct subscriber *subscribers;    /* heap, sorted by incarnation */
     size_t subscriber_count;
     bool has_limited; /* One of them may refuse. */
-    uint64_t version; /* of the view, and the forwarding's round, when these were collected */
-    uint64_t round;
+    uint64_t version; /* of the view, and the snapshot's time, when these were collected */
+    uint64_t snapshot_ms;
     uint32_t fences; /* that were awaited then */
-};
-
-struct outbound {
-    struct bridge bridge;
-    struct retries retries;
+    uint64_t fenced; /* This many transfers of the mover came before the last fence. */
 };
 
 static void consume(struct bridge *bridge, struct str queue)
@@ -68,7 +64,23 @@ static struct forwarding *need_forwarding(struct bridge *bridge)
     return forwarding;
 }
 
+static struct bridge *find_bridge(const struct forwarding *self, struct str name,
+                                  const struct bridge_kind *kind)
+{
+    struct bridge *bridge =
+        host_find(self->bridge.host, shovel_id(self->bridge.plan.vhost->name, name));
+
+    return bridge && bridge->plan.kind == kind ? bridge : NULL;
+}
+
 /* ---- from the other broker ---- */
+
+bool forwarding_has_fenced_messages(const struct forwarding *self)
+{
+    struct bridge *bridge = find_bridge(self, STR(FORWARDING_INBOUND), &inbound_kind);
+
+    return bridge && bridge->mover.finished < CONTAINER_OF(bridge, struct inbound, bridge)->fenced;
+}
 
 /* This also compares subscribers, which begin with their incarnation. */
 static int compare_incarnations(const void *a, const void *b)
@@ -95,11 +107,12 @@ static void collect_subscribers(struct inbound *self, const struct forwarding *f
     const struct queue_record *queue;
     struct hamt_iter iter;
 
-    if (self->subscribers && self->version == view->version && self->round == forwarding->rounds &&
+    if (self->subscribers && self->version == view->version &&
+        self->snapshot_ms == forwarding->remote.began_ms &&
         self->fences == forwarding->unbindings.deleted.count)
         return;
     self->version = view->version;
-    self->round = forwarding->rounds;
+    self->snapshot_ms = forwarding->remote.began_ms;
     self->fences = forwarding->unbindings.deleted.count;
     self->subscribers =
         mem_resize(self->subscribers, (view->queues.count + 1) * sizeof *self->subscribers);
@@ -108,7 +121,7 @@ static void collect_subscribers(struct inbound *self, const struct forwarding *f
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter)))
         if ((!forwarding_is_common_queue(forwarding, queue->name) ||
-             unbindings_keep_subscriber(&forwarding->unbindings, queue->name)) &&
+             unbindings_lists_subscriber(&forwarding->unbindings.routes, queue->name)) &&
             !str_equals(queue->name, STR(OUTBOX_QUEUE)))
             add_subscriber(self, view, queue);
     qsort(self->subscribers, self->subscriber_count, sizeof *self->subscribers,
@@ -328,10 +341,12 @@ static void take_marker(struct inbound *self, struct parcel *parcel, uint64_t ta
     struct content_props props;
 
     parcel->router = &self->fence_router;
-    if (content_props_parse(parcel->message.properties, &props) == 0 && props.timestamp != 0)
+    if (content_props_parse(parcel->message.properties, &props) == 0 && props.timestamp != 0) {
+        self->fenced = self->bridge.mover.finished + self->bridge.mover.transfers.count;
         mover_forward(&self->bridge.mover, parcel, tag);
-    else
+    } else {
         mover_discard(&self->bridge.mover, tag);
+    }
 }
 
 static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
@@ -383,18 +398,20 @@ const struct bridge_kind inbound_kind = {
 
 /* ---- to the other broker ---- */
 
-static struct retries *retries_of(struct bridge *bridge)
-{
-    return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
-}
-
 bool forwarding_has_old_messages(const struct forwarding *self)
 {
-    struct bridge *bridge = host_find(
-        self->bridge.host, shovel_id(self->bridge.plan.vhost->name, STR(FORWARDING_OUTBOUND)));
+    struct bridge *bridge = find_bridge(self, STR(FORWARDING_OUTBOUND), &outbound_kind);
 
-    return !bridge || bridge->plan.kind != &outbound_kind || bridge->state != BRIDGE_RUNNING ||
-           bridge->mover.handed_over > 0 || retries_are_behind(retries_of(bridge), self);
+    return !bridge || bridge->state != BRIDGE_RUNNING ||
+           retries_are_behind(retries_of(bridge), self);
+}
+
+void forwarding_wake_retries(const struct forwarding *self)
+{
+    struct bridge *bridge = find_bridge(self, STR(FORWARDING_OUTBOUND), &outbound_kind);
+
+    if (bridge && bridge->mover.handed_over > 0)
+        retries_wake(retries_of(bridge));
 }
 
 static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
@@ -443,18 +460,10 @@ static void send_fences(struct bridge *bridge)
         (void)retries_send_fences(retries_of(bridge), forwarding);
 }
 
-static void on_outbox_counted(void *bridge, const struct end_reply *reply)
-{
-    retries_note_count(retries_of(bridge), reply->message_count);
-}
-
 static void tick_outbound(struct bridge *bridge)
 {
     bridge_tick_in(bridge, COUNT_MS);
-    if (!bridge->mover.source->is_asking) {
-        retries_of(bridge)->asked_ms = bridge_broker(bridge)->shard->now_ms;
-        end_count(bridge->mover.source, STR(OUTBOX_QUEUE), on_outbox_counted);
-    }
+    retries_count_outbox(retries_of(bridge));
     if (bridge->state == BRIDGE_RUNNING)
         send_fences(bridge);
 }
@@ -464,6 +473,7 @@ static void prepare_outbound(struct bridge *bridge)
     retries_start(retries_of(bridge), bridge);
     bridge->mover.take_answer = take_answer;
     bridge->mover.destination->reports_returns = true;
+    retries_count_outbox(retries_of(bridge));
     consume(bridge, STR(OUTBOX_QUEUE));
 }
 

@@ -18,6 +18,8 @@
 /* A fence may have been refused or purged, so it is sent again after this time. */
 #define FENCE_MS 5000U
 #define JUDGED_PER_TURN 256U
+/* A late message becomes one copy for each queue. No more are made while this much is unconfirmed. */
+#define COPIES_BYTES_MAX (8U << 20)
 /* A forwarding that is not back after this time has probably moved to another node. */
 #define ORPHAN_MS 5000U
 
@@ -26,6 +28,10 @@ struct kept_message {
     struct list link;
     uint64_t tag;
     uint64_t answered_ms;
+    uint64_t answered_ns;
+    bool may_be_late; /* The next count of the outbox decides. */
+    bool is_late;
+    struct str witnesses; /* those that have not been heard yet */
     enum mover_answer answer;
     struct retry_targets targets;
     struct message_draft draft;
@@ -44,6 +50,17 @@ static struct shard *shard_of(const struct retries *self)
 static void run_in(struct retries *self, uint32_t ms)
 {
     timer_start(&shard_of(self)->timers, &self->timer, shard_of(self)->now_ms + ms);
+}
+
+void retries_wake(struct retries *self)
+{
+    run_in(self, 0);
+}
+
+static void move_to(struct list *list, struct kept_message *message)
+{
+    list_remove(&message->link);
+    list_push_back(list, &message->link);
 }
 
 static void free_message(struct kept_message *message)
@@ -66,9 +83,16 @@ static bool is_stalled(const struct retries *self)
 }
 
 /* Deliveries from before this answer may be handed over later in the turn, so only the count before it is proof. */
-void retries_note_count(struct retries *self, uint32_t ready)
+static void on_outbox_counted(void *bridge, const struct end_reply *reply)
 {
-    if (is_stalled(self) || (ready > 0 && !self->is_flowing))
+    struct retries *self = retries_of(bridge);
+
+    self->has_late_messages = reply->consumer_count >= OUTBOX_LATE_CONSUMERS;
+    if (self->has_late_messages)
+        self->late_ms = self->asked_ms;
+    else if (reply->consumer_count > 0)
+        self->timely_ms = self->asked_ms;
+    if (is_stalled(self) || (reply->message_count > 0 && !self->is_flowing))
         self->behind_ms = shard_of(self)->now_ms;
     self->is_flowing = false;
     if (self->bridge->mover.source->is_paused)
@@ -77,9 +101,19 @@ void retries_note_count(struct retries *self, uint32_t ready)
     self->counted_ms = self->asked_ms;
 }
 
+void retries_count_outbox(struct retries *self)
+{
+    if (self->bridge->mover.source->is_asking)
+        return;
+    self->asked_ms = shard_of(self)->now_ms;
+    end_count(self->bridge->mover.source, STR(OUTBOX_QUEUE), on_outbox_counted);
+}
+
 bool retries_are_behind(const struct retries *self, const struct forwarding *forwarding)
 {
-    return forwarding_snapshot(forwarding, 1)->began_ms <= self->behind_ms || is_stalled(self) ||
+    return self->has_late_messages || !list_is_empty(&self->answered) ||
+           !list_is_empty(&self->owed) ||
+           forwarding_snapshot(forwarding, 1)->began_ms <= self->behind_ms || is_stalled(self) ||
            shard_of(self)->now_ms < self->behind_ms + OUTBOX_PROMISE_MS;
 }
 
@@ -106,10 +140,19 @@ static bool doubts_confirm(const struct retries *self, const struct parcel *parc
         return !self->trusts_confirms;
     if (!forwarding->remote.has_down_queue && !forwarding->has_local_detour)
         return false;
-    targets = retry_targets_find(forwarding, &parcel->message, MOVER_CONFIRMED, 0);
+    targets = retry_targets_find(forwarding, &parcel->message, MOVER_CONFIRMED, 0, false);
     has_targets = targets.count > 0;
     retry_targets_clear(&targets);
     return has_targets;
+}
+
+/* Returns false if that needs another count. The outbox still has the message, so a later count speaks for it. */
+static bool find_lateness(const struct retries *self, struct kept_message *message)
+{
+    if (!message->may_be_late || self->timely_ms > message->answered_ms)
+        return true;
+    message->is_late = self->late_ms > message->answered_ms;
+    return message->is_late;
 }
 
 /* Returns false if that needs another snapshot. */
@@ -120,10 +163,10 @@ static bool find_targets(const struct forwarding *forwarding, struct kept_messag
     while (newer < FORWARDING_SNAPSHOTS &&
            forwarding_snapshot(forwarding, newer)->began_ms > message->answered_ms)
         newer++;
-    if (newer > 0 && (message->answer != MOVER_CONFIRMED || newer > 1 ||
-                      forwarding->has_deleted_bindings || has_reason_for_doubt(forwarding)))
-        message->targets =
-            retry_targets_find(forwarding, &message->draft, message->answer, newer - 1);
+    if (newer > 0 && (message->answer != MOVER_CONFIRMED || message->is_late ||
+                      has_reason_for_doubt(forwarding)))
+        message->targets = retry_targets_find(forwarding, &message->draft, message->answer,
+                                              newer - 1, message->is_late);
     return newer > 0;
 }
 
@@ -143,10 +186,11 @@ static bool may_have_refused(const struct forwarding *forwarding, struct str nam
 static void warn_of_duplicates(const struct forwarding *forwarding,
                                const struct kept_message *message)
 {
-    log_warn_rarely("a forwarded message is sent again, and some queues may get it twice; "
-                    "look for a queue of the other broker that is full, down or deleted",
-                    "vhost='%.*s' exchange='%.*s'", STR_ARG(forwarding->bridge.plan.vhost->name),
-                    STR_ARG(message->draft.exchange));
+    log_warn_rarely(
+        "a forwarded message is sent again, and some queues may get it twice; "
+        "look for a queue of the other broker that is full, down or deleted, or for a stall",
+        "vhost='%.*s' exchange='%.*s'", STR_ARG(forwarding->bridge.plan.vhost->name),
+        STR_ARG(message->draft.exchange));
 }
 
 static enum testimony ask_markers(const struct retries *self, uint64_t tag)
@@ -266,8 +310,17 @@ bool retries_note_message(struct retries *self, struct forwarding *forwarding,
     self->is_flowing = !parcel->is_redelivered;
     if (!retries_send_fences(self, forwarding))
         return false;
-    if (mover->destination->is_tokkimq || message->exchange.len == 0)
+    if (message->exchange.len == 0)
         return true;
+    if (parcel->is_redelivered && self->has_late_messages &&
+        retry_targets_are_known(forwarding, message)) {
+        parcel->is_late = parcel->is_unroutable = true;
+        return true;
+    }
+    forwarding_mirror_changes(forwarding);
+    parcel->witnesses = witnesses_list(forwarding, message);
+    if (mover->destination->is_tokkimq)
+        return mover->has_destination;
     if (self->first_marked_tag == UINT64_MAX && !self->awaits_marker && !self->in_flight)
         send_marker(self);
     if (!mover->has_destination)
@@ -332,8 +385,12 @@ static void send_again(struct retries *self, const struct topology *remote,
         return;
     if (target->way != RETRY_BY_ADDRESS)
         address_to(&parcel.message, &self->bridge->rewrite, remote, target);
-    self->in_flight = target;
-    self->in_flight_message = message;
+    if (target->is_sent) {
+        parcel.target = target;
+    } else {
+        self->in_flight = target;
+        self->in_flight_message = message;
+    }
     mover_forward(&self->bridge->mover, &parcel, MOVER_NO_TAG);
 }
 
@@ -350,11 +407,23 @@ static bool is_gone(const struct topology *remote, const struct retry_target *ta
            !topology_find(&remote->queues, target->queue);
 }
 
+/* If the other broker has deleted a common queue, this broker's copy is still owed the message. */
+static void note_if_gone(const struct forwarding *forwarding, struct retry_target *target)
+{
+    if (target->is_done || !is_gone(&forwarding->remote, target))
+        return;
+    if (target->way == RETRY_BY_NAME &&
+        view_find_queue(catalog_view(forwarding->bridge.plan.vhost), target->queue))
+        *target = (struct retry_target){.queue = target->queue, .way = RETRY_HERE_BY_NAME};
+    else
+        target->is_done = true;
+}
+
 /* Returns true if it has sent something, after which the message may be freed. */
 static bool serve_target(struct retries *self, struct forwarding *forwarding,
                          struct kept_message *message, struct retry_target *target)
 {
-    target->is_done = target->is_done || is_gone(&forwarding->remote, target);
+    note_if_gone(forwarding, target);
     if (target->is_done || target->due_ms > shard_of(self)->now_ms)
         return false;
     if (target->awaits_evidence)
@@ -374,43 +443,128 @@ static void acknowledge(struct retries *self, struct kept_message *message)
     free_message(message);
 }
 
-/* Sends one retry or marker, or acknowledges one message that all its queues have. */
+/* Acknowledges the messages that all their queues have, until it has sent one retry or marker. */
 static void serve_oldest(struct retries *self, struct forwarding *forwarding)
 {
-    LIST_FOR_EACH (link, &self->owed) {
+    LIST_FOR_EACH_SAFE (link, &self->owed) {
         struct kept_message *message = message_of(link);
         bool is_done = true;
 
+        for (uint32_t i = 0; i < message->targets.count; i++)
+            if (message->targets.all[i].is_sent)
+                return;
         for (uint32_t i = 0; i < message->targets.count; i++) {
             if (serve_target(self, forwarding, message, &message->targets.all[i]))
                 return;
             is_done &= message->targets.all[i].is_done;
         }
-        if (is_done) {
+        if (is_done)
             acknowledge(self, message);
-            run_in(self, 0);
+        if (!self->bridge->mover.has_source)
             return;
-        }
     }
 }
+
+/* A whole backlog may be late, so its first copies do not wait for each other. */
+static void send_copies(struct retries *self, const struct forwarding *forwarding,
+                        struct kept_message *message)
+{
+    if (message->answer != MOVER_RETURNED)
+        warn_of_duplicates(forwarding, message);
+    for (uint32_t i = 0; self->bridge->mover.has_source && i < message->targets.count; i++) {
+        struct retry_target *target = &message->targets.all[i];
+
+        note_if_gone(forwarding, target);
+        target->is_sent =
+            target->way != RETRY_BY_ADDRESS && needs_retry(&forwarding->remote, target);
+        if (target->is_sent)
+            send_again(self, &forwarding->remote, message, target);
+    }
+}
+
+/* All targets are known. `forwarding` may be NULL. */
+static void begin_serving(struct retries *self, const struct forwarding *forwarding,
+                          struct kept_message *message)
+{
+    if (message->targets.count == 0) {
+        acknowledge(self, message);
+        return;
+    }
+    move_to(&self->owed, message);
+    if (message->is_late && forwarding)
+        send_copies(self, forwarding, message);
+}
+
+/* ---- judging ---- */
 
 static void judge_answers(struct retries *self, struct forwarding *forwarding)
 {
     for (unsigned i = 0; i < JUDGED_PER_TURN && !list_is_empty(&self->answered); i++) {
         struct kept_message *oldest = message_of(self->answered.next);
 
-        if (!find_targets(forwarding, oldest)) {
+        if (!find_lateness(self, oldest) || !find_targets(forwarding, oldest)) {
             forwarding_want_snapshot(forwarding, oldest->answered_ms + 1);
+            if (self->bridge->state == BRIDGE_DRAINING)
+                retries_count_outbox(self);
             return;
         }
         run_in(self, 0);
-        if (oldest->targets.count == 0) {
-            acknowledge(self, oldest);
-        } else {
-            list_remove(&oldest->link);
-            list_push_back(&self->owed, &oldest->link);
-        }
+        move_to(&self->unproven, oldest);
     }
+}
+
+static void hear_witnesses(struct retries *self, struct forwarding *forwarding)
+{
+    while (self->required_ns == 0 && !list_is_empty(&self->unproven)) {
+        struct kept_message *oldest = message_of(self->unproven.next);
+        struct cursor list = cursor_of_str(oldest->witnesses);
+
+        while (cursor_left(&list) > 0) {
+            struct str queue;
+            enum witness_verdict verdict =
+                witnesses_ask(forwarding, &list, oldest->answered_ns, &queue);
+
+            if (verdict == WITNESS_PENDING)
+                return;
+            if (verdict == WITNESS_LOST)
+                retry_targets_add_here(&oldest->targets, queue);
+            oldest->witnesses = str_of(queue.data + queue.len, cursor_left(&list));
+        }
+        if (oldest->is_late && self->bridge->mover.pending_bytes > COPIES_BYTES_MAX)
+            return;
+        begin_serving(self, forwarding, oldest);
+    }
+}
+
+static void on_witnesses_required(void *bridge, const struct end_reply *reply)
+{
+    struct retries *self = retries_of(bridge);
+    struct str standing = message_of(self->unproven.next)->witnesses;
+
+    (void)reply;
+    LIST_FOR_EACH (link, &self->unproven)
+        if (message_of(link)->answered_ns < self->required_ns &&
+            str_equals(message_of(link)->witnesses, standing))
+            message_of(link)->witnesses = STR("");
+    self->required_ns = 0;
+    run_in(self, 0);
+}
+
+/* A stop must cause no duplicates, so a bridge whose forwarding has stopped asks for the witnesses itself. */
+static void require_witnesses(struct retries *self)
+{
+    while (self->required_ns == 0 && !list_is_empty(&self->unproven)) {
+        struct kept_message *oldest = message_of(self->unproven.next);
+
+        if (oldest->witnesses.len == 0) {
+            begin_serving(self, NULL, oldest);
+            continue;
+        }
+        self->required_ns = clock_mono_ns();
+        witnesses_require(self->bridge->mover.destination, oldest->witnesses);
+        end_then(self->bridge->mover.destination, on_witnesses_required);
+    }
+    bridge_stop_if_drained(self->bridge);
 }
 
 static void on_timer(struct timer *timer)
@@ -421,6 +575,7 @@ static void on_timer(struct timer *timer)
     run_in(self, POLL_MS);
     if (!forwarding) {
         self->behind_ms = shard_of(self)->now_ms;
+        require_witnesses(self);
         /* No snapshot will come, so the messages go back to the outbox for the next bridge. */
         if (self->bridge->mover.handed_over > 0 &&
             shard_of(self)->now_ms > self->forwarding_ms + ORPHAN_MS)
@@ -431,6 +586,7 @@ static void on_timer(struct timer *timer)
     self->trusts_confirms = !has_reason_for_doubt(forwarding);
     vouchers_update(&self->vouchers, forwarding, &self->bridge->mover);
     judge_answers(self, forwarding);
+    hear_witnesses(self, forwarding);
     if (!self->in_flight && !self->awaits_marker)
         serve_oldest(self, forwarding);
     bridge_stop_if_drained(self->bridge);
@@ -462,17 +618,27 @@ static void await_snapshot(struct retries *self, struct kept_message *message,
 {
     message->answer = answer;
     message->answered_ms = self->behind_ms = shard_of(self)->now_ms;
-    list_push_back(&self->answered, &message->link);
+    move_to(&self->answered, message);
 }
 
-static void keep_message(struct retries *self, const struct message_draft *draft, uint64_t tag,
-                         enum mover_answer answer)
+static void keep_message(struct retries *self, const struct parcel *parcel, uint64_t tag,
+                         enum mover_answer answer, bool needs_snapshot)
 {
-    struct kept_message *message = mem_alloc(sizeof *message + draft_bytes(draft));
+    const struct message_draft *draft = &parcel->message;
+    struct str witnesses = answer == MOVER_RETURNED ? STR("") : parcel->witnesses;
+    struct kept_message *message = mem_alloc(sizeof *message + draft_bytes(draft) + witnesses.len);
     char *at = (char *)(message + 1);
 
-    *message = (struct kept_message){.tag = tag, .draft = draft_place(draft, &at)};
-    await_snapshot(self, message, answer);
+    *message = (struct kept_message){.tag = tag,
+                                     .answered_ns = clock_mono_ns(),
+                                     .is_late = parcel->is_late,
+                                     .draft = draft_place(draft, &at)};
+    message->may_be_late = !parcel->is_late && draft->exchange.len > 0 &&
+                           shard_of(self)->now_ms >= parcel->promised_ms;
+    message->witnesses = str_place(witnesses, &at);
+    list_push_back(&self->unproven, &message->link);
+    if (needs_snapshot)
+        await_snapshot(self, message, answer);
     if (answer != MOVER_CONFIRMED)
         vouchers_note_nack(&self->vouchers, tag);
 }
@@ -489,7 +655,6 @@ static void finish_retry(struct retries *self, enum mover_answer answer)
             message->targets.all[i].is_done |= message->targets.all[i].is_reachable;
     } else if (answer == MOVER_RETURNED && target->way == RETRY_BY_ADDRESS) {
         retry_targets_clear(&message->targets);
-        list_remove(&message->link);
         await_snapshot(self, message, answer);
     } else {
         rest(self, target);
@@ -502,9 +667,14 @@ bool retries_take_answer(struct retries *self, const struct parcel *parcel, uint
     if (parcel->is_fence)
         return true;
     if (tag != MOVER_NO_TAG) {
-        if (answer == MOVER_CONFIRMED && !doubts_confirm(self, parcel))
+        bool needs_snapshot = answer != MOVER_CONFIRMED || doubts_confirm(self, parcel);
+
+        if (!needs_snapshot && parcel->witnesses.len == 0)
             return false;
-        keep_message(self, &parcel->message, tag, answer);
+        keep_message(self, parcel, tag, answer, needs_snapshot);
+    } else if (parcel->target) {
+        parcel->target->is_sent = false;
+        parcel->target->is_done = answer == MOVER_CONFIRMED;
     } else if (self->awaits_marker) {
         self->awaits_marker = false;
         if (answer == MOVER_CONFIRMED) {
@@ -539,6 +709,7 @@ void retries_start(struct retries *self, struct bridge *bridge)
     self->sent_after_ms = self->counted_ms = shard_of(self)->now_ms;
     self->behind_ms = self->forwarding_ms = shard_of(self)->now_ms;
     list_init(&self->answered);
+    list_init(&self->unproven);
     list_init(&self->owed);
     timer_init(&self->timer, on_timer);
     run_in(self, POLL_MS);
@@ -552,6 +723,8 @@ void retries_clear(struct retries *self)
     LIST_FOR_EACH_SAFE (link, &self->answered)
         free_message(message_of(link));
     LIST_FOR_EACH_SAFE (link, &self->owed)
+        free_message(message_of(link));
+    LIST_FOR_EACH_SAFE (link, &self->unproven)
         free_message(message_of(link));
     self->in_flight = NULL;
     vouchers_clear(&self->vouchers);

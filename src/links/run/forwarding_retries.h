@@ -21,6 +21,7 @@
 struct retries {
     struct bridge *bridge; /* NULL until retries_start */
     struct list answered;  /* messages that wait for a snapshot, oldest first */
+    struct list unproven;  /* messages that wait for their witnesses, oldest first */
     struct list owed;      /* messages whose queues are known, oldest first */
     struct timer timer;
     struct retry_target *in_flight; /* One retry is sent at a time. */
@@ -31,6 +32,10 @@ struct retries {
         counted_ms; /* the same, of the last one that was answered while deliveries were taken */
     uint64_t sent_after_ms; /* The outbox has sent all further deliveries after this time. */
     bool is_flowing;        /* The last delivery since that count had the outbox's promise. */
+    bool has_late_messages; /* The last count said so (broker/session/outbox_confirms.h). */
+    uint64_t late_ms;       /* when the last count that said so was requested */
+    uint64_t timely_ms;     /* the same, of the last count that denied it */
+    uint64_t required_ns;   /* when this bridge itself asked for witnesses; 0 if it awaits none */
     uint64_t behind_ms;     /* when messages last waited in the outbox */
     uint64_t forwarding_ms; /* when the forwarding was last ready on this shard */
     bool trusts_confirms;   /* There was no reason for doubt at that time. */
@@ -46,13 +51,25 @@ struct retries {
     uint64_t fence_ms;
 };
 
+struct outbound {
+    struct bridge bridge;
+    struct retries retries;
+};
+
+static inline struct retries *retries_of(struct bridge *bridge)
+{
+    return &CONTAINER_OF(bridge, struct outbound, bridge)->retries;
+}
+
 /* Call this when the bridge has a new source. */
 void retries_start(struct retries *self, struct bridge *bridge);
 /* Call this before a delivery is published. Returns false if the bridge has failed. */
 MUST_CHECK bool retries_note_message(struct retries *self, struct forwarding *forwarding,
                                      struct parcel *parcel, uint64_t tag);
-/* The count that was requested at `asked_ms` has found this many ready messages in the outbox. */
-void retries_note_count(struct retries *self, uint32_t ready);
+/* Call this regularly. The bridge may fail in here. */
+void retries_count_outbox(struct retries *self);
+/* Looks at the kept messages again soon. */
+void retries_wake(struct retries *self);
 /* Sends the fences that deleted bindings wait for. Returns false if the bridge has failed. */
 bool retries_send_fences(struct retries *self, struct forwarding *forwarding);
 /* mover.take_answer */

@@ -28,7 +28,8 @@ static struct transfer *transfer_at(const struct mover *mover, uint64_t number)
 
 static size_t copy_bytes(const struct parcel *parcel)
 {
-    return sizeof *parcel + draft_bytes(&parcel->message) + parcel->queue.len;
+    return sizeof *parcel + draft_bytes(&parcel->message) + parcel->queue.len +
+           parcel->witnesses.len;
 }
 
 /* Returns its number. */
@@ -40,6 +41,7 @@ static uint64_t add_transfer(struct mover *mover, const struct parcel *parcel, u
     *copy = *parcel;
     copy->message = draft_place(&parcel->message, &at);
     copy->queue = str_place(parcel->queue, &at);
+    copy->witnesses = str_place(parcel->witnesses, &at);
     *RING_PUSH(&mover->transfers, struct transfer) = (struct transfer){.tag = tag, .copy = copy};
     mover->pending++;
     mover->pending_bytes += copy_bytes(copy);

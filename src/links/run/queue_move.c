@@ -489,6 +489,8 @@ static void on_failed(struct bridge *bridge)
 {
     struct queue_move *self = move_of(bridge);
 
+    if (self->is_followed)
+        forwarding_doubt_queue(bridge, self->queue);
     if (!has_turn(self) || bridge->mover.has_source)
         return;
     end_turn(self);

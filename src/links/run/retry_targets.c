@@ -13,14 +13,13 @@ struct search {
     const struct forwarding *forwarding;
     enum mover_answer answer;
     unsigned age;
+    bool is_late;
     struct route_result *here; /* the queues to which this broker would route the message now */
     struct retry_targets targets;
 };
 
-static void add(struct search *self, struct retry_target target)
+static void add(struct retry_targets *targets, struct retry_target target)
 {
-    struct retry_targets *targets = &self->targets;
-
     target.queue = str_dup(target.queue);
     ARRAY_RESERVE(targets->all, targets->capacity, targets->count + 1, 4);
     targets->all[targets->count++] = target;
@@ -49,7 +48,7 @@ static bool was_down(const struct search *self, struct str name)
 /* A returned message is routed by this broker again. */
 static bool is_served_after_return(const struct search *self, struct str name)
 {
-    return self->answer == MOVER_RETURNED &&
+    return self->answer == MOVER_RETURNED && !self->is_late &&
            (str_equals(name, STR(FORWARDING_TAP)) ||
             (forwarding_is_common_queue(self->forwarding, name) && is_routed_here(self, name)));
 }
@@ -69,7 +68,7 @@ static void consider_bound(struct search *self, struct topology_target queue)
         target.way = RETRY_HERE_BY_NAME;
     if (is_down || self->answer == MOVER_NACKED ||
         (self->answer == MOVER_RETURNED && queue.is_certain))
-        add(self, target);
+        add(&self->targets, target);
 }
 
 /* Only a deleted binding, or one of this broker, leads to this queue. */
@@ -86,7 +85,36 @@ static void consider_unbound(struct search *self, struct topology_target queue)
         target.way = RETRY_BY_NAME;
     else if (!find_local(self, queue.name) || !(queue.is_certain || is_routed))
         return;
-    add(self, target);
+    add(&self->targets, target);
+}
+
+/* The tap needs no copy, because each subscriber of this broker gets its own. */
+static void consider_late(struct search *self, struct topology_target queue, bool is_bound)
+{
+    const struct forwarding *forwarding = self->forwarding;
+    bool is_there = topology_find(&forwarding->remote.queues, queue.name) != NULL;
+    bool is_common = forwarding_is_common_queue(forwarding, queue.name);
+
+    if (str_equals(queue.name, STR(FORWARDING_TAP)))
+        return;
+    if (!is_bound)
+        consider_unbound(self, queue);
+    else if (!queue.is_certain || was_down(self, queue.name))
+        consider_bound(self, queue);
+    else
+        add(&self->targets, (struct retry_target){.queue = queue.name, .way = RETRY_BY_NAME});
+    if (!is_common && (is_there || !is_bound) && is_routed_here(self, queue.name))
+        add(&self->targets, (struct retry_target){.queue = queue.name, .way = RETRY_HERE_BY_NAME});
+}
+
+static void consider(struct search *self, struct topology_target queue, bool is_bound)
+{
+    if (self->is_late)
+        consider_late(self, queue, is_bound);
+    else if (is_bound)
+        consider_bound(self, queue);
+    else
+        consider_unbound(self, queue);
 }
 
 static void search_routes(struct search *self, const struct message_draft *message)
@@ -102,32 +130,54 @@ static void search_routes(struct search *self, const struct message_draft *messa
     self->here->count = 0;
     if (forwarding_read_address(message, &publication))
         forwarding_route_here(&forwarding->bridge, &publication, self->here);
-    if (self->answer == MOVER_RETURNED && self->here->count > 0)
-        add(self,
+    if (self->answer == MOVER_RETURNED && !self->is_late && self->here->count > 0)
+        add(&self->targets,
             (struct retry_target){.queue = STR(FORWARDING_TAP), .way = RETRY_HERE_BY_ADDRESS});
     for (uint32_t i = 0; i < bound.count; i++)
-        consider_bound(self, bound.all[i]);
+        consider(self, bound.all[i], true);
     for (uint32_t i = 0; i < ever.count; i++)
         if (!topology_targets_find(&bound, ever.all[i].name))
-            consider_unbound(self, ever.all[i]);
+            consider(self, ever.all[i], false);
     mem_free(bound.all);
     mem_free(ever.all);
 }
 
 struct retry_targets retry_targets_find(const struct forwarding *forwarding,
                                         const struct message_draft *message,
-                                        enum mover_answer answer, unsigned age)
+                                        enum mover_answer answer, unsigned age, bool is_late)
 {
     struct search self = {.forwarding = forwarding,
                           .answer = answer,
                           .age = age,
+                          .is_late = is_late,
                           .here = &bridge_broker(&forwarding->bridge)->route};
 
     if (message->exchange.len > 0)
         search_routes(&self, message);
     else if (answer != MOVER_CONFIRMED || was_down(&self, message->routing_key))
-        add(&self, (struct retry_target){.queue = message->routing_key, .way = RETRY_BY_ADDRESS});
+        add(&self.targets,
+            (struct retry_target){.queue = message->routing_key, .way = RETRY_BY_ADDRESS});
     return self.targets;
+}
+
+bool retry_targets_are_known(const struct forwarding *forwarding,
+                             const struct message_draft *message)
+{
+    struct topology_targets queues =
+        forwarding_find_queues(forwarding, &forwarding->remote, message, true);
+    bool are_known = true;
+
+    for (uint32_t i = 0; i < queues.count; i++)
+        are_known &= queues.all[i].is_certain;
+    mem_free(queues.all);
+    return are_known;
+}
+
+void retry_targets_add_here(struct retry_targets *targets, struct str queue)
+{
+    for (uint32_t i = 0; i < targets->count; i++)
+        targets->all[i].is_done |= str_equals(targets->all[i].queue, queue);
+    add(targets, (struct retry_target){.queue = queue, .way = RETRY_HERE_BY_NAME});
 }
 
 void retry_targets_clear(struct retry_targets *targets)

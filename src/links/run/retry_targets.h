@@ -17,6 +17,7 @@ struct retry_target {
     enum retry_way way;
     bool is_reachable;    /* The message's own address leads to the queue. */
     bool awaits_evidence; /* The queue needs no retry if it proves to have the message. */
+    bool is_sent;         /* A parcel points to this target. */
     bool is_done;
     uint32_t rest_ms;
     uint64_t due_ms;
@@ -29,10 +30,16 @@ struct retry_targets {
     uint32_t capacity;
 };
 
-/* `age` is that of the snapshot next to the answer. A later one may list a binding that was made again. */
+/* `age` is that of the snapshot next to the answer. A later one may list a binding that was made again.
+ * A late message is owed to all its queues, since any of them may have been unbound between two snapshots. */
 struct retry_targets retry_targets_find(const struct forwarding *forwarding,
                                         const struct message_draft *message,
-                                        enum mover_answer answer, unsigned age);
+                                        enum mover_answer answer, unsigned age, bool is_late);
+/* Returns false if only the other broker knows some of the message's queues. */
+bool retry_targets_are_known(const struct forwarding *forwarding,
+                             const struct message_draft *message);
+/* This broker's copy of a common queue gets the message, instead of the other broker's. */
+void retry_targets_add_here(struct retry_targets *targets, struct str queue);
 void retry_targets_clear(struct retry_targets *targets);
 
 #endif

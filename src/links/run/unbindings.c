@@ -50,11 +50,11 @@ static struct binding_set collect_current(const struct forwarding *forwarding)
     return set;
 }
 
-bool unbindings_keep_subscriber(const struct unbindings *self, struct str queue)
+bool unbindings_lists_subscriber(const struct binding_set *set, struct str queue)
 {
     const struct topology_binding binding = as_subscriber(queue);
 
-    return binding_set_has(&self->routes, &binding);
+    return binding_set_has(set, &binding);
 }
 
 void unbindings_recall(struct forwarding *forwarding, const struct binding_set *recorded)
@@ -64,6 +64,7 @@ void unbindings_recall(struct forwarding *forwarding, const struct binding_set *
     if (self->last_fence == 0) {
         self->last_fence = token_generate() % INT32_MAX + 1;
         add_all(&self->current, recorded);
+        binding_set_sort(&self->current);
     }
     self->version = 0;
     unbindings_update(forwarding);
@@ -87,7 +88,8 @@ void unbindings_update(struct forwarding *forwarding)
         if (!binding_set_has(&self->current, binding) &&
             (binding->is_to_exchange ||
              (view_find_queue(view, binding->destination) &&
-              (binding->source.len == 0 ||
+              (unbindings_lists_subscriber(&before, binding->destination) ||
+               unbindings_lists_subscriber(&self->routes, binding->destination) ||
                !forwarding_is_common_queue(forwarding, binding->destination)))))
             binding_set_add(&deleted, *binding);
     }

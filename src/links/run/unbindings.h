@@ -27,12 +27,12 @@ struct unbindings {
     uint64_t passed[FENCE_PRIORITIES];
 };
 
-/* Call this with each snapshot. `recorded` are the deleted bindings in the history, which only the first call takes. */
+/* Call this with each snapshot. `recorded` are the bindings in the history, which only the first call takes. */
 void unbindings_recall(struct forwarding *forwarding, const struct binding_set *recorded);
 /* Notes the bindings that were deleted since the last call. */
 void unbindings_update(struct forwarding *forwarding);
-/* Returns true if the tap may have messages from a time when only this broker had the queue. */
-bool unbindings_keep_subscriber(const struct unbindings *self, struct str queue);
+/* In `routes`, this means that the tap may have messages from a time when only this broker had the queue. */
+bool unbindings_lists_subscriber(const struct binding_set *set, struct str queue);
 /* Adds the queues that a deleted binding leads to. */
 void unbindings_route(struct forwarding *forwarding, const struct publication *publication,
                       struct route_result *out);

@@ -135,7 +135,9 @@ class Subscriber(Worker):
         return queue
 
     def handle(self, channel, method, properties, body):
-        assert (method.exchange, method.routing_key) == ("orders", "order.new"), method
+        assert method.routing_key == "order.new", method
+        if method.exchange != "orders":  # This is accepted only around a crash, like any error.
+            self.errors.append(repr(method))
         super().handle(channel, method, properties, body)
 
 
