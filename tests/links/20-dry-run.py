@@ -67,6 +67,15 @@ def what_we_lack_is_named_and_does_not_stop_the_move():
 
 
 @check
+def clients_whose_user_id_would_be_lost_are_named():
+    connections = [{"name": f"of {user}", "user": user, "vhost": "/"} for user in ("anna", "ben")]
+    for tags, wanted in ([], ["of ben"]), (["impersonator"], None):
+        words = import_from_mock({"connections": connections, "users/anna": {"tags": ["administrator", *tags]}})
+        report = json.loads(ctl(no_node, *words, "--dry-run", "--formatter", "json"))
+        eq(named(report, "changes", "set a user_id"), wanted)
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)
@@ -110,7 +119,8 @@ def clients_that_will_notice_the_move_are_named():
     move.old.ch.bind(move.old.queue("expiring", x_expires=10**8), "amq.topic", "#")
     until(lambda: named(move.report(), "clients", "have polled") == ["polled"])
     eq(named(move.report(), "clients", "do not expire"), ["expiring"])
-    eq([named(move.report(), "clients", words) for words in ("nacks a forwarded", "is unbound")], [["amq.topic"]] * 2)
+    eq([named(move.report(), "clients", words) for words in ("nacks a forwarded", "stood still")], [["amq.topic"]] * 2)
+    eq(sorted(named(move.report(), "clients", "Delete these queues")), ["expiring", "polled"])
     said = move.run("--follow")
     eq([words for words in ("'polled'", "'expiring'", "'amq.topic'", "if-unused") if words not in said], [], said)
     move.run("--stop")

@@ -213,7 +213,7 @@ def an_auto_delete_queue_is_imported_unless_its_consumer_is_followed():
     eq((new.ch.count("idle"), old.ch.delivery().body), (1, b"crosses"))
     ctl(ours, "import-from", "--stop")
     move.run("--no-messages")
-    eq(named(move.report(), "clients", "auto-delete queues"), ["read"])
+    eq(named(move.report(), "clients", "auto-delete queues miss"), ["read"])
 
 
 @check

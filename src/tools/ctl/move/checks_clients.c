@@ -2,6 +2,7 @@
 /* Reports the clients of the source, and those that forwarding cannot serve while they are on different brokers. */
 #include "tools/ctl/move/checks.h"
 
+#include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
 
 /* The first row whose text is part of a connection's protocol counts. */
@@ -47,6 +48,7 @@ static void check_connection(struct move *move, const json_t *connection)
     const char *product = json_string_in(properties, "product");
     const char *version = json_string_in(properties, "version");
     const char *platform = json_string_in(properties, "platform");
+    const char *user = json_string_in(connection, "user");
 
     report_note(&move->report, PART_CLIENTS, connection, "%s, %s%s%s%s%s",
                 protocol[0] ? protocol : "An unknown protocol",
@@ -58,6 +60,12 @@ static void check_connection(struct move *move, const json_t *connection)
         MOVE_ANNOUNCE(move, PART_CHANGES, connection,
                       "A message of MQTT 5 reaches the subscribers of the other broker without its "
                       "payload format indicator");
+    if ((move->options.follows || move->options.is_dry_run) && !shovels_keep_user_id(move) &&
+        user[0] && strcmp(user, move->address.uri.user) != 0)
+        MOVE_ANNOUNCE(move, PART_CHANGES, connection,
+                      "If these clients of user '%s' set a user_id at TokkiMQ, RabbitMQ's clients "
+                      "will not see it",
+                      user);
     if (survey_is_amqp10(connection))
         report_warn(&move->report, PART_CLIENTS, connection,
                     "A client of AMQP 1.0 cannot send to a temporary queue of the other broker, so "
@@ -131,10 +139,12 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
         "A new binding takes up to a second to reach the other broker. Only requests with a reply "
         "address or "
         "a correlation id wait for it, so move other callers together with their servers");
-    MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
-                  "A queue that is unbound while forwarding lags, or just after a transaction, may "
-                  "get messages "
-                  "twice. If it is bound again within a second, it may miss them");
+    MOVE_ANNOUNCE(
+        move, PART_CLIENTS, exchange,
+        "After forwarding has stood still for 4 s, the messages that waited may come twice, "
+        "or without their exchange's name. They may miss a queue that is both bound and "
+        "unbound while the brokers are disconnected, or that is unbound from an "
+        "exchange that only RabbitMQ has");
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "A message with a BCC header may miss the subscribers of the other broker. "
                   "Move them together with its publishers");
@@ -258,15 +268,21 @@ static void check_idle_copy(struct move *move, const json_t *queue)
                     "broker. Delete the queues there, or move their consumers first");
 }
 
-/* Until the next snapshot, forwarding takes a queue that the other broker has deleted for a common one. */
+/* Until the tap has the bindings of a deleted queue, the other broker keeps no message for it. */
 static void check_shared_subscription(struct move *move, const json_t *queue)
 {
     if ((move->options.follows || move->options.is_dry_run) && object_flag(queue, "auto_delete") &&
         !object_flag(queue, "exclusive") && has_fixed_name(queue))
         report_warn(
             &move->report, PART_CLIENTS, queue,
-            "If both brokers have one of these auto-delete queues, it may miss messages for a "
-            "second after its last consumer has left RabbitMQ. Move its consumers at once");
+            "If both brokers have one of these auto-delete queues, it may miss what is published "
+            "at RabbitMQ for a second after its last consumer there has left. Move its "
+            "consumers at once");
+    else if ((move->options.follows || move->options.is_dry_run) &&
+             !survey_why_it_stays(move, queue))
+        MOVE_ANNOUNCE(move, PART_CLIENTS, queue,
+                      "Delete these queues at RabbitMQ only when their publishers have left it, or "
+                      "their copies may miss what is published there in the next second");
 }
 
 static void check_overflow(struct move *move, const json_t *queue)
