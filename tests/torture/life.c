@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/recovery/marks.h"
 #include "core/recovery/state.h"
+#include "storage/log/log_internal.h"
 #include "storage/log/room.h"
 
 #include <stdio.h>
@@ -270,6 +271,7 @@ bool life_stop(struct sim *sim)
         model_step(&sim->model);
     note_unacked(sim);
     sim->model.is_clean = true;
+    sim->checkpoint.number_before = sim->log->checkpoint;
     checkpoint = log_checkpoint_begin(sim->log);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
         struct log_gather gather = {0};
@@ -284,7 +286,7 @@ bool life_stop(struct sim *sim)
     log_checkpoint_finish(checkpoint, true);
     rc = log_wait_idle(sim->log);
     log_stop(sim->log);
-    if (rc == 0)
+    if (rc == 0 && sim->log->checkpoint != sim->checkpoint.number_before)
         sim->model.clock.stored = sim->model.clock.refreshed;
     return rc == 0;
 }
