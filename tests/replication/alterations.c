@@ -59,6 +59,14 @@ static void convert_to_quorum(struct sim *sim, struct sim_queue *queue)
     alter(sim, queue, MODE_QUORUM, queue->settings.max_priority);
 }
 
+/* A mirror that gets a transient message only now has no reason to store it. */
+static void convert_to_mirrored(struct sim *sim, struct sim_queue *queue)
+{
+    for (uint32_t i = 1; i <= queue->count; i++)
+        queue->fates[i].is_kept &= queue->fates[i].converted_at == 0;
+    alter(sim, queue, MODE_SYNCED, queue->settings.max_priority);
+}
+
 void alterations_step(struct sim *sim, struct sim_queue *queue)
 {
     if (queue->is_stream || queue->is_deleted || queue->group.revision == 0)
@@ -70,7 +78,7 @@ void alterations_step(struct sim *sim, struct sim_queue *queue)
     if (one_in(sim, 2))
         alter(sim, queue, queue->mode, (uint8_t)roll(sim, SIM_LANES));
     else if (queue->mode == MODE_QUORUM)
-        alter(sim, queue, MODE_SYNCED, queue->settings.max_priority);
+        convert_to_mirrored(sim, queue);
     else
         queue->is_converting = queue->settings.durable;
 }

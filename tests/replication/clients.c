@@ -247,6 +247,7 @@ static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_s
 
     say_of(copy, ends ? "settles" : "gets back", delivery.fate);
     delivery.fate->may_go |= ends;
+    delivery.fate->was_rejected |= how == QUEUE_SETTLE_REJECT;
     if (round != 0)
         await(copy, delivery.fate, round, true);
 }

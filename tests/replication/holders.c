@@ -195,7 +195,8 @@ static void claim_deliveries(struct sim_holder *holder, struct ring *old, uint32
         replica_decide_claims(replica_of(leader->queue), epoch, holder->consumer, &held.claim, 1);
         say_of(holder, held.claim.outcome == CLAIM_GRANTED ? "keeps" : "loses", held.fate);
         CHECK(leader->node->sim,
-              held.claim.outcome != CLAIM_GONE || !content.has[held.fate->number & ~NUMBER_BITS],
+              held.claim.outcome != CLAIM_GONE || held.fate->was_rejected ||
+                  !content.has[held.fate->number & ~NUMBER_BITS],
               "(h) a claim does not find its message: q%u", leader->of->id);
         holder->has_lost |= held.claim.outcome != CLAIM_GRANTED && !held.is_acked;
         if (held.claim.outcome != CLAIM_GRANTED)
@@ -335,6 +336,7 @@ void holder_settle(struct sim_copy *own, enum queue_settle_how how)
             acknowledge(holder, held_at(holder, holder->held.count - 1));
     } else {
         say_of(holder, "gives back", held.fate);
+        held.fate->was_rejected |= how == QUEUE_SETTLE_REJECT;
         held.fate->may_go |= client_ends_message(&own->of->settings.effective, held.fate, how);
         (void)queue_settle(leader->queue, held.claim.position, 1, how, holder->consumer);
     }

@@ -52,7 +52,7 @@ static struct fate *find_original(const struct sim_copy *copy, const struct cont
         struct fate *fate = &copy->of->fates[i];
         if (!is_attempt(fate, sender, number, entry))
             continue;
-        if (content->has[i])
+        if (content->has[i] && !streams_have_trimmed(copy, fate))
             there = fate;
         else if (fate->may_go || fate->expires_ms != 0 || !fate->is_kept ||
                  streams_have_trimmed(copy, fate))

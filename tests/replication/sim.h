@@ -30,6 +30,7 @@ struct fate {
     uint64_t expires_ms;   /* the earliest that a fast clock allows; 0: never */
     uint64_t due_ms;       /* the same of its delay */
     bool is_kept;          /* it outlives a restart */
+    bool was_rejected;     /* No claim gets it while it waits to be dead-lettered. */
     uint32_t converted_at; /* a conversion stored it when the queue had so many fates; else 0 */
     bool is_founders;      /* it came before the queue had a group */
     bool is_confirmed;
