@@ -31,6 +31,7 @@ ctl_sources += files(
   'move/checks_limits.c',
   'move/checks_messages.c',
   'move/checks_steps.c',
+  'move/default_type.c',
   'move/lacking_in_rabbitmq.c',
   'move/lacking_in_tokkimq.c',
   'move/late_changes.c',

@@ -199,35 +199,11 @@ static void check_queues(struct move *move)
     }
 }
 
-static const char *default_type_of(const json_t *vhost)
-{
-    const char *type = json_string_in(vhost, "default_queue_type");
-
-    return type[0] && strcmp(type, "undefined") != 0 ? type : "classic";
-}
-
-/* The definitions of a single vhost do not set its default queue type. */
-static void check_default_type(struct move *move)
-{
-    const char *name = move->options.vhost;
-    const json_t *twin = name ? objects_first(move->survey.target_vhosts, "name", name) : NULL;
-    json_t *all = twin ? side_get(&move->source, "vhosts", NULL, "name,default_queue_type") : NULL;
-    const json_t *vhost = all ? objects_first(all, "name", name) : NULL;
-
-    if (vhost && strcmp(default_type_of(vhost), default_type_of(twin)) != 0)
-        report_warn(&move->report, PART_CHANGES, vhost,
-                    "The default queue type is %s at the old broker and %s at the new one, which "
-                    "may refuse declarations. Set it there with update_vhost_metadata",
-                    default_type_of(vhost), default_type_of(twin));
-    json_decref(all);
-}
-
 void move_check_limits(struct move *move, const struct move_totals *totals)
 {
     check_level(move);
     check_nodes(move, totals);
     check_permissions(move);
-    check_default_type(move);
     check_vhost_limits(move, &move->source);
     check_vhost_limits(move, &move->target);
     check_user_limits(move, totals);

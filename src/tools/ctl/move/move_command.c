@@ -5,6 +5,7 @@
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/default_type.h"
 #include "tools/ctl/move/late_changes.h"
 #include "tools/ctl/move/link_handover.h"
 #include "tools/ctl/move/offsets.h"
@@ -140,6 +141,7 @@ static struct move_totals check(struct move *move)
 
     move_check_clients(move);
     link_handover_check(move);
+    default_type_check(move);
     move_check_limits(move, &totals);
     return totals;
 }
@@ -179,6 +181,8 @@ static int move_definitions(struct move *move, const json_t *topics)
         code = retained_copy(move, topics);
     if (code == EXIT_SUCCESS && move->options.with_definitions)
         code = topology_import_all(move);
+    if (code == EXIT_SUCCESS && move->options.with_definitions)
+        code = default_type_import(move);
     if (code == EXIT_SUCCESS)
         code = move->options.with_definitions ? late_changes_note_full_import(move)
                                               : late_changes_import(move);

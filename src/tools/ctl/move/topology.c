@@ -3,6 +3,7 @@
 #include "tools/ctl/move/topology.h"
 
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/move/default_type.h"
 #include "tools/ctl/move/lacking.h"
 #include "tools/ctl/move/survey.h"
 
@@ -85,6 +86,7 @@ static void name_queue_types(struct move *move)
 {
     bool names_classic = has_other_default(move_defined(move, "vhosts")) ||
                          has_other_default(move->survey.target_vhosts) ||
+                         is_replicated_type(default_type_at_source(move)) ||
                          is_replicated_type(survey_setting(move, "default_queue_type"));
 
     FOR_EACH_OBJECT (queue, move_defined(move, "queues")) {
