@@ -18,11 +18,11 @@
     "x-death x-first-death-queue x-first-death-reason x-first-death-exchange "                     \
     "x-last-death-queue x-last-death-reason x-last-death-exchange"
 
-static const struct migration_changes usual_changes = {.unwanted_headers = STR("x-delivery-count")};
-static const struct migration_changes reply_changes = {.unwanted_headers =
-                                                           STR(DEATH_HEADERS " x-delivery-count")};
-static const struct migration_changes retry_changes = {.unwanted_headers =
-                                                           STR(RETRY_HEADERS " x-delivery-count")};
+static const struct migration_changes usual_changes = {.is_from_tap = true};
+static const struct migration_changes reply_changes = {.unwanted_headers = STR(DEATH_HEADERS),
+                                                       .is_from_tap = true};
+static const struct migration_changes retry_changes = {.unwanted_headers = STR(RETRY_HEADERS),
+                                                       .is_from_tap = true};
 
 /* A queue that only this broker has. */
 struct subscriber {
@@ -414,7 +414,7 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
     }
     if (!retries_note_message(retries_of(bridge), forwarding, parcel, tag))
         return;
-    (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
+    (void)migrated_message_forward(bridge, parcel, tag, &(struct migration_changes){0});
 }
 
 static bool take_answer(struct mover *mover, const struct parcel *parcel, uint64_t tag,

@@ -8,8 +8,6 @@
 #include "links/run/forwarding.h"
 #include "links/run/seal.h"
 
-#include <stdio.h>
-
 #define HEADER_NAMES_MAX 512U
 
 /* Owner: the stack of migrated_message_forward. */
@@ -139,13 +137,20 @@ static bool adapt_outgoing_fields(struct adaptation *self)
 }
 
 /* A seal is removed even if it is not valid. */
-static void remove_headers(struct adaptation *self, struct str names)
+static void remove_headers(struct adaptation *self, struct str names, bool has_added_count)
 {
     char all[HEADER_NAMES_MAX];
 
-    if (table_find(self->props->headers, STR(SEAL_HEADER), &(struct table_value){0})) {
-        snprintf(all, sizeof all, "%.*s%s" SEAL_HEADER, STR_ARG(names), names.len > 0 ? " " : "");
-        names = str_from_c(all);
+    if (has_added_count ||
+        table_find(self->props->headers, STR(SEAL_HEADER), &(struct table_value){0})) {
+        struct writer w = writer_of(all, sizeof all);
+
+        writer_str(&w, has_added_count ? STR(SEAL_HEADER " x-delivery-count") : STR(SEAL_HEADER));
+        if (names.len > 0) {
+            writer_str(&w, STR(" "));
+            writer_str(&w, names);
+        }
+        names = writer_text(&w);
     }
     if (names.len > 0)
         self->has_changed |= rewrite_remove_headers(&self->bridge->rewrite, names);
@@ -167,7 +172,8 @@ bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
         forwarding_await_bindings(forwarding, bridge);
     if (self.props->reply_to.len > 0 && str_is_utf8(self.props->reply_to))
         (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(&self, forwarding);
-    remove_headers(&self, changes->unwanted_headers);
+    remove_headers(&self, changes->unwanted_headers,
+                   changes->is_from_tap && parcel->is_redelivered);
     if (changes->filter_properties.len > 0)
         restore_filter_value(&self, changes->filter_properties);
     is_whole = !is_outgoing || adapt_outgoing_fields(&self);

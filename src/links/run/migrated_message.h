@@ -8,10 +8,11 @@
 /* Two TokkiMQs have direct reply-to addresses of one form. This suffix marks those of the other one. */
 #define REMOTE_REPLY_SUFFIX ".remote"
 
-/* Each is a list of names with spaces between them. */
+/* Each text is a list of names with spaces between them. */
 struct migration_changes {
     struct str unwanted_headers;  /* The migration itself has caused them. */
     struct str filter_properties; /* One of them has the stream filter value of a message. */
+    bool is_from_tap;             /* The tap adds x-delivery-count to a redelivery. */
 };
 
 /* Adapts a delivery, and passes it to the bridge's mover. Returns false if the message has lost fields of

@@ -105,6 +105,8 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     lane_apply_annotations(lane, position, message);
     if (returns.all == 0 || returns.all > RETURNS_MAX || hides_returns(lane->queue))
         return;
+    if (lane->queue->is_outbox) /* It passes on the headers of the publisher. */
+        return;
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)
         return;
