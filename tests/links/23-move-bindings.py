@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # A move in each direction, with bindings and exchanges that only one broker has, or that JSON cannot describe.
-from forwarding import FORWARDING, OUTBOX, await_binding, subscribe
+from concurrent.futures import ThreadPoolExecutor
+
+from forwarding import FORWARDING, OUTBOX, TAP, await_binding, subscribe
 from harness import check, eq, main, until
 from moving import Move, named, start_remote, start_with_plugins
 
@@ -80,7 +82,7 @@ def what_differs_after_a_rehearsal_is_named():
     for move in moves():
         old = move.old
         for key in "stale", "kept":
-            old.ch.bind(old.queue("work", x_overflow="reject-publish-dlx"), "amq.topic", key)
+            old.ch.bind(old.queue("work", x_overflow="reject-publish-dlx", x_max_length_bytes=9), "amq.topic", key)
         move.run("--no-messages")
         move.new.ch.bind("work", "amq.topic", "own")
         old.ch.rpc("queue.unbind", queue="work", exchange="amq.topic", routing_key="stale")
@@ -92,6 +94,85 @@ def what_differs_after_a_rehearsal_is_named():
         eq(named(report, "clients", "counts at one broker only"), ["amq.topic"])
         eq(named(report, "clients", "dead-letters a copy"), ["work"])
         assert "'stale'" in move.run("--no-definitions", "--no-messages")
+
+
+@check
+def the_default_queue_type_moves_unless_a_queue_of_the_target_relies_on_it():
+    for move in moves():
+        old, new, path = move.old, move.new, f"/vhosts/{move.old.vhost}"
+        old.queue("earlier")
+        old.api.put(path, {"default_queue_type": "quorum"})
+        old.queue("work")
+        new.api.put(path, {"description": "kept", "tags": "a,b"})
+        new.queue("own")
+        conflicts = named(move.report(), "changes", "default queue type")
+        move.run("--no-messages")
+        new.queue("own")
+        new.ch.rpc("queue.delete", queue="own")
+        move.run("--no-messages")
+        new.queue("work")
+        eq(conflicts, ["own"])
+        eq([new.api.get(path)[key] for key in ("description", "tags")], ["kept", ["a", "b"]])
+        eq(new.api.get(f"/queues/{new.vhost}/earlier")["type"], "classic")
+        said = move.run("--no-definitions", "--no-messages")
+        assert "earlier" not in said and "default queue type" not in said, said
+
+
+@check
+def a_publishers_own_delivery_count_is_forwarded():
+    move = Move("export-to", ours, remote)
+    subscribers = [subscribe(site, "amq.direct", "k") for site in (move.old, move.new)]
+    move.run("--follow")
+    await_binding(move.old, OUTBOX, "k")
+    await_binding(move.new, TAP, "k")
+    for site, count in (move.new, 7), (move.old, 8):
+        site.fill("k", ["counted"], "amq.direct", headers={"x-delivery-count": count, "other": 1})
+        eq([each.delivery().props["headers"].get("x-delivery-count") for each in subscribers], [count] * 2)
+    move.run("--stop")
+
+
+@check
+def the_outbox_and_the_tap_add_no_delivery_count():
+    move = Move("export-to", ours, remote)
+    here, there = move.old, move.new
+    subscribers = [subscribe(site, "amq.direct", "k") for site in (here, there)]
+    move.run("--follow")
+    await_binding(here, OUTBOX, "k")
+    await_binding(there, TAP, "k")
+    takers = [here.channel(), there.channel()]
+    for taker, queue in zip(takers, (OUTBOX, TAP)):
+        taker.consume(queue, arguments={"x-priority": 9})
+    here.ch.publish("amq.direct", "k", "returned", {"headers": {"other": 1}})
+    for taker in takers:
+        taker.delivery()
+        taker.c.end()
+    eq([each.delivery().props["headers"] for each in subscribers], [{"other": 1}] * 2)
+    move.run("--stop")
+
+
+@check
+def the_first_export_announces_the_duplicates_of_late_queues():
+    move = Move("export-to", ours, remote)
+    eq(named(move.report(), "clients", "declared during --follow"), [])
+    assert "declared during --follow" in move.run("--follow")
+    move.run("--stop")
+
+
+@check
+def a_queue_that_dead_letters_its_refusals_gets_only_what_it_has_room_for():
+    for move in moves():
+        old, new = move.old, move.new
+        for site, bodies in (new, "ab"), (old, "cde"):
+            site.ch.bind(site.queue("dead"), "amq.fanout")
+            site.queue("work", x_max_length=3, x_overflow="reject-publish-dlx", x_dead_letter_exchange="amq.fanout")
+            site.fill("work", list(bodies))
+        with ThreadPoolExecutor() as pool:
+            run = pool.submit(move.run)
+            until(lambda: new.ch.count("work") == 3, patience=60)
+            new.ch.consume("work", no_ack=True)
+            eq(b"".join(new.ch.delivery().body for _ in range(5)), b"abcde")
+            run.result()
+        eq(new.ch.drain("dead"), [])
 
 
 @check

@@ -151,7 +151,7 @@ static bool awaits_held_messages(const struct bridge *bridge)
     const struct mover *mover = &bridge->mover;
 
     return bridge->stop == BRIDGE_SWITCHES && mover->unsent > 0 && mover->rest_ms == 0 &&
-           !mover->destination->is_full;
+           !mover->destination->is_full && (!mover_lacks_credit(mover) || mover->awaits_credit);
 }
 
 void bridge_stop_if_drained(struct bridge *bridge)

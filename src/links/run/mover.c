@@ -101,13 +101,19 @@ static void send_transfer(struct mover *mover, uint64_t number)
 
     transfer->is_sent = true;
     mover->unsent--;
+    mover->credit -= mover->credit > 0;
     *RING_PUSH(&mover->publishes, uint64_t) = number;
     mover->destination->ops->publish(mover->destination, transfer->copy);
 }
 
+static bool is_held(const struct mover *mover)
+{
+    return mover->holds > 0 || mover_lacks_credit(mover);
+}
+
 static bool may_retry(const struct mover *mover)
 {
-    return mover->unsent > mover->gated && mover->holds == 0 &&
+    return mover->unsent > mover->gated && !is_held(mover) &&
            mover_in_flight(mover) < mover->window && !mover->destination->is_full &&
            !mover->is_finishing;
 }
@@ -172,7 +178,7 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
     number = add_transfer(mover, parcel, tag);
     if (parcel->is_unroutable)
         (void)hand_over(mover, transfer_at(mover, number), MOVER_RETURNED);
-    else if (mover->unsent == 1 && mover->gated == 0 && mover->holds == 0 && mover->window > 0 &&
+    else if (mover->unsent == 1 && mover->gated == 0 && !is_held(mover) && mover->window > 0 &&
              !mover->destination->is_blocked)
         send_transfer(mover, number);
     mover_update_flow(mover);
@@ -201,6 +207,7 @@ static void take_back(struct mover *mover, uint64_t number)
 static void retry_later(struct mover *mover, uint64_t number)
 {
     take_back(mover, number);
+    mover->credit = 0;
     mover->window = 1;
     if (mover->rest_ms > 0 && timer_is_running(&mover->retry))
         return;

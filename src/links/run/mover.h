@@ -23,6 +23,8 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
+    bool needs_credit;
+    bool awaits_credit; /* Its owner has asked the destination. */
     enum ack_mode mode;
     uint64_t forwarded; /* over all connections */
 
@@ -38,6 +40,7 @@ struct mover {
         publishes;     /* the number of each one's transfer, from the oldest unanswered one on */
     uint64_t answered; /* publishes to this destination before these */
     uint64_t window;   /* unconfirmed retries at a time; 0: no destination is ready */
+    uint64_t credit;   /* With needs_credit, it may publish this many. A refusal voids them. */
     uint32_t holds;    /* Nothing is published until whoever raised this has lowered it. */
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
@@ -83,6 +86,11 @@ static inline uint64_t mover_unsettled(const struct mover *mover)
 static inline uint64_t mover_in_flight(const struct mover *mover)
 {
     return mover->pending - mover->unsent;
+}
+
+static inline bool mover_lacks_credit(const struct mover *mover)
+{
+    return mover->needs_credit && mover->credit == 0;
 }
 
 /* The destination's events. */

@@ -5,6 +5,7 @@
 #include "base/percent.h"
 #include "links/endpoint/amqp10_parcel.h"
 #include "links/endpoint/stream_batch.h"
+#include "links/run/destination_room.h"
 #include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
@@ -55,6 +56,7 @@ struct queue_move {
     uint64_t compared_version;  /* of the vhost, when the limits were compared */
     int64_t length;             /* of the source queue; -1: not known */
     uint32_t source_consumers;  /* without this shovel */
+    uint64_t room_limit;        /* destination_room.h */
     uint64_t grace_ends_ms;
     uint64_t old_consumers_ms; /* since when only the old broker has consumers, or 0 */
     uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
@@ -98,17 +100,34 @@ static void compare_limits(struct queue_move *self)
 {
     const struct bridge *bridge = &self->bridge;
     struct queue_effective effective = {0};
+    struct str remote = definition_bytes(bridge->plan.definition, "remote-limits");
     const char *key = NULL;
 
     if (find_queue(self, &effective))
-        key = stricter_limit_find(&effective,
-                                  definition_bytes(bridge->plan.definition, "remote-limits"),
-                                  bridge->mover.source->is_local);
+        key = stricter_limit_find(&effective, remote, bridge->mover.source->is_local);
+    self->room_limit = destination_room_limit(&effective, remote, bridge->mover.source->is_local);
     if (key && !self->stricter_limit)
         log_to(LOG_DEFAULT, LOG_WARN, "Shovel '%.*s' in vhost '%.*s' waits: " STRICTER_LIMIT_REASON,
                STR_ARG(bridge->plan.name), STR_ARG(bridge->plan.vhost->name), key);
     self->stricter_limit = key;
     self->compared_version = catalog_view(bridge->plan.vhost)->version;
+}
+
+static void on_room_counted(void *context, const struct end_reply *reply)
+{
+    struct queue_move *self = move_of(context);
+
+    compare_limits(self);
+    destination_room_counted(&self->bridge.mover, self->room_limit, reply->message_count);
+    bridge_stop_if_drained(&self->bridge);
+}
+
+static void ask_for_room(struct queue_move *self)
+{
+    struct mover *mover = &self->bridge.mover;
+
+    if (self->bridge.state == BRIDGE_RUNNING && destination_room_begin_count(mover))
+        end_count(mover->destination, self->queue, on_room_counted);
 }
 
 /* ---- AMQP 1.0 ---- */
@@ -215,10 +234,14 @@ static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag
     if (self->is_followed && !self->choice.is_source_local)
         requests_set_gate(&self->bridge, &self->backlog, parcel);
     set_address(self, parcel);
+    /* A destination of AMQP 1.0 cannot be counted. */
+    self->bridge.mover.needs_credit =
+        self->room_limit > 0 && !(has_turn(self) && self->choice.is_source_local);
     self->raw_entries += parcel->is_raw_entry;
     self->choice.converted +=
         !migrated_message_forward(&self->bridge, parcel, tag, &changes) || has_changed;
     rewrite_fini(&deaths);
+    ask_for_room(self);
 }
 
 /* Each record becomes a message with its own old offset, by which stored offsets find it in the copy. */
@@ -293,6 +316,7 @@ static void on_confirmed(struct bridge *bridge)
 
     self->active_ms = now_ms(self);
     stream_offset_update(&self->offset, bridge);
+    ask_for_room(self);
 }
 
 static void consume(struct queue_move *self, end_replied *then)
@@ -371,6 +395,7 @@ static void steer(struct queue_move *self)
         bridge_run(bridge, NULL);
     else if (self->awaits_turn)
         bridge_tick_in(bridge, 1);
+    ask_for_room(self);
 }
 
 static void on_destination_counted(void *context, const struct end_reply *reply)
@@ -411,11 +436,13 @@ static void tick(struct bridge *bridge)
 {
     struct queue_move *self = move_of(bridge);
     uint32_t spread_ms = self->is_followed ? COUNT_MS_PER_QUEUE * bridge->host->count : 0;
+    bool will_steer = !has_turn(self) && !bridge->mover.source->is_asking;
 
     bridge_tick_in(bridge, self->awaits_turn || self->linger_ends_ms != 0
                                ? HURRY_MS
                                : MAX(COUNT_MS, spread_ms));
     stream_offset_update(&self->offset, bridge);
+    bridge->mover.credit = 0; /* Other publishers may have taken the room. */
     if (has_turn(self)) {
         if (is_turn_over(self))
             bridge_stop(bridge, BRIDGE_SWITCHES);
@@ -425,6 +452,8 @@ static void tick(struct bridge *bridge)
     } else if (!bridge->mover.source->is_asking && !self->offset.arguments.data) {
         end_count(bridge->mover.source, self->queue, on_source_counted);
     }
+    if (!will_steer)
+        ask_for_room(self);
 }
 
 /* ---- the bridge ---- */
@@ -452,6 +481,7 @@ static void prepare_destination(struct bridge *bridge)
 
     if (!self->queue.data)
         read_definition(self, bridge->plan.definition);
+    destination_room_reset(&bridge->mover);
     if (has_turn(self))
         return;
     end_count(end, self->queue, NULL);

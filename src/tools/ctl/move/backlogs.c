@@ -11,13 +11,14 @@
 /* ---- the limits of a queue ---- */
 
 #define UNLIMITED LLONG_MAX
+#define LENGTH_RULE 0
 
 static const struct {
     const char *key;
     const char *argument;
     const char *count; /* the member of a listed queue that it limits; NULL for a time */
 } rules[] = {
-    {"max-length", "x-max-length", "messages"},
+    [LENGTH_RULE] = {"max-length", "x-max-length", "messages"},
     {"max-length-bytes", "x-max-length-bytes", "message_bytes"},
     {"message-ttl", "x-message-ttl", NULL},
     {"expires", "x-expires", NULL},
@@ -27,6 +28,7 @@ struct queue_limits {
     long long most[ARRAY_LEN(rules)];
     bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
     bool asks_to_drop;
+    bool dead_letters_refusals;
     const json_t *max_age; /* of a stream; borrowed, or NULL */
 };
 
@@ -126,6 +128,7 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
     if (max_age)
         limits->max_age = max_age;
     limits->asks_to_refuse |= refuses;
+    limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
     limits->asks_to_drop |= overflow[0] && !refuses;
 }
 
@@ -176,6 +179,9 @@ static json_t *describe_for_shovel(const struct queue_limits *remote)
             json_object_set_new(
                 limits, rules[i].key,
                 json_integer(drop_limit(remote, i) == UNLIMITED ? -1 : drop_limit(remote, i)));
+    if (remote->dead_letters_refusals && is_overflow_known &&
+        remote->most[LENGTH_RULE] != UNLIMITED)
+        json_object_set_new(limits, "dead-letters-above", json_integer(remote->most[LENGTH_RULE]));
     return limits;
 }
 

@@ -300,10 +300,17 @@ static void check_followed_queue(struct move *move, const json_t *queue)
     if (survey_queue_rule(queue, "expires"))
         report_warn(&move->report, PART_CLIENTS, queue,
                     "These queues do not expire while --follow is on");
-    if (str_equals(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish-dlx")))
+    if (!str_equals(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish-dlx")))
+        return;
+    if (survey_queue_rule(queue, "max-length-bytes"))
         report_warn(&move->report, PART_CLIENTS, queue,
-                    "While one of these queues is full, each attempt to move a message into it "
-                    "dead-letters a copy");
+                    "While one of these queues is at its max-length-bytes, each attempt to move a "
+                    "message into it dead-letters a copy");
+    else
+        MOVE_ANNOUNCE(move, PART_CLIENTS, queue,
+                      "The move waits for room in these queues. They still dead-letter copies if a "
+                      "publisher takes that room first, or if a message is forwarded for a "
+                      "subscriber or goes to RabbitMQ over AMQP 1.0");
 }
 
 void move_check_clients(struct move *move)
@@ -320,6 +327,11 @@ void move_check_clients(struct move *move)
             "broker, "
             "and from an old one with messages but no consumer. Such a queue counts one consumer "
             "more, refuses if-unused deletes and exclusive consumers, and is empty for basic.get");
+    if (move->options.is_export && (move->options.follows || move->options.is_dry_run))
+        MOVE_ANNOUNCE(move, PART_CLIENTS, NULL,
+                      "A queue that is declared during --follow may get the messages of about a "
+                      "second twice when a later run exports it. Declare such queues beforehand, "
+                      "or pause their publishers during that run");
     FOR_EACH_OBJECT (connection, move->survey.connections)
         check_connection(move, connection);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
