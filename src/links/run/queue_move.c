@@ -222,11 +222,12 @@ static void set_address(const struct queue_move *self, struct parcel *parcel)
         message->exchange = str_from_c(self->exchange);
 }
 
-static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag)
+/* If `was_probed`, the source has counted a return that this shovel made. */
+static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag, bool was_probed)
 {
-    const struct migration_changes changes = {
-        .unwanted_headers = self->choice.has_returned_head ? STR("x-delivery-count") : STR(""),
-        .filter_properties = self->filter_properties};
+    const struct migration_changes changes = {.unwanted_headers =
+                                                  was_probed ? STR("x-delivery-count") : STR(""),
+                                              .filter_properties = self->filter_properties};
     struct rewrite deaths = {0};
     bool has_changed = has_turn(self) && self->choice.is_source_local &&
                        regular_deaths_apply(&deaths, &parcel->message.properties);
@@ -260,7 +261,7 @@ static void forward_batch(struct queue_move *self, const struct stream_batch *ba
             continue;
         amqp10_parcel_of_entry(&made, source, &record, (uint64_t)(batch->offset + i));
         if (stream_offset_note(&self->offset, &self->bridge, &made.parcel, part_tag))
-            pass_on(self, &made.parcel, part_tag);
+            pass_on(self, &made.parcel, part_tag, false);
         amqp10_parcel_fini(&made);
     }
 }
@@ -268,12 +269,13 @@ static void forward_batch(struct queue_move *self, const struct stream_batch *ba
 static void forward_message(struct queue_move *self, struct parcel *parcel, uint64_t tag)
 {
     const struct stream_mark previous = self->offset.delivered;
+    bool was_probed = self->choice.has_returned_head && !self->choice.is_classic;
 
     if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
         return;
     if (!(self->is_followed && requests_must_stay(&self->bridge)) &&
         protocol_choice_accepts(&self->choice, parcel)) {
-        pass_on(self, parcel, tag);
+        pass_on(self, parcel, tag, was_probed);
     } else {
         self->offset.delivered = previous;
         bridge_stop(&self->bridge, BRIDGE_SWITCHES);
