@@ -132,6 +132,17 @@ def a_publishers_own_delivery_count_is_forwarded():
 
 
 @check
+def the_probe_of_a_quorum_queue_adds_no_delivery_count():
+    """Only RabbitMQ 4 needs that probe."""
+    move = Move("import-from", ours, remote)
+    move.old.ch.queue("probed", durable=True, exclusive=False, arguments={"x-queue-type": "quorum"})
+    move.old.fill("probed", ["first", "second"], headers={"other": 1})
+    move.run()
+    move.new.ch.consume("probed")
+    eq([each.props["headers"] for each in move.new.ch.deliveries(2)], [{"other": 1}] * 2)
+
+
+@check
 def the_outbox_and_the_tap_add_no_delivery_count():
     move = Move("export-to", ours, remote)
     here, there = move.old, move.new
