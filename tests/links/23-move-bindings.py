@@ -22,6 +22,11 @@ def recorded_queues(site):
     return [row["routing_key"] for row in site.api.get(f"/exchanges/{site.vhost}/{FORWARDING}.history/bindings/source")]
 
 
+def await_only_built_in_exchanges(site):
+    """A deleted shovel removes its exchange when it has drained, which may be after the command's end."""
+    until(lambda: all(name.startswith("amq.") for name in site.names("exchanges") if name), "the exchanges' end")
+
+
 @check
 def a_reply_reaches_an_exchange_that_the_server_declares_at_the_last_moment():
     for move in moves():
@@ -37,7 +42,7 @@ def a_reply_reaches_an_exchange_that_the_server_declares_at_the_last_moment():
             new.ch.publish(kind, "k", "answer")
             eq(caller.delivery().body, b"answer")
         move.run("--stop")
-        eq([name for name in new.names("exchanges") if name and not name.startswith("amq.")], [])
+        await_only_built_in_exchanges(new)
 
 
 @check
