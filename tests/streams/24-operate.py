@@ -171,7 +171,7 @@ def import_from_copies_a_stream_once():
         old.publish([b"resumed"])
         new.ctl(*words, "--follow")
         assert c.take(1)[0].endswith(b"resumed")
-        eq(c.partitions("regions"), ["regions-eu", "regions-asia"])
+        eq([each.partitions("regions") for each in (old, c)], [["regions-eu", "regions-asia"]] * 2)
 
 
 @check

@@ -281,7 +281,11 @@ static void mirror(struct forwarding *self, const struct binding_set *listed, bo
         bool is_missing = !binding_set_has(listed, binding);
         bool is_due = is_of_tap(binding) ? is_new || (is_missing && is_listing_new)
                                          : is_new && is_missing && !stays_deleted(self, binding);
-        if (is_due || (!binding->is_to_exchange && witnesses_is_new(self, binding->destination)))
+        /* The set has dropped or widened a binding's arguments, so repeating one that has any would add a second. */
+        bool is_plain =
+            binding->arguments.len == 0 && binding_set_has(&self->remote.bindings, binding);
+        bool may_repeat = !binding->is_to_exchange && (is_missing || is_plain);
+        if (is_due || (may_repeat && witnesses_is_new(self, binding->destination)))
             bind_at(self, self->bridge.mover.source, binding);
     }
     unbind_tap(self, &self->mirrored, &wanted);
