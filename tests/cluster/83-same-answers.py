@@ -186,7 +186,10 @@ def readers_of_replicas_count():
     def figures(api):
         query = "?msg_rates_age=5&msg_rates_incr=1&lengths_age=9&lengths_incr=1"
         rows = [api.get("/queues/%2F/stream" + query), *api.get(f"/queues{query}&page=1&name=stream")["items"]]
-        return [(row["consumers"], sum(row["readers"].values()), row.get("message_stats", {}).get("deliver")) for row in rows]
+        return [
+            (row["consumers"], sum(row["readers"].values()), row.get("message_stats", {}).get("deliver"))
+            for row in rows
+        ]
 
     for api in apis:
         until(lambda: figures(api) == [(3, 3, 3)] * 2, "all readers in the stream's row")

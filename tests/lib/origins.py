@@ -119,8 +119,7 @@ def confirmed(cell, exchange, messages, **where):
     return publisher(cell, exchange, messages, "confirm.select", await_confirms(len(messages)), **where)
 
 
-# With moving leaders all queues are mirrored, and the refusal of such a queue fails the commit.
-@origin(AMQP if three_nodes.move_interval() else AMQP - {"nacked"})
+@origin(AMQP)
 def transaction(cell, exchange, messages):
     return publisher(cell, exchange, messages, "tx.select", lambda channel: channel.rpc("tx.commit"))
 
