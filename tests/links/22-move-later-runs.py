@@ -34,17 +34,16 @@ def a_stopped_copy_goes_on_unless_it_was_deleted():
 
 
 @check
-def a_link_that_reads_an_exchange_moves_only_while_its_publishers_pause():
+def a_link_that_reads_an_exchange_moves_while_its_publishers_pause():
     move, step = Move("import-from", ours, remote), ("--no-definitions", "--no-messages", "--with-links")
     old, new = move.old, move.new
     old.set("shovel", "s", src_uri=old.local, src_exchange="amq.fanout", dest_uri=old.local, dest_queue=old.queue("b"))
     until(lambda: old.api.get(f"/exchanges/{old.vhost}/amq.fanout/bindings/source"))
     move.run("--follow")
-    assert "add --paused" in move.run(*step, code=69) and "s" not in new.names("parameters/shovel")
     eq(named(move.report(), "steps", "Pause the publishers"), ["s"])
     new.fill("", ["before"], "amq.fanout")
     until(lambda: new.ch.count("b") == 1)
-    move.run(*step, "--paused")
+    assert "Pause its publishers" in move.run(*step)
     new.status("s", state="running")
     old.api.delete(f"/parameters/shovel/{old.vhost}/s")
     until(lambda: not [name for name in old.names("queues") if name.startswith("amq.gen")])

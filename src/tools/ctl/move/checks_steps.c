@@ -65,10 +65,10 @@ static void list_link_steps(struct move *move, const char *run)
     }
     FOR_EACH_OBJECT (link, move->survey.links)
         report_note(report, PART_STEPS, link,
-                    "Run: %s --no-definitions --no-messages --with-links%s. When these shovels and "
+                    "Run: %s --no-definitions --no-messages --with-links. When these shovels and "
                     "upstreams run at the new broker, delete them at the old one, with rabbitmqctl "
                     "clear_parameter",
-                    run, pauses ? " --paused" : "");
+                    run);
     if (pauses)
         report_note(report, PART_STEPS, NULL, "Resume the publishers");
 }

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Two links that read one queue share its messages, so they may overlap. Links that read an exchange repeat messages
- * while they overlap, and miss them during a gap. So those move only while nothing is published there. */
+ * while they overlap, and miss them during a gap. So their publishers should pause. */
 #include "tools/ctl/move/link_handover.h"
 
-#include "broker/session/outbox.h"
 #include "links/run/component.h"
-#include "tools/ctl/client/ask.h"
 #include "tools/ctl/move/survey.h"
 #include "tools/ctl/move/topology.h"
 
@@ -51,53 +49,23 @@ void link_handover_check(struct move *move)
             report_note(
                 report, PART_STAYS, link,
                 "Shovels and upstreams stay at the old broker until --with-links takes them");
-        if (link_handover_reads_exchange(move, link) && !move->options.are_publishers_paused)
+        if (link_handover_reads_exchange(move, link))
             report_warn(report, PART_CLIENTS, link,
-                        "These links read an exchange, whose publishers must pause while they "
-                        "move. Move them before the last step, with --with-links --paused");
+                        "These links read an exchange, and repeat its messages while both brokers "
+                        "run them. Pause its publishers while they move, before the last step");
         if (json_object_get(arguments, "x-stream-offset"))
             report_warn(report, PART_CHANGES, link,
                         "These shovels may begin again at their x-stream-offset when they move");
     }
 }
 
-static bool lacks_parameter(struct side *side, const char *component, const char *vhost,
-                            const char *name)
-{
-    json_decref(side_get(side, side_path(side, side_path(side, "parameters", component), vhost),
-                         name, NULL));
-    return side->status == 404;
-}
-
-/* A move without a forwarding is one for which all applications have stopped. */
-static bool can_move_now(void *context, json_t *link)
-{
-    struct move *move = context;
-    const char *vhost = json_string_in(link, "vhost");
-
-    if (move->options.are_publishers_paused || !link_handover_reads_exchange(move, link) ||
-        (!move->options.follows &&
-         lacks_parameter(move_own_side(move), COMPONENT_SHOVEL, vhost, MIGRATION_NAME)))
-        return true;
-    print_errorf(
-        "%s '%s' in vhost '%s' is not imported, because it would repeat the messages of an "
-        "exchange. Keep it at the old broker, pause that exchange's publishers, and add --paused",
-        json_string_in(link, "component"), json_string_in(link, "name"), vhost);
-    return false;
-}
-
 int link_handover_import(struct move *move)
 {
     json_t *links = move->survey.links;
-    size_t count = json_array_size(links);
-    int code;
+    int code = topology_import(move, json_pack("{s:O}", "parameters", links));
 
-    objects_filter(links, can_move_now, move);
-    code = topology_import(move, json_pack("{s:O}", "parameters", links));
-    if (code != EXIT_SUCCESS)
-        return code;
-    printf("%zu shovels and upstreams imported. When they run, delete them at the old broker%s\n",
-           json_array_size(links),
-           move->options.are_publishers_paused ? ", and only then resume the publishers" : "");
-    return json_array_size(links) < count ? EXIT_UNAVAILABLE : EXIT_SUCCESS;
+    if (code == EXIT_SUCCESS)
+        printf("%zu shovels and upstreams imported. When they run, delete them at the old broker\n",
+               json_array_size(links));
+    return code;
 }

@@ -9,7 +9,7 @@
 bool link_handover_reads_exchange(const struct move *move, const json_t *link);
 /* This is one of the checks before a move (checks.h). */
 void link_handover_check(struct move *move);
-/* Imports the links that can move now. Returns the exit code; errors are printed. */
+/* Imports the links. Returns the exit code; errors are printed. */
 MUST_CHECK int link_handover_import(struct move *move);
 
 #endif

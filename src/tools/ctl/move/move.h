@@ -20,7 +20,6 @@ struct move_options {
     bool with_definitions;
     bool with_messages;
     bool with_links;
-    bool are_publishers_paused;
 };
 
 /* What was read (survey.h), of the source unless a field says otherwise. Every object names its vhost. A list that could not be read is NULL. */

@@ -40,7 +40,6 @@ static struct move_options read_options(const struct invocation *invocation,
         .with_definitions = !invocation_option(invocation, "no-definitions"),
         .with_messages = !invocation_option(invocation, "no-messages"),
         .with_links = invocation_option(invocation, "with-links") != NULL,
-        .are_publishers_paused = invocation_option(invocation, "paused") != NULL,
     };
 }
 

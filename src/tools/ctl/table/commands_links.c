@@ -48,11 +48,11 @@ static int delete_shovel(struct invocation *invocation, const struct command *co
 
 #define MOVE_USAGE                                                                                 \
     "<amqp URI> --management <URL> [-p <vhost>] [--dry-run] [--follow] [--no-messages] "           \
-    "[--no-definitions] [--with-links [--paused]] [--retained <file>] [--filter-by <names>] "      \
+    "[--no-definitions] [--with-links] [--retained <file>] [--filter-by <names>] "                 \
     "[--mixed <pattern>] | --stop"
 #define MOVE_OPTIONS                                                                               \
     "management= dry-run follow stop no-messages no-definitions with-links retained= filter-by= "  \
-    "mixed= paused"
+    "mixed="
 
 static const struct command commands[] = {
     {.name = "shovel_status",
