@@ -344,6 +344,11 @@ static const struct scenario scenarios[] = {
      .script = "synced 01; publish 0; kill 01, heal 0; serves; heal 1; wait 3000; publish 0; stall "
                "0, publish 0; unplug 01, heal 0; serves; " RESTART_0 RESTART_0 RESTART_0 RESTART_0
                    RESTART_0 RESTART_0 RESTART_0 RESTART_0 "heal 1, rescued"},
+    /* A mirror has caught up, but stands still before the conversion, and so never stores its transient message. */
+    {"stale-join",
+     .script =
+         "synced 012; mute 12, block 0 12; transient 0; wait 5000; mute 0, free 0 2; wait 500; "
+         "free 0 1; wait 500; pause 1, convert, heal 0; wait 300; unplug 1, heal 12; wait 1000"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

@@ -31,13 +31,16 @@ static void follow_member(struct leader *leader, const struct group_member *memb
     uint32_t node = member->node;
     struct feed *feed = members_feed(leader, node);
     bool was_needed = feed && feed->is_needed;
+    /* Rule 53: what a mirror has acknowledged before a conversion may be only in its memory. */
+    bool is_converted = feed && member->is_joining && !feed->is_joining;
 
     if (!feed) {
         feed = leader->feeds[leader->feed_count++] = feed_new(leader->replica, node);
         feed->is_unchecked = member->is_unchecked;
     }
     feed->is_needed = is_needed(leader->replica, node);
-    if (was_needed && !feed->is_needed)
+    feed->is_joining = member->is_joining;
+    if ((was_needed || is_converted) && !feed->is_needed)
         feed_reset(feed);
 }
 

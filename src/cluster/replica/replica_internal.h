@@ -60,6 +60,7 @@ struct feed {
     bool may_sync;      /* it gets older messages, whatever the policy says */
     bool is_cancelled;  /* it does not, whatever the policy says */
     bool is_unchecked;  /* what the group is to say: see struct group_member */
+    bool is_joining;    /* as the last group said */
     uint32_t requests;  /* for the message at `next`, which is on the disk */
     struct ring answer; /* of struct replica_note: SPAN and HAS, until STATE comes */
     struct member_answer member;
