@@ -134,6 +134,10 @@ STEPS = [
                "build-asan-tests"),
     background("replication-rules", "test-full", "$BUILD/asan/replication --scenarios", "build-asan-tests"),
     background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 150", "build-asan-tests"),
+    # In these histories two restarted copies yield to each other, and a founder inherits a replaced value.
+    *(background(f"replication-{name}", "test-full", f"$BUILD/asan/replication --seed {seed} --histories 1",
+                 "build-asan-tests")
+      for name, seed in (("yield", 1798582470167008144), ("founder", 1798582470167008448))),
     background("simulator", "test-full", simulate("asan", 1, 80), "build-asan-tests"),
     background("simulator-many", "test-full", simulate("release", 81, 600), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),

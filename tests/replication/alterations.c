@@ -51,8 +51,11 @@ static void convert_to_quorum(struct sim *sim, struct sim_queue *queue)
 
     copy_read(&sim->nodes[queue->group.leader].copies[queue->id], &content);
     for (uint32_t i = 1; i <= queue->count; i++) {
+        /* A restart may have taken the id of a transient message that was stored in preparation. */
+        bool has_id = queue->fates[i].published_ms >= sim->nodes[queue->group.leader].started_ms;
+
         if (!queue->fates[i].is_kept && content.has[i])
-            queue->fates[i].converted_at = queue->count;
+            queue->fates[i].converted_at = has_id ? queue->count : UINT32_MAX;
         queue->fates[i].is_kept |= content.has[i];
     }
     queue->is_converting = false;

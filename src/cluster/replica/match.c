@@ -221,7 +221,8 @@ static bool is_another_copy(const struct feed *feed)
 /* A leader that has restarted lacks its transient messages, and would make a copy that kept running drop them. */
 static bool may_have_more(const struct feed *feed, const struct replica_note *state)
 {
-    return feed->replica->is_newcomer && !(state->flags & NOTE_IS_NEWCOMER) &&
+    /* A copy that may be old comes from its disk too, and would give the lead back (rule 29). */
+    return feed->replica->is_newcomer && !(state->flags & (NOTE_IS_NEWCOMER | NOTE_MAY_BE_OLD)) &&
            group_copy_of(&feed->replica->group, feed->peer->node) != 0;
 }
 

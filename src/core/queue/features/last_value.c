@@ -259,6 +259,15 @@ void last_values_commit(struct queue *queue, uint64_t round)
     queue_mark_dirty(queue); /* The queue may be too long without the credit. */
 }
 
+/* Before its first commit, all of a leader's own replacements are pending. Its span cannot tell them from inherited
+ * ones, because a founder's span also covers what the queue had before. */
+static bool is_inherited(const struct queue *queue, const struct lane_key *key)
+{
+    const struct replacements *own = find_replacements(queue);
+
+    return !own || key->order < RING_AT(&own->pending, struct replacement, 0)->rank;
+}
+
 /* A consumer may have held a ready message below the mark when its successor came, so that message stays. */
 static bool was_replaced(const struct lane *lane, const struct lane_key *key)
 {
@@ -269,8 +278,7 @@ static bool was_replaced(const struct lane *lane, const struct lane_key *key)
         return false;
     newest = last_value_find(lane->queue, key->word);
     return newest.key && newest.key->order > key->order &&
-           (newest.key->flags & LANE_KEY_REPLACES) &&
-           newest.key->position < spans_last(&newest.lane->spans)->position;
+           (newest.key->flags & LANE_KEY_REPLACES) && is_inherited(lane->queue, newest.key);
 }
 
 void last_values_commit_inherited(struct queue *queue)
