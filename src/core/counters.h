@@ -74,7 +74,7 @@ typedef uint64_t counter_set;
 static_assert(COUNTER_COUNT <= 64, "a bit for each counter");
 #define COUNTER_BIT(counter) ((counter_set)1 << (counter))
 
-/* These add up to the messages of a queue. */
+/* A queue's message count is the sum of these counters. */
 #define COUNTER_LENGTHS                                                                            \
     (COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED) | COUNTER_BIT(COUNTER_WITHHELD))
 

@@ -11,7 +11,7 @@
 /* So much may have been written since the free space was measured. */
 #define UNSURE_BYTES (2ULL * 1024 * 1024 * 1024)
 #define LOOK_MS 100U
-/* Letters are in memory until they are written. They may take this part of the memory for messages. */
+/* Dead letters that are not written yet may take a quarter of the message memory, but at least 16 MiB. */
 #define MEMORY_PART 4U
 #define MEMORY_MIN_BYTES ((uint64_t)16 << 20)
 

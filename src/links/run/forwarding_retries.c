@@ -443,7 +443,7 @@ static void acknowledge(struct retries *self, struct kept_message *message)
     free_message(message);
 }
 
-/* Acknowledges the messages that all their queues have, until it has sent one retry or marker. */
+/* Acknowledges each outbox message that has reached all its queues. Returns as soon as it sends a retry or marker. */
 static void serve_oldest(struct retries *self, struct forwarding *forwarding)
 {
     LIST_FOR_EACH_SAFE (link, &self->owed) {

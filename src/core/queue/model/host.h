@@ -109,7 +109,7 @@ struct commit_source {
     struct ring waits; /* of struct durable_wait, in the order of their numbers */
 };
 
-/* Reads of each purpose are limited apart, so that none can starve another. */
+/* Disk reads for deliveries, dead letters and the rest have separate limits, so that none starves another. */
 enum load_purpose { LOAD_FOR_DELIVERY, LOAD_FOR_LETTERS, LOAD_FOR_OTHERS, LOAD_PURPOSES };
 
 /* The memory that all queues of a shard may take for reading messages back (paging/load_budget.h). */

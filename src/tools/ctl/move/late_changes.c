@@ -14,7 +14,7 @@
 #define FULL_IMPORT "full import"
 #define BINDING_ENDS "source destination destination_type routing_key"
 
-/* The record stores the first three. */
+/* A fate is a definition's state at the target. The numbered values are stored (record.h), so they must not change. */
 enum fate { FATE_MISSING = 0, FATE_PRESENT = 1, FATE_DELETED = 2, FATE_CONFLICT };
 
 struct kind {
