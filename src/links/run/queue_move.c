@@ -51,6 +51,7 @@ struct queue_move {
     bool is_followed;
     bool is_consuming;
     bool awaits_turn;
+    bool has_reserved_turn; /* It counts in `amqp10_moves` while its ends drain. */
     enum course course;
     const char *stricter_limit; /* The shovel rests while the destination has one. */
     uint64_t compared_version;  /* of the vhost, when the limits were compared */
@@ -153,8 +154,21 @@ static bool is_turn_over(const struct queue_move *self)
 
 static void end_turn(struct queue_move *self)
 {
-    self->bridge.host->amqp10_moves -= has_turn(self);
+    self->bridge.host->amqp10_moves -= has_turn(self) || self->has_reserved_turn;
+    self->has_reserved_turn = false;
     self->bridge.amqp10_definition = STR("");
+}
+
+/* Without the reservation, all waiting shovels would reopen their channels for each free turn. */
+static void reserve_turn(struct queue_move *self)
+{
+    struct bridge *bridge = &self->bridge;
+
+    if (bridge->host->amqp10_moves >= AMQP10_MOVES_MAX)
+        return;
+    bridge->host->amqp10_moves++;
+    self->has_reserved_turn = true;
+    bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
 /* Returns an empty definition if the queue's address is too long. */
@@ -449,8 +463,7 @@ static void tick(struct bridge *bridge)
         if (is_turn_over(self))
             bridge_stop(bridge, BRIDGE_SWITCHES);
     } else if (self->awaits_turn) {
-        if (bridge->host->amqp10_moves < AMQP10_MOVES_MAX)
-            bridge_stop(bridge, BRIDGE_SWITCHES);
+        reserve_turn(self);
     } else if (!bridge->mover.source->is_asking && !self->offset.arguments.data) {
         end_count(bridge->mover.source, self->queue, on_source_counted);
     }
