@@ -320,6 +320,31 @@ def queues_share_connections_and_fail_alone():
 
 
 @check
+def shovels_that_wait_for_amqp10_keep_their_channels():
+    if not TOKKI:
+        skip("counts events of a TokkiMQ")
+    here, there = sites()
+    queues = numbers(40)
+    for queue in queues:
+        here.queue(queue), there.queue(queue)
+        there.ch.bind(queue, "amq.fanout")
+        move(there, here, queue)
+    for queue in queues:
+        here.status(queue, state="running")
+
+    def opened():
+        return there.api.get("/overview")["churn_rates"]["channel_created"]
+
+    before = opened()
+    there.fill("", ["first"], "amq.fanout")
+    for queue in queues:
+        eq(here.bodies(queue, 1), ["first"])
+    # Each shovel switches three times. Statistics lag, so its first channel and a few others may count as well.
+    until(lambda: opened() >= before + 2 * len(queues), "the statistics")
+    assert opened() - before <= 7 * len(queues)
+
+
+@check
 def retry_counts_go_on():
     here, there = sites()
     for site in there, here:
