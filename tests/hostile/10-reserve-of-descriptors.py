@@ -257,6 +257,15 @@ def without_any_descriptor_the_stores_wait():
         assert_unharmed(node)
 
 
+def call_every_listener(node):
+    """Each of them then tries to accept, and meets the lack of descriptors."""
+    after_restart = {"http": node.broker.http_port(), "metrics": node.broker.http_port("metrics")}
+    for port in (node.ports | after_restart).values():
+        socket.create_connection(("127.0.0.1", port)).close()
+    with socket.socket(socket.AF_UNIX) as tool:
+        tool.connect(os.path.join(node.broker.data, "admin.sock"))
+
+
 @check
 def without_any_descriptor_a_stop_ends_and_loses_nothing():
     no_leak_check = f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:detect_leaks=0"  # That needs descriptors.
@@ -264,6 +273,7 @@ def without_any_descriptor_a_stop_ends_and_loses_nothing():
         fill_and_restart(node)
         begin, *_ = ask_for_everything(node)
         with lowered(node.broker, 3):
+            call_every_listener(node)
             begin()
             node.forget()
             node.broker.process.terminate()

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -28,6 +29,8 @@ struct local_socket {
     int directory;
     int listener;
     int spare; /* closed to accept one more; -1: in use */
+    /* Without a free descriptor, accept fails before it can notice the shutdown. */
+    _Atomic bool is_closing;
 };
 
 static int open_spare(void)
@@ -48,7 +51,7 @@ static bool go_on_after(struct local_socket *self, int error)
 
     if (error == EINTR || error == ECONNABORTED)
         return true;
-    if (!err_is_shortage(-error))
+    if (!err_is_shortage(-error) || atomic_load(&self->is_closing))
         return false;
     if (self->spare >= 0) {
         close(self->spare);
@@ -123,6 +126,7 @@ void local_socket_close(struct local_socket *self)
     if (!self)
         return;
     unlinkat(self->directory, self->name, 0);
+    atomic_store(&self->is_closing, true);
     shutdown(self->listener, SHUT_RDWR); /* wakes accept */
     pthread_join(self->thread, NULL);
     free_all(self);
