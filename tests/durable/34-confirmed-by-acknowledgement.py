@@ -21,6 +21,8 @@ if not TOKKI:
 
 # Kind 5 and version 1, for one message at the position 0 (src/core/record.h).
 SETTLE_RECORD = re.compile(rb"\x05\x01\0\0.{32}\0{15}\x01", re.DOTALL)
+# Kind 8 and version 1, for the first transaction.
+COMMIT_RECORD = re.compile(rb"\x08\x01\0\0.{0,24}?\0{7}\x01", re.DOTALL)
 
 
 def durable(ch, **arguments):
@@ -242,6 +244,24 @@ def a_result_for_a_stream_is_in_the_log_before_the_end_of_its_job():
         publisher.put(results, "a later one")
         log = first_segment(node)
         assert 0 < log.find(b"the result") < SETTLE_RECORD.search(log).start()
+
+
+@check
+def a_result_for_a_stream_precedes_the_commit_on_another_channel():
+    with Node(["--shards", "1"]) as node:
+        publisher = Publisher(node)
+        jobs, results = durable(publisher.ch), durable(publisher.ch, **{"x-queue-type": "stream"})
+        publisher.put(jobs, "job")
+        worker = consumer_of(node, jobs)
+        worker.rpc("tx.select")
+        worker.c.channel(2)
+        worker.ack(worker.delivery().delivery_tag)
+        result = codec.method_frame(2, "basic.publish", exchange="", routing_key=results)
+        worker.c.write(result + codec.content_frames(2, b"the result") + codec.method_frame(1, "tx.commit"))
+        worker.wait("tx.commit-ok")
+        publisher.put(results, "a later one")
+        log = first_segment(node)
+        assert 0 < log.find(b"the result") < COMMIT_RECORD.search(log).start()
 
 
 @check

@@ -101,6 +101,8 @@ void transaction_passes(struct barrier *barrier, struct broker_shard *here)
 {
     if (barrier->writes_deferred)
         queue_host_write_deferred(&here->queues);
+    if (barrier->writes_deferred && here->queues.streams)
+        stream_host_close_chunks(here->queues.streams);
     if (barrier->transaction != 0 && here->queues.streams &&
         stream_host_stage_transaction(here->queues.streams, barrier->transaction))
         barrier->stream_shards |= 1ULL << here->shard->id;

@@ -85,6 +85,16 @@ bool stream_host_stage_transaction(struct stream_host *host, uint64_t transactio
     return is_held;
 }
 
+/* A stream with an open chunk is always due for a dispatch. */
+void stream_host_close_chunks(struct stream_host *host)
+{
+    LIST_FOR_EACH (link, &host->queues->dirty) {
+        struct queue *queue = CONTAINER_OF(link, struct queue, dirty);
+        if (stream_of(queue) && queue->state != QUEUE_DELETING)
+            stream_close_chunk(stream_of(queue));
+    }
+}
+
 void stream_host_end_transaction(struct stream_host *host, uint64_t transaction)
 {
     LIST_FOR_EACH_SAFE (link, &host->holds) {

@@ -15,6 +15,8 @@
 /* Stages all that the transaction has published on this shard; the commit record may follow. Returns whether streams
  * wait for stream_host_end_transaction. */
 bool stream_host_stage_transaction(struct stream_host *host, uint64_t transaction);
+/* Stages what was published outside the transaction too, so that it precedes the commit record in the log. */
+void stream_host_close_chunks(struct stream_host *host);
 /* The commit record is durable. */
 void stream_host_end_transaction(struct stream_host *host, uint64_t transaction);
 
