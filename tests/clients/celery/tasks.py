@@ -51,9 +51,16 @@ def total(numbers):
     return sum(numbers)
 
 
-@app.task(bind=True, max_retries=3)
+def note_stored_retry(task, *_):
+    (HOME / f"retry-{task.request.id}-{task.request.retries + 1}").touch()
+
+
+@app.task(bind=True, max_retries=3, on_retry=note_stored_retry)
 def flaky(self, name):
     """Fails twice, then tells how often it was called."""
+    # Celery publishes a retry before it stores the state RETRY, which could then overwrite this call's result.
+    while self.request.retries > 0 and not (HOME / f"retry-{self.request.id}-{self.request.retries}").exists():
+        time.sleep(0.01)
     with open(HOME / f"flaky-{name}", "a", encoding="ascii") as file:
         file.write("call\n")
     if self.request.retries < 2:
