@@ -197,6 +197,14 @@ def a_deleted_lock_file_lets_no_second_broker_in():
 
 
 @check
+def a_detached_start_names_the_signal_that_ends_it():
+    start = PROGRAMS / "tokkimq", "--detached", "--data-dir", "limited", "--port", "0"
+    limits = "env", "TMPDIR=/nonexistent", "prlimit", "--fsize=0", "--core=0"  # TSan would write a temporary file.
+    done = subprocess.run([*limits, *start], cwd=home(0), capture_output=True, text=True, timeout=4 * PATIENCE)
+    assert done.returncode == 1 and "File size limit exceeded" in done.stderr, done
+
+
+@check
 def an_export_that_does_not_fit_keeps_the_previous_one():
     page = os.sysconf("SC_PAGE_SIZE")
     export = pathlib.Path("/tmp/small/export.json")

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -18,7 +19,11 @@ static _Noreturn void wait_for(pid_t child, int pipe)
 
     if (read(pipe, &byte, 1) == 1)
         _exit(EXIT_SUCCESS);
-    if (waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) != 0)
+    if (waitpid(child, &status, 0) != child)
+        _exit(EXIT_FAILURE);
+    if (WIFSIGNALED(status))
+        psignal(WTERMSIG(status), "tokkimq: a signal has ended the start");
+    if (WIFEXITED(status) && WEXITSTATUS(status) != 0)
         _exit(WEXITSTATUS(status));
     _exit(EXIT_FAILURE);
 }
