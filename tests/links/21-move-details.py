@@ -514,6 +514,18 @@ def the_last_step_updates_retained_messages():
 
 
 @check
+def an_address_of_the_own_node_is_refused():
+    site = Site(ours)
+    Site(remote, site.vhost).queue("q")
+    for command in "import-from", "export-to":
+        for amqp, http, wrong in (ours, ours, "URI"), (ours, remote, "URI"), (remote, ours, "--management"):
+            uri, url = f"amqp://localhost:{amqp.port}", f"http://127.0.0.1:{http.http_port()}"
+            said = ctl(ours, command, uri, "--management", url, "-p", site.vhost, code=64)
+            assert f"{wrong} leads to this node itself" in said, said
+    eq(site.names("queues"), [])
+
+
+@check
 def a_bad_list_of_topics_stops_the_move_before_it_begins():
     move = Move("import-from", ours, remote)
     move.old.queue("q")

@@ -39,6 +39,7 @@ ctl_sources += files(
   'move/move_command.c',
   'move/objects.c',
   'move/offsets.c',
+  'move/own_address.c',
   'move/record.c',
   'move/report.c',
   'move/retained.c',

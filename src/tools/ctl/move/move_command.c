@@ -9,6 +9,7 @@
 #include "tools/ctl/move/late_changes.h"
 #include "tools/ctl/move/link_handover.h"
 #include "tools/ctl/move/offsets.h"
+#include "tools/ctl/move/own_address.h"
 #include "tools/ctl/move/retained.h"
 #include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
@@ -281,6 +282,8 @@ static int run(struct move *move, struct invocation *invocation)
     if (code == EXIT_SUCCESS && move->options.retained_file &&
         !(topics = retained_read_topics(move)))
         code = EXIT_DATA;
+    if (code == EXIT_SUCCESS)
+        code = own_address_check(move);
     if (code == EXIT_SUCCESS)
         code = check_direction(move);
     if (code == EXIT_SUCCESS)
