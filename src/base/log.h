@@ -35,8 +35,6 @@ enum log_category {
     LOG_CATEGORIES,
 };
 
-/* "connection"; ERR_USAGE: there is none of this name. */
-MUST_CHECK int log_category_parse(struct str name, enum log_category *category);
 const char *log_category_name(enum log_category category);
 
 /* "debug" to "emergency", or "none"; 0 or ERR_USAGE. */

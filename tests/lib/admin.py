@@ -83,9 +83,6 @@ class Ctl:
     def permit(self, vhost, user, *patterns):
         self.run("set_permissions", "-p", vhost, user, *patterns)
 
-    def forbid(self, vhost, user):
-        self.run("clear_permissions", "-p", vhost, user)
-
     def permit_topic(self, vhost, user, exchange, *patterns):
         self.run("set_topic_permissions", "-p", vhost, user, exchange, *patterns)
 

@@ -10,8 +10,6 @@ const Json = ({ text, label }) => (
   <pre tabIndex="0" aria-label={label}>{layOutJson(text).map(([piece, kind]) => (kind ? <span class={kind}>{piece}</span> : piece))}</pre>
 );
 
-export const JsonText = ({ value, label }) => <Json text={JSON.stringify(value)} label={label} />;
-
 const PLAIN_FORMS = { hex: (message) => hex(bytesOf(message)), base64: base64Of, text: (message) => new TextDecoder().decode(bytesOf(message)) };
 
 const WORDS = { delivery_mode: (mode) => (mode === 2 ? t("persistent") : t("transient")), timestamp: (at) => time(at * 1000) };

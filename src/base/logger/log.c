@@ -18,17 +18,6 @@ static const char *const category_names[LOG_CATEGORIES] = {
     "federation", "upgrade",    "ra",      "user",  "audit",
 };
 
-int log_category_parse(struct str name, enum log_category *category)
-{
-    for (size_t i = 0; i < LOG_CATEGORIES; i++) {
-        if (str_equals(name, str_from_c(category_names[i]))) {
-            *category = (enum log_category)i;
-            return 0;
-        }
-    }
-    return ERR_USAGE;
-}
-
 const char *log_category_name(enum log_category category)
 {
     return category_names[category];

@@ -13,10 +13,6 @@
 
 #include <jansson.h>
 
-/* One request takes 1.5 MiB of keys and values (--max-request-bytes), and 128 operations (--max-txn-ops). Those are the
- * defaults of etcd; a watch and a range answer with more. */
-#define ETCD_REQUEST_MAX (1536U << 10)
-
 /* What only an etcd needs that others run. NULL: none. */
 struct etcd_login {
     const char *user;

@@ -91,11 +91,6 @@ struct replica_note {
     uint64_t value;
 };
 
-static inline bool note_is_of_receipt(const struct replica_note *note)
-{
-    return note->kind >= NOTE_SENDER && note->kind <= NOTE_PASS;
-}
-
 static inline bool note_is_from_leader(const struct replica_note *note)
 {
     return note->kind < NOTE_ECHO ||

@@ -217,13 +217,6 @@ void amqp_frame_content_header(struct writer *out, uint16_t channel, uint16_t cl
     writer_u8(out, AMQP_FRAME_END);
 }
 
-void amqp_frame_body(struct writer *out, uint16_t channel, struct str part)
-{
-    amqp_frame_start(out, AMQP_FRAME_BODY, channel, (uint32_t)part.len);
-    writer_str(out, part);
-    writer_u8(out, AMQP_FRAME_END);
-}
-
 void amqp_frame_heartbeat(struct writer *out)
 {
     amqp_frame_start(out, AMQP_FRAME_HEARTBEAT, 0, 0);

@@ -124,9 +124,6 @@ void amqp_frame_method(struct writer *out, uint16_t channel, uint32_t id, const 
 void amqp_frame_content_header(struct writer *out, uint16_t channel, uint16_t class_id,
                                uint64_t body_size, struct str properties);
 
-/* A whole body frame. */
-void amqp_frame_body(struct writer *out, uint16_t channel, struct str part);
-
 void amqp_frame_heartbeat(struct writer *out);
 
 /* Payload of a content header frame (AMQP 0-9-1, 4.2.6.1). */

@@ -233,7 +233,9 @@ static void content_frames_are_written_and_read(void **state)
     assert_int_equal(amqp_content_header_decode(f.payload, &header), ERR_CORRUPT);
 
     w = writer_of(buf, sizeof buf);
-    amqp_frame_body(&w, 2, STR("body"));
+    amqp_frame_start(&w, AMQP_FRAME_BODY, 2, 4);
+    writer_str(&w, STR("body"));
+    writer_u8(&w, AMQP_FRAME_END);
     amqp_frame_heartbeat(&w);
     assert_true(
         str_equals(str_of(buf, writer_len(&w)), STR("\3\0\2\0\0\0\4body\xce\10\0\0\0\0\0\0\xce")));

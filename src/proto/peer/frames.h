@@ -107,8 +107,6 @@ enum peer_frame {
 #define PEER_IMAGE_MAX (384U * 1024U)
 #define PEER_PIECE_MAX (256U * 1024U)
 #define PEER_NOTE_BYTES (PEER_FRAME_HEADER + 17U)
-/* What stands before the image in the frames with messages, at most. */
-#define PEER_MESSAGE_HEAD (PEER_FRAME_HEADER + 24U + 15U)
 #define PEER_QUESTION_MAX (2U * 256U + 64U + 256U)
 
 enum peer_state {

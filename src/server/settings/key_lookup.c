@@ -179,16 +179,6 @@ bool setting_is_unknown_term(const struct config_item *item)
            !is_option_of_tls(item->key);
 }
 
-enum key_effect setting_key_effect(const struct setting_key *key)
-{
-    return key->effect;
-}
-
-const char *setting_key_feature(const struct setting_key *key)
-{
-    return key->feature;
-}
-
 struct value_feature setting_needs(const struct config_item *item)
 {
     const struct setting_key *key = setting_key_find(item->key);

@@ -150,9 +150,6 @@ const struct config_item *setting_item_find(const struct config_items *items, st
 /* The key of this name, as RabbitMQ's files write it now ("heartbeat") or wrote it
  * ("rabbit.heartbeat"); NULL: there is none. */
 const struct setting_key *setting_key_find(struct str name);
-enum key_effect setting_key_effect(const struct setting_key *key);
-/* What a KEY_LATER or KEY_GUARD one waits for: "message interceptors". */
-const char *setting_key_feature(const struct setting_key *key);
 /* What this version lacks for the setting; NULL: nothing. */
 const char *setting_missing_feature(const struct config_item *item);
 /* Must its value never be shown? */

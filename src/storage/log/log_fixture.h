@@ -45,7 +45,6 @@ struct log_fixture {
     uint64_t ids[FIXTURE_MAX];
     /* Told by the log's threads. */
     _Atomic int failures;
-    _Atomic int spaces;
     _Atomic int checkpoints_due;
     _Atomic bool is_low;
 };
@@ -71,7 +70,6 @@ static inline void fixture_failed(void *context, int error)
 static inline void fixture_space(void *context, bool is_low)
 {
     struct log_fixture *f = context;
-    f->spaces++;
     f->is_low = is_low;
 }
 

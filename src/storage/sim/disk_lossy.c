@@ -229,7 +229,6 @@ static int sync_dir_locked(struct lossy_disk *d)
     size_t played = 0;
     int rc = 0;
 
-    d->counts.dir_syncs++;
     before_sync(d);
     for (; played < d->change_count; played++) {
         struct lossy_inode *inode = d->changes[played].inode;

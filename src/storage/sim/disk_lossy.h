@@ -31,8 +31,7 @@ struct disk_lossy_counts {
     uint64_t changes; /* calls that change something: what disk_lossy_cut_after counts */
     uint64_t writes;
     uint64_t write_bytes;
-    uint64_t syncs;     /* of files */
-    uint64_t dir_syncs; /* of the directory */
+    uint64_t syncs; /* of files */
     uint64_t unsynced_sectors;
     uint64_t disk_overlay_changes; /* of the directory */
 };

@@ -99,11 +99,6 @@ bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
     return true;
 }
 
-bool queue_look(const struct queue *queue, struct queue_place *place, struct queue_sight *out)
-{
-    return queue_look_in(queue, &(struct queue_scope){0}, place, out);
-}
-
 uint64_t queue_due_at(const struct queue *queue, struct queue_place place)
 {
     const struct holds *holds =

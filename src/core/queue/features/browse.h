@@ -38,7 +38,6 @@ struct queue_scope {
 
 /* Move `place` to the first message at or behind it, ready or unacknowledged. False: there is none. Thread: the queue's
  * shard. */
-bool queue_look(const struct queue *queue, struct queue_place *place, struct queue_sight *out);
 bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
                    struct queue_place *place, struct queue_sight *out);
 

@@ -90,15 +90,15 @@ static void on_the_disk(void **state)
     queue_return_picked(p.f.queue, at(130));
     queue_drop_picked(p.f.queue, at(0));
     assert_counts(&p, 298, 1, 2);
-    assert_true(queue_look(p.f.queue, &place, &sight));
+    assert_true(queue_look_in(p.f.queue, &(struct queue_scope){0}, &place, &sight));
     assert_int_equal(place.position, 1);
     assert_non_null(sight.page);
     place.position = 256;
-    assert_true(queue_look(p.f.queue, &place, &sight));
+    assert_true(queue_look_in(p.f.queue, &(struct queue_scope){0}, &place, &sight));
     assert_true(sight.entry->flags & MESSAGE_OUT);
     assert_true(sight.body != 0);
     place.position = 300;
-    assert_false(queue_look(p.f.queue, &place, &sight));
+    assert_false(queue_look_in(p.f.queue, &(struct queue_scope){0}, &place, &sight));
     queue_drop_picked(p.f.queue, at(131));
     assert_counts(&p, 298, 0, 2);
     end(&p);

@@ -22,12 +22,3 @@ unsigned tools_of(const char *program)
             return tools[i].tool;
     return TOOL_ALL;
 }
-
-const char *tool_name(unsigned set)
-{
-    size_t i = 0;
-
-    while (i + 1 < ARRAY_LEN(tools) && !(set & tools[i].tool))
-        i++;
-    return tools[i].name;
-}

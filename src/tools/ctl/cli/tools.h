@@ -17,7 +17,5 @@ enum tool {
 
 /* The tools that a program of this name is: one, or for tokkictl all. */
 unsigned tools_of(const char *program);
-/* The name of the first of `tools`. */
-const char *tool_name(unsigned tools);
 
 #endif
