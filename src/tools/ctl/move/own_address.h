@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Refuses a move whose remote broker is our own node. Its shovels would send each message back to its queue for ever. */
+/* Refuses a move whose remote broker is our own node. Its shovels would requeue each message for ever. */
 #ifndef TOKKI_TOOLS_CTL_MOVE_OWN_ADDRESS_H
 #define TOKKI_TOOLS_CTL_MOVE_OWN_ADDRESS_H
 
