@@ -115,6 +115,7 @@ sources += files(
   'ops/operation_setting.c',
   'ops/operation_stream.c',
   'ops/operation_vhost.c',
+  'ops/outbox_history.c',
   'ops/policy_walk.c',
   'ops/publish_branches.c',
   'ops/remote_changes.c',

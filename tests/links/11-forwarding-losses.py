@@ -276,6 +276,26 @@ def a_backlog_needs_no_bindings_or_exchanges_after_a_restart():
 
 
 @check
+def bindings_that_come_and_go_here_while_the_forwarding_is_down_get_their_messages():
+    here, there = sites()
+    there.ch.bind(there.queue("far"), "amq.direct", "k")
+    start(here, there)
+    forward(here, there, login="guest:wrong")
+    here.status(FORWARDING, reason="401")
+    here.ch.bind(here.queue("unbound"), "amq.direct", "k")
+    for name in "deleted", "auto-deleted":
+        here.ch.bind(here.queue(name), here.ch.exchange(name, "fanout", auto_delete=name == "auto-deleted"))
+        here.ch.rpc("exchange.bind", source="amq.direct", destination=name, routing_key="k")
+    here.fill("k", ["kept"], "amq.direct")
+    unbind(here, "unbound", "k")
+    here.ch.rpc("exchange.delete", exchange="deleted")
+    here.ch.rpc("queue.unbind", queue="auto-deleted", exchange="auto-deleted")
+    finish(here, there)
+    eq([here.ch.count(queue) for queue in ("unbound", "deleted", "auto-deleted")] + [there.ch.count("far")], [1] * 4)
+    eq([name for name in here.names("queues") if "migration" in name], [])
+
+
+@check
 def a_deleted_binding_is_forgotten_when_the_outbox_has_caught_up():
     here, there = sites()
     for queue in "leaves", "stays":

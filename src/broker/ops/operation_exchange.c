@@ -14,6 +14,7 @@
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/ops/operation_audit.h"
+#include "broker/ops/outbox_history.h"
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "broker/state/peers.h"
@@ -248,6 +249,7 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
         delete_applied(operation, here, &(struct catalog_result){.status = CATALOG_IN_USE});
         return;
     }
+    outbox_history_note_exchange(here, delete->vhost, delete->name);
     command.exchange_delete = (struct catalog_exchange_delete){delete->name, delete->if_unused};
     catalog_propose(operation, here, &command, delete_applied);
 }
@@ -524,6 +526,8 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
         operation_return(operation, here);
         return;
     }
+    if (bind->is_unbind)
+        outbox_history_note_unbind(here, bind->vhost, &command.binding);
     if (ephemeral_is_own(here->node, bind_queue(bind)))
         bind_own_ephemeral(bind, here, &command);
     else if (bind_has_both_ends(bind) && !has_history(bind))

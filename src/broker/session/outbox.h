@@ -14,6 +14,8 @@ struct publication;
 /* The binding keys of these two direct exchanges are lists of names, which all nodes need. */
 #define OUTBOX_REMOTE_QUEUES MIGRATION_NAME ".queues"       /* Only the other broker has them. */
 #define OUTBOX_COMMON_EXCHANGES MIGRATION_NAME ".exchanges" /* Both brokers route them alike. */
+/* The bindings of this exchange are records (broker/ops/outbox_history.h). */
+#define OUTBOX_HISTORY MIGRATION_NAME ".history"
 
 /* Returns the definition of the vhost's forwarding, which is empty if there is none. */
 struct str outbox_parameter(const struct vhost_view *view);

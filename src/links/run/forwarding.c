@@ -29,7 +29,7 @@
 #define ARGUMENTS_BYTES 256U
 
 static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES,
-                                         FORWARDING_HISTORY};
+                                         OUTBOX_HISTORY};
 
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost)
 {

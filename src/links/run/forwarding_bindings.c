@@ -3,6 +3,7 @@
 #include "links/run/forwarding.h"
 
 #include "base/mem.h"
+#include "broker/ops/outbox_history.h"
 #include "broker/session/deliver.h"
 #include "links/run/exchange_copies.h"
 
@@ -115,14 +116,9 @@ static struct binding_set collect_remote(const struct forwarding *self)
 static struct topology_binding as_in_history(const struct forwarding *self,
                                              struct topology_binding binding)
 {
-    static const char *const built_in[] = {[EXCHANGE_DIRECT] = "amq.direct",
-                                           [EXCHANGE_FANOUT] = "amq.fanout",
-                                           [EXCHANGE_TOPIC] = "amq.topic",
-                                           [EXCHANGE_HEADERS] = "amq.headers"};
     const struct exchange *exchange = view_find_exchange(view_of(self), binding.source);
 
-    if (exchange && exchange->type <= EXCHANGE_HEADERS)
-        binding.routes_like = str_from_c(built_in[exchange->type]);
+    binding.routes_like = outbox_history_model(exchange);
     if (!exchange || exchange->type != EXCHANGE_HEADERS)
         binding.arguments = STR("");
     return binding;

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A message in the outbox is owed to the queues that were bound when it was published. So a forwarding remembers a
  * deleted binding until the outbox has caught up. To survive a restart, each binding of both brokers has a record in
- * the catalog: a binding from FORWARDING_HISTORY to the outbox. So has the node of each durable classic queue, and
+ * the catalog: a binding from OUTBOX_HISTORY to the outbox. So has the node of each durable classic queue, and
  * each subscriber of this broker (unbindings.h). */
 #include "base/mem.h"
+#include "broker/ops/outbox_history.h"
 #include "links/run/forwarding.h"
 
-/* A record has this many bytes at most, without the binding's own arguments. */
+/* The record of a queue's node has this many bytes at most. */
 #define RECORD_BYTES 1024U
 
 static void add_record(struct binding_set *records, struct str name, struct str table)
 {
-    binding_set_add(records, (struct topology_binding){.source = STR(FORWARDING_HISTORY),
+    binding_set_add(records, (struct topology_binding){.source = STR(OUTBOX_HISTORY),
                                                        .destination = STR(OUTBOX_QUEUE),
                                                        .key = name,
                                                        .arguments = table});
@@ -42,7 +43,7 @@ void forwarding_recall_down_queues(struct forwarding *self, const struct binding
         const struct topology_object *node =
             topology_find(&remote->nodes, definition_text(record->arguments, "home", STR("")));
 
-        if (node && node->is_down && str_equals(record->source, STR(FORWARDING_HISTORY)) &&
+        if (node && node->is_down && str_equals(record->source, STR(OUTBOX_HISTORY)) &&
             !topology_find(&remote->queues, record->key))
             hidden.all[hidden.count++] =
                 (struct topology_object){.name = arena_copy(&remote->arena, record->key),
@@ -58,24 +59,22 @@ void forwarding_recall_down_queues(struct forwarding *self, const struct binding
 
 static void write_record(struct binding_set *records, const struct topology_binding *binding)
 {
-    size_t room = RECORD_BYTES + binding->arguments.len;
-    uint8_t *bytes = mem_alloc(room);
-    struct writer w = writer_of(bytes, room);
+    const struct catalog_binding described = {.source = binding->source,
+                                              .kind = binding->is_to_exchange ? DESTINATION_EXCHANGE
+                                                                              : DESTINATION_QUEUE,
+                                              .routing_key = binding->key,
+                                              .arguments = binding->arguments};
+    struct str table = outbox_history_describe(&described, binding->routes_like);
 
-    table_put_table(&w, STR("arguments"), binding->arguments);
-    table_put_longstr(&w, STR("key"), binding->key);
-    table_put_longstr(&w, STR("routes-like"), binding->routes_like);
-    table_put_longstr(&w, STR("source"), binding->source);
-    table_put_bool(&w, STR("to-exchange"), binding->is_to_exchange);
-    add_record(records, binding->destination, writer_text(&w));
-    mem_free(bytes);
+    add_record(records, binding->destination, table);
+    str_free(table);
 }
 
 static bool read_record(const struct topology_binding *record, struct topology_binding *out)
 {
     struct table_value arguments;
 
-    if (!str_equals(record->source, STR(FORWARDING_HISTORY)) ||
+    if (!str_equals(record->source, STR(OUTBOX_HISTORY)) ||
         !table_find(record->arguments, STR("arguments"), &arguments) || arguments.tag != 'F')
         return false;
     *out = (struct topology_binding){

@@ -8,8 +8,6 @@
 /* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
 #define FORWARDING_TAP MIGRATION_NAME ".tap"
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
-/* This exchange is on this broker (forwarding_history.c). */
-#define FORWARDING_HISTORY MIGRATION_NAME ".history"
 /* This argument marks an exchange of either broker (exchange_copies.h). */
 #define FORWARDING_COPY_MARK MIGRATION_NAME ".copy"
 

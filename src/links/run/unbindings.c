@@ -61,8 +61,9 @@ void unbindings_recall(struct forwarding *forwarding, const struct binding_set *
 {
     struct unbindings *self = &forwarding->unbindings;
 
-    if (self->last_fence == 0) {
+    if (self->last_fence == 0)
         self->last_fence = token_generate() % INT32_MAX + 1;
+    if (forwarding->rounds == 0) {
         add_all(&self->current, recorded);
         binding_set_sort(&self->current);
     }

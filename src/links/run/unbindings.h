@@ -27,7 +27,7 @@ struct unbindings {
     uint64_t passed[FENCE_PRIORITIES];
 };
 
-/* Call this with each snapshot. `recorded` are the bindings in the history, which only the first call takes. */
+/* Call this with each snapshot. Only a connection's first round takes `recorded`, the bindings in the history. */
 void unbindings_recall(struct forwarding *forwarding, const struct binding_set *recorded);
 /* Notes the bindings that were deleted since the last call. */
 void unbindings_update(struct forwarding *forwarding);

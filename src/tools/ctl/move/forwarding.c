@@ -209,7 +209,7 @@ static bool discard(struct watch *watch)
         !delete_object(watch, "queues", "/" OUTBOX_QUEUE) ||
         !delete_object(watch, "exchanges", "/" OUTBOX_REMOTE_QUEUES) ||
         !delete_object(watch, "exchanges", "/" OUTBOX_COMMON_EXCHANGES) ||
-        !delete_object(watch, "exchanges", "/" FORWARDING_HISTORY))
+        !delete_object(watch, "exchanges", "/" OUTBOX_HISTORY))
         return complain(watch, "remove", "Run the command with --follow, and then with --stop");
     escape_print_line(stdout,
                       "The forwarding of vhost '%s' had not started, and is removed. The other "
