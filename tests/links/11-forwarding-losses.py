@@ -14,6 +14,7 @@ from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 OUTBOUND = FORWARDING + ".out"
+UNPROVEN = FORWARDING + ".unproven"
 # RabbitMQ's process of the queue dies when its next message arrives, and is restarted at once.
 CRASH_ON_MESSAGE = """
     Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
@@ -39,6 +40,12 @@ def start_over_cable(here, there, http_port=None):
     start(here, there, http_port)
     cable.flows.clear()
     return cable
+
+
+def interrupt(here, there):
+    forward(here, there, login="guest:wrong")
+    here.status(FORWARDING, reason="401")
+    until(lambda: here.names("shovels") == [FORWARDING], "the end of both carriers")
 
 
 def finish(here, there):
@@ -280,8 +287,7 @@ def bindings_that_come_and_go_here_while_the_forwarding_is_down_get_their_messag
     here, there = sites()
     there.ch.bind(there.queue("far"), "amq.direct", "k")
     start(here, there)
-    forward(here, there, login="guest:wrong")
-    here.status(FORWARDING, reason="401")
+    interrupt(here, there)
     here.ch.bind(here.queue("unbound"), "amq.direct", "k")
     for name in "deleted", "auto-deleted":
         here.ch.bind(here.queue(name), here.ch.exchange(name, "fanout", auto_delete=name == "auto-deleted"))
@@ -293,6 +299,29 @@ def bindings_that_come_and_go_here_while_the_forwarding_is_down_get_their_messag
     finish(here, there)
     eq([here.ch.count(queue) for queue in ("unbound", "deleted", "auto-deleted")] + [there.ch.count("far")], [1] * 4)
     eq([name for name in here.names("queues") if "migration" in name], [])
+
+
+@check
+def a_late_message_with_an_unknown_route_is_kept_and_named():
+    here, there = sites()
+    here.queue("common")
+    there.ch.bind(there.queue("common"), there.ch.exchange("inner", "fanout"))
+    there.ch.rpc("exchange.bind", source="amq.direct", destination="inner", routing_key="unknown")
+    there.ch.bind(there.queue("far"), "amq.direct", "known")
+    start(here, there)
+    interrupt(here, there)
+    for key in "unknown", "known":
+        here.fill(key, [key], "amq.direct")
+    there.ch.rpc("queue.unbind", queue="common", exchange="inner")
+    finish(here, there)
+    assert UNPROVEN in ctl(ours, "import-from", "--stop", "-p", here.vhost, code=69)
+    eq((here.ch.count(UNPROVEN), there.ch.count("far")), (1, 1))
+    here.ch.bind("common", "amq.direct", "unknown")
+    here.shovel(src_uri=here.local, src_queue=UNPROVEN, dest_uri=here.local)
+    eq(here.bodies("common", 1), ["unknown"])
+    here.delete_shovel()
+    here.ch.rpc("queue.delete", queue=UNPROVEN)
+    ctl(ours, "import-from", "--stop", "-p", here.vhost)
 
 
 @check

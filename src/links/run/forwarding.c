@@ -163,7 +163,7 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
         table_put_i32(&w, STR("x-consumer-timeout"), ACK_TIMEOUT_MS);
     }
     declare.arguments = writer_text(&w);
-    if (is_proxy)
+    if (is_proxy || str_equals(name, STR(FORWARDING_UNPROVEN)))
         end_try(end, AMQP_QUEUE_DECLARE, &declare, forwarding_note_reply);
     else
         end_ask(end, AMQP_QUEUE_DECLARE, &declare, NULL);
@@ -283,6 +283,15 @@ void forwarding_doubt_queue(const struct bridge *carrier, struct str queue)
         forwarding_want_snapshot(self, bridge_broker(carrier)->shard->now_ms + 1);
 }
 
+bool forwarding_want_unproven_queue(struct forwarding *self)
+{
+    if (view_find_queue(catalog_view(self->bridge.plan.vhost), STR(FORWARDING_UNPROVEN)))
+        return true;
+    self->needs_unproven_queue = true;
+    forwarding_hurry(self);
+    return false;
+}
+
 static void on_outbox_counted(void *context, const struct end_reply *reply)
 {
     struct forwarding *self = forwarding_of(context);
@@ -362,6 +371,9 @@ static void on_fetched(void *context, const struct topology *topology, const cha
         set_stage(self, ends ? FORWARDING_DRAINS_OUTBOX : FORWARDING_RUNS);
     forwarding_reconcile(self);
     delete_unused_proxies(self);
+    if (self->needs_unproven_queue)
+        declare_own_queue(bridge->mover.destination, STR(FORWARDING_UNPROVEN), false);
+    self->needs_unproven_queue = false;
     end_count(bridge->mover.source, STR(FORWARDING_TAP), on_tap_counted);
 }
 

@@ -50,7 +50,8 @@ struct forwarding {
     struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
     struct unbindings unbindings;
     struct witnesses witnesses;
-    bool has_local_detour; /* Only this broker has some route to a common queue. */
+    bool has_local_detour;     /* Only this broker has some route to a common queue. */
+    bool needs_unproven_queue; /* The next round declares it. */
     uint64_t round_began_ms;
     uint32_t rest_ms;           /* between two rounds */
     uint64_t wanted_ms;         /* A message waits for a round that begins at this time or later. */
@@ -93,6 +94,9 @@ void forwarding_want_snapshot(struct forwarding *self, uint64_t from_ms);
 
 /* A queue's shovel has failed. If the other broker has deleted the queue, the tap needs its bindings soon. */
 void forwarding_doubt_queue(const struct bridge *carrier, struct str queue);
+
+/* Returns true if FORWARDING_UNPROVEN exists. Otherwise the next round declares it. */
+MUST_CHECK bool forwarding_want_unproven_queue(struct forwarding *self);
 
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);

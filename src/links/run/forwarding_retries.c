@@ -155,8 +155,26 @@ static bool find_lateness(const struct retries *self, struct kept_message *messa
     return message->is_late;
 }
 
-/* Returns false if that needs another snapshot. */
-static bool find_targets(const struct forwarding *forwarding, struct kept_message *message)
+/* Returns false, and forgets the message's targets, while the queue for the copy does not exist. */
+static bool keep_copy_if_unproven(struct forwarding *forwarding, struct kept_message *message)
+{
+    if (!message->is_late ||
+        retry_targets_are_complete(&message->targets, forwarding, &message->draft))
+        return true;
+    if (!forwarding_want_unproven_queue(forwarding)) {
+        retry_targets_clear(&message->targets);
+        return false;
+    }
+    retry_targets_add_here(&message->targets, STR(FORWARDING_UNPROVEN));
+    log_warn_rarely("a forwarded message may have missed a queue, so a copy is kept; republish it "
+                    "if it is missing",
+                    "vhost='%.*s' exchange='%.*s' queue='" FORWARDING_UNPROVEN "'",
+                    STR_ARG(forwarding->bridge.plan.vhost->name), STR_ARG(message->draft.exchange));
+    return true;
+}
+
+/* Returns false if that needs another round. */
+static bool find_targets(struct forwarding *forwarding, struct kept_message *message)
 {
     unsigned newer = 0;
 
@@ -167,7 +185,7 @@ static bool find_targets(const struct forwarding *forwarding, struct kept_messag
                       has_reason_for_doubt(forwarding)))
         message->targets = retry_targets_find(forwarding, &message->draft, message->answer,
                                               newer - 1, message->is_late);
-    return newer > 0;
+    return newer > 0 && keep_copy_if_unproven(forwarding, message);
 }
 
 /* ---- evidence ---- */

@@ -173,6 +173,30 @@ bool retry_targets_are_known(const struct forwarding *forwarding,
     return are_known;
 }
 
+static bool reaches_by_name(const struct retry_targets *targets, struct str queue)
+{
+    for (uint32_t i = 0; i < targets->count; i++)
+        if (targets->all[i].way != RETRY_BY_ADDRESS && str_equals(targets->all[i].queue, queue))
+            return true;
+    return false;
+}
+
+bool retry_targets_are_complete(const struct retry_targets *targets,
+                                const struct forwarding *forwarding,
+                                const struct message_draft *message)
+{
+    const struct topology history = {.bindings = forwarding->history};
+    struct topology_targets queues = forwarding_find_queues(forwarding, &history, message, true);
+    bool are_complete = true;
+
+    for (uint32_t i = 0; are_complete && i < queues.count; i++)
+        are_complete = queues.all[i].is_certain ||
+                       str_equals(queues.all[i].name, STR(FORWARDING_TAP)) ||
+                       reaches_by_name(targets, queues.all[i].name);
+    mem_free(queues.all);
+    return are_complete;
+}
+
 void retry_targets_add_here(struct retry_targets *targets, struct str queue)
 {
     for (uint32_t i = 0; i < targets->count; i++)

@@ -38,7 +38,11 @@ struct retry_targets retry_targets_find(const struct forwarding *forwarding,
 /* Returns false if only the other broker knows some of the message's queues. */
 bool retry_targets_are_known(const struct forwarding *forwarding,
                              const struct message_draft *message);
-/* This broker's copy of a common queue gets the message, instead of the other broker's. */
+/* Returns false if a late message may be owed to a queue that `targets` do not reach by name. */
+bool retry_targets_are_complete(const struct retry_targets *targets,
+                                const struct forwarding *forwarding,
+                                const struct message_draft *message);
+/* This broker's queue of that name gets the message, instead of the other broker's. */
 void retry_targets_add_here(struct retry_targets *targets, struct str queue);
 void retry_targets_clear(struct retry_targets *targets);
 

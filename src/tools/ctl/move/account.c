@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/escape.h"
 #include "base/mem.h"
+#include "links/run/forwarding_names.h"
 #include "tools/ctl/move/survey.h"
 
 #include <stdlib.h>
@@ -172,6 +173,28 @@ static void print_queue(const struct queue_account *each, const struct move *mov
         printf(
             "  %lld of them were read over AMQP 0-9-1, without any fields that only AMQP 1.0 has\n",
             each->unchecked);
+}
+
+int account_name_unproven(struct move *move)
+{
+    json_t *queues = side_get(move_own_side(move), "queues", move->options.vhost, "vhost,name");
+    int code = EXIT_SUCCESS;
+
+    if (!queues)
+        return side_complain(move_own_side(move), "read the queues of");
+    FOR_EACH_OBJECT (queue, queues) {
+        if (!object_says(queue, "name", FORWARDING_UNPROVEN))
+            continue;
+        escape_print_line(stderr,
+                          "Queue '" FORWARDING_UNPROVEN "' in vhost '%s' keeps copies of forwarded "
+                          "messages that may have missed a queue, if bindings were deleted while "
+                          "the forwarding stood still. In that case, republish them with a shovel "
+                          "that names no destination queue or exchange. Then delete this queue",
+                          json_string_in(queue, "vhost"));
+        code = EXIT_UNAVAILABLE;
+    }
+    json_decref(queues);
+    return code;
 }
 
 bool account_close(const struct account *account, const struct move *move)

@@ -140,15 +140,14 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
                                              : "");
     MOVE_ANNOUNCE(
         move, PART_CLIENTS, exchange,
-        "A new binding takes up to a second to reach the other broker. Only requests with a reply "
-        "address or "
-        "a correlation id wait for it, so move other callers together with their servers");
+        "A new binding gets the other broker's messages only when it has reached that broker: "
+        "within a second, or when the brokers are connected again. Only requests with a reply "
+        "address or a correlation id wait for it, so move other callers together with their "
+        "servers");
     MOVE_ANNOUNCE(
         move, PART_CLIENTS, exchange,
         "After forwarding has stood still for 4 s, the messages that waited may come twice, "
-        "or without their exchange's name. They may miss a queue that is both bound and "
-        "unbound while the brokers are disconnected, or that is unbound from an "
-        "exchange that only RabbitMQ has");
+        "or without their exchange's name");
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "A message with a BCC header may miss the subscribers of the other broker. "
                   "Move them together with its publishers");

@@ -254,6 +254,8 @@ static int move_messages(struct move *move, struct invocation *invocation)
         batches_count(move, &account);
     if (!account_close(&account, move))
         code = first_error(code, EXIT_UNAVAILABLE);
+    if (!follows)
+        code = first_error(code, account_name_unproven(move));
     account_fini(&account);
     return first_error(forwarding, code);
 }
@@ -305,7 +307,7 @@ static int stop(struct move *move, struct invocation *invocation)
     move->survey.shovels = shovels_find(move, move->options.command);
     code = first_error(code, shovels_delete_others(move, NULL, &deleted));
     printf("%zu shovels deleted\n", deleted);
-    return code;
+    return code == EXIT_SUCCESS ? account_name_unproven(move) : code;
 }
 
 int move_command(struct invocation *invocation, const struct command *command)
