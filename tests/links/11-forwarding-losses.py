@@ -325,6 +325,25 @@ def a_late_message_with_an_unknown_route_is_kept_and_named():
 
 
 @check
+def an_auto_delete_queue_misses_nothing_when_its_last_consumer_leaves_one_broker():
+    for step in 1, -1:
+        here, there = sites()
+        stays, leaves = (here, there)[::step]
+        for site in here, there:
+            site.ch.bind(site.ch.queue("shared", exclusive=False, durable=True, auto_delete=True), "amq.direct", "k")
+        consumer = leaves.channel()
+        consumer.consume("shared")
+        start(here, there)
+        leaves.fill("k", ["unacknowledged"], "amq.direct")
+        consumer.delivery()
+        consumer.c.end()
+        until(lambda: "shared" not in leaves.names("queues"))
+        leaves.fill("k", ["just after"], "amq.direct")
+        finish(here, there)
+        eq(set(stays.ch.drain("shared")), {"unacknowledged", "just after"})
+
+
+@check
 def a_deleted_binding_is_forgotten_when_the_outbox_has_caught_up():
     here, there = sites()
     for queue in "leaves", "stays":

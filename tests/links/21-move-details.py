@@ -210,10 +210,10 @@ def an_auto_delete_queue_is_imported_unless_its_consumer_is_followed():
     move.run("--follow")
     new.fill("idle", ["waits"], "amq.direct")
     new.fill("read", ["crosses"], "amq.direct")
-    eq((new.ch.count("idle"), old.ch.delivery().body), (1, b"crosses"))
+    eq((until(lambda: new.ch.count("idle")), old.ch.delivery().body), (1, b"crosses"))
     ctl(ours, "import-from", "--stop")
     move.run("--no-messages")
-    eq(named(move.report(), "clients", "auto-delete queues miss"), ["read"])
+    eq(named(move.report(), "clients", "collect duplicates"), ["read"])
 
 
 @check

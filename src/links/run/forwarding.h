@@ -133,7 +133,8 @@ void forwarding_note_reply(void *context, const struct end_reply *reply);
 
 /* ---- forwarding_bindings.c ---- */
 
-/* A queue that both brokers have gets its messages by its own shovel, and never by forwarding. */
+/* A queue that both brokers have gets its messages by its own shovel, and never by forwarding. An auto-delete queue
+ * has no shovel, and either copy may vanish with its messages. So each copy is a subscriber. */
 bool forwarding_is_common_queue(const struct forwarding *self, struct str name);
 /* Returns the bindings of this broker's applications, in the form of the history. */
 struct binding_set forwarding_collect_here(const struct forwarding *self);

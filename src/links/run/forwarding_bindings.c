@@ -24,7 +24,8 @@ bool forwarding_is_common_queue(const struct forwarding *self, struct str name)
     const struct topology_object *there = topology_find(&self->remote.queues, name);
     const struct queue_record *here = view_find_queue(view_of(self), name);
 
-    return here && there && !here->exclusive && !there->is_private;
+    return here && there && !here->exclusive && !there->is_private &&
+           !(here->auto_delete && there->is_auto_delete);
 }
 
 static bool has_common_destination(const struct forwarding *self,

@@ -114,6 +114,7 @@ static struct topology_object read_queue(const json_t *row)
     return (struct topology_object){
         .home = is_lasting ? text_in(row, "node") : STR(""),
         .is_private = json_is_true(json_object_get(row, "exclusive")),
+        .is_auto_delete = json_is_true(json_object_get(row, "auto_delete")),
         .is_classic = !str_has_word(STR("quorum stream"), text_in(row, "type")),
         .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
         .has_limit = json_object_get(arguments, "x-max-length") ||

@@ -102,7 +102,7 @@ static void fetch_all(struct work *work)
         get(self, "vhosts", "name,cluster_state", topology_read_vhost) &&
         get(self, "bindings", "source,destination,destination_type,routing_key,arguments",
             topology_read_bindings) &&
-        get(self, "queues", "name,exclusive,durable,node,type,state,arguments",
+        get(self, "queues", "name,exclusive,auto_delete,durable,node,type,state,arguments",
             topology_read_queues) &&
         get(self, "policies", "pattern,definition", topology_read_policies) &&
         get(self, "operator-policies", "pattern,definition", topology_read_policies) &&

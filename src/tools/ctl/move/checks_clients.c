@@ -259,7 +259,7 @@ static void check_consumers(struct move *move, const json_t *queues)
     json_decref(seen);
 }
 
-/* An earlier run without --follow has imported such a queue. Forwarding leaves out a queue that both brokers have. */
+/* An earlier run without --follow has imported such a queue. */
 static void check_idle_copy(struct move *move, const json_t *queue)
 {
     const json_t *copy = objects_find(move->survey.target_queues, queue, "name");
@@ -267,8 +267,8 @@ static void check_idle_copy(struct move *move, const json_t *queue)
     if ((move->options.follows || move->options.is_dry_run) && object_flag(queue, "auto_delete") &&
         object_number(queue, "consumers") > 0 && copy && object_number(copy, "consumers") == 0)
         report_warn(&move->report, PART_CLIENTS, queue,
-                    "The consumers of these auto-delete queues miss what is published at the new "
-                    "broker. Delete the queues there, or move their consumers first");
+                    "The copies of these auto-delete queues collect duplicates at the new broker. "
+                    "Delete the queues there, or move their consumers first");
 }
 
 /* Until the tap has the bindings of a deleted queue, the other broker keeps no message for it. */
@@ -276,11 +276,11 @@ static void check_shared_subscription(struct move *move, const json_t *queue)
 {
     if ((move->options.follows || move->options.is_dry_run) && object_flag(queue, "auto_delete") &&
         !object_flag(queue, "exclusive") && has_fixed_name(queue))
-        report_warn(
-            &move->report, PART_CLIENTS, queue,
-            "If both brokers have one of these auto-delete queues, it may miss what is published "
-            "at RabbitMQ for a second after its last consumer there has left. Move its "
-            "consumers at once");
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "While both brokers have one of these auto-delete queues, both copies get each "
+                    "message of "
+                    "its bindings, because either may go with its last consumer. Move its "
+                    "consumers at once");
     else if ((move->options.follows || move->options.is_dry_run) &&
              !survey_why_it_stays(move, queue))
         MOVE_ANNOUNCE(move, PART_CLIENTS, queue,
