@@ -283,8 +283,11 @@ def a_backlog_needs_no_bindings_or_exchanges_after_a_restart():
 
 
 @check
-def bindings_that_come_and_go_here_while_the_forwarding_is_down_get_their_messages():
+def what_is_unbound_while_the_forwarding_is_down_gets_its_message_or_a_copy_is_kept():
     here, there = sites()
+    here.queue("common")
+    there.ch.bind(there.queue("common"), there.ch.exchange("inner", "fanout"))
+    there.ch.rpc("exchange.bind", source="amq.direct", destination="inner", routing_key="unknown")
     there.ch.bind(there.queue("far"), "amq.direct", "k")
     start(here, there)
     interrupt(here, there)
@@ -292,28 +295,14 @@ def bindings_that_come_and_go_here_while_the_forwarding_is_down_get_their_messag
     for name in "deleted", "auto-deleted":
         here.ch.bind(here.queue(name), here.ch.exchange(name, "fanout", auto_delete=name == "auto-deleted"))
         here.ch.rpc("exchange.bind", source="amq.direct", destination=name, routing_key="k")
-    here.fill("k", ["kept"], "amq.direct")
+    for key in "unknown", "k":
+        here.fill(key, [key], "amq.direct")
     unbind(here, "unbound", "k")
     here.ch.rpc("exchange.delete", exchange="deleted")
     here.ch.rpc("queue.unbind", queue="auto-deleted", exchange="auto-deleted")
-    finish(here, there)
-    eq([here.ch.count(queue) for queue in ("unbound", "deleted", "auto-deleted")] + [there.ch.count("far")], [1] * 4)
-    eq([name for name in here.names("queues") if "migration" in name], [])
-
-
-@check
-def a_late_message_with_an_unknown_route_is_kept_and_named():
-    here, there = sites()
-    here.queue("common")
-    there.ch.bind(there.queue("common"), there.ch.exchange("inner", "fanout"))
-    there.ch.rpc("exchange.bind", source="amq.direct", destination="inner", routing_key="unknown")
-    there.ch.bind(there.queue("far"), "amq.direct", "known")
-    start(here, there)
-    interrupt(here, there)
-    for key in "unknown", "known":
-        here.fill(key, [key], "amq.direct")
     there.ch.rpc("queue.unbind", queue="common", exchange="inner")
     finish(here, there)
+    eq([here.ch.count(queue) for queue in ("unbound", "deleted", "auto-deleted")], [1] * 3)
     assert UNPROVEN in ctl(ours, "import-from", "--stop", "-p", here.vhost, code=69)
     eq((here.ch.count(UNPROVEN), there.ch.count("far")), (1, 1))
     here.ch.bind("common", "amq.direct", "unknown")
