@@ -57,6 +57,7 @@ sources += files(
   'run/static_shovels.c',
   'run/stream_offset.c',
   'run/stricter_limit.c',
+  'run/tap_sieve.c',
   'run/topology.c',
   'run/topology_fetch.c',
   'run/topology_route.c',

@@ -109,6 +109,33 @@ def a_request_does_not_overtake_the_binding_for_its_reply():
 
 
 @check
+def messages_that_rabbitmq_cannot_convert_pass_the_tap():
+    if TARGET != "rabbitmq4":
+        skip("only RabbitMQ 4 fails to convert them")
+    here, there = sites()
+    here.ch.bind(here.queue("near"), "amq.direct", "k")
+    here.ch.bind(here.queue("copied"), "amq.direct", "cc")
+    server = subscribe(there, "amq.direct", "rpc")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.fill("rpc", ["question"], "amq.direct", reply_to=here.queue("replies"))
+    connection, exotic, nested = amqp10(there), {"inferred": True, "properties": {"id": uuid.uuid4()}}, [{"a": 1}]
+    sender = connection.create_sender("/exchanges/amq.direct/k")
+    for body in numbers(100):
+        sender.send(Message(body.encode(), annotations={symbol("x-cc"): ["cc"]}, **exotic))
+        there.fill("k", [f"plain {body}"], "amq.direct", headers={"nested": nested})
+    connection.create_sender("/queues/" + server.delivery().props["reply_to"]).send(Message(b"answer", **exotic))
+    connection.close()
+    there.fill("cc", numbers(2100, 100), "amq.direct")
+    until(lambda: here.ch.count("copied") >= 2100, patience=60)
+    forward(here, there, "forwarding-end")
+    until(lambda: here.names("parameters/shovel") == [], "the end of the forwarding")
+    got = {m.body.decode(): m.props.get("headers", {}).get("nested") for m in here.take("near", 200)}
+    eq(got, dict.fromkeys(numbers(100)) | {f"plain {body}": nested for body in numbers(100)})
+    eq((here.bodies("replies", 1), here.ch.count("copied")), (["answer"], 2200))
+
+
+@check
 def a_user_id_comes_back_and_cannot_be_forged():
     here, there = sites()
     there.api.put("/users/mover", {"password": "guest", "tags": ""})

@@ -355,7 +355,11 @@ static void act_for_author(const struct bridge_plan *plan, struct address *addre
 static uint64_t sharing_key(const struct bridge *bridge, const struct address *address,
                             bool is_source)
 {
-    return str_hash(uri_of(bridge, is_source), is_source && !address_is_local(address)) | 1;
+    uint64_t group = 0;
+
+    if (is_source && !address_is_local(address))
+        group = bridge->plan.kind->isolates_source ? 2 : 1;
+    return str_hash(uri_of(bridge, is_source), group) | 1;
 }
 
 static struct end *open_address(const struct bridge *bridge, const struct end_owner *owner,

@@ -25,6 +25,7 @@ struct bridge_kind {
     const char *source_key;      /* of the URIs in the definition */
     const char *destination_key; /* NULL: the bridge's own vhost */
     const char *shared_title;    /* If set, its ends share connections of this name. */
+    bool isolates_source;        /* Its source shares no connection with other kinds. */
     bool starts_reversed;
     bool
         drains_patiently; /* It stops as a matter of routine, so a slow broker must cause no duplicate. */

@@ -7,6 +7,7 @@
 #include "broker/session/deliver.h"
 #include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
+#include "links/run/tap_sieve.h"
 #include "links/run/topology_fetch.h"
 
 #include <stdio.h>
@@ -224,7 +225,7 @@ static const struct bridge *find_carrier(const struct forwarding *self, struct s
 static bool is_drained(const struct end_reply *queue, const struct bridge *carrier)
 {
     return queue->message_count == 0 && carrier && carrier->state == BRIDGE_RUNNING &&
-           mover_unsettled(&carrier->mover) == 0;
+           mover_unsettled(&carrier->mover) == 0 && !tap_sieve_is_on(carrier);
 }
 
 /* The outbox drains first, because its messages may come back through the tap. A count leaves out

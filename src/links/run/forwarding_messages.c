@@ -7,6 +7,7 @@
 #include "links/run/forwarding_retries.h"
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
+#include "links/run/tap_sieve.h"
 
 #include <stdlib.h>
 
@@ -33,6 +34,7 @@ struct subscriber {
 
 struct inbound {
     struct bridge bridge;
+    struct tap_sieve sieve;
     struct intake_router router;
     struct intake_router unlimited_router; /* It leaves out the subscribers that may refuse. */
     struct intake_router whole_router;     /* It leaves out only the outbox. */
@@ -46,11 +48,11 @@ struct inbound {
     uint64_t fenced; /* This many transfers of the mover came before the last fence. */
 };
 
-static void consume(struct bridge *bridge, struct str queue)
+static void consume(struct bridge *bridge, struct str queue, uint16_t prefetch)
 {
     const struct amqp_basic_consume request = {.queue = queue, .consumer_tag = STR(MIGRATION_NAME)};
 
-    bridge_set_prefetch(bridge, bridge->is_reversed ? OUTBOX_PREFETCH : BRIDGE_PREFETCH, NULL);
+    bridge_set_prefetch(bridge, prefetch, NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_run);
 }
 
@@ -354,7 +356,7 @@ static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64
     struct inbound *self = CONTAINER_OF(bridge, struct inbound, bridge);
     const struct forwarding *forwarding = need_forwarding(bridge);
 
-    if (!forwarding)
+    if (!forwarding || !tap_sieve_takes(&self->sieve, bridge, parcel))
         return;
     collect_subscribers(self, forwarding);
     if (readdress_reply(&parcel->message)) {
@@ -378,7 +380,17 @@ static void prepare_inbound(struct bridge *bridge)
     self->whole_router.route = route_to_all;
     self->fence_router.route = route_fence;
     self->unlimited_router.route = route_to_unlimited;
-    consume(bridge, STR(FORWARDING_TAP));
+    consume(bridge, STR(FORWARDING_TAP), tap_sieve_begin(&self->sieve, bridge));
+}
+
+static void tick_inbound(struct bridge *bridge)
+{
+    tap_sieve_tick(&CONTAINER_OF(bridge, struct inbound, bridge)->sieve, bridge);
+}
+
+static void on_inbound_failed(struct bridge *bridge)
+{
+    tap_sieve_note_failure(&CONTAINER_OF(bridge, struct inbound, bridge)->sieve, bridge);
 }
 
 static void fini_inbound(struct bridge *bridge)
@@ -390,9 +402,13 @@ const struct bridge_kind inbound_kind = {
     MIGRATION_KIND,
     .size = sizeof(struct inbound),
     .drops_copies = true,
+    .isolates_source = true,
     .prepare = prepare_inbound,
     .forward = forward_inbound,
     .describe = shovel_describe,
+    .tick = tick_inbound,
+    .stopping = tap_sieve_end,
+    .failed = on_inbound_failed,
     .fini = fini_inbound,
 };
 
@@ -474,7 +490,7 @@ static void prepare_outbound(struct bridge *bridge)
     bridge->mover.take_answer = take_answer;
     bridge->mover.destination->reports_returns = true;
     retries_count_outbox(retries_of(bridge));
-    consume(bridge, STR(OUTBOX_QUEUE));
+    consume(bridge, STR(OUTBOX_QUEUE), OUTBOX_PREFETCH);
 }
 
 const struct bridge_kind outbound_kind = {

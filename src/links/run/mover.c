@@ -251,7 +251,8 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     /* Without a source, it is the probe. */
     mover->forwarded += mover->has_source && how == QUEUE_SETTLE_ACK;
     if (mover->has_source && transfer->tag != MOVER_PART_TAG && !pass_tag_back(mover, number)) {
-        if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0)
+        if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0 &&
+            !mover->acks_singly)
             *last_ack = transfer->tag;
         else
             mover->source->ops->settle(mover->source, transfer->tag, false, how);

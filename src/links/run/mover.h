@@ -23,6 +23,7 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
+    bool acks_singly; /* Its owner leaves some deliveries unsettled. */
     bool needs_credit;
     bool awaits_credit; /* Its owner has asked the destination. */
     enum ack_mode mode;

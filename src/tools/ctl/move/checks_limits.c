@@ -8,7 +8,7 @@
 #include "tools/ctl/move/survey.h"
 
 /* A move takes about this much in each vhost of the remote broker. */
-#define MOVE_CONNECTIONS 5
+#define MOVE_CONNECTIONS 6
 #define MOVE_QUEUES 2
 
 static const struct compatibility *level_of(const struct side *side)
