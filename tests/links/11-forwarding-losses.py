@@ -14,6 +14,7 @@ from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 OUTBOUND = FORWARDING + ".out"
+UNPROVEN = FORWARDING + ".unproven"
 # RabbitMQ's process of the queue dies when its next message arrives, and is restarted at once.
 CRASH_ON_MESSAGE = """
     Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
@@ -39,6 +40,12 @@ def start_over_cable(here, there, http_port=None):
     start(here, there, http_port)
     cable.flows.clear()
     return cable
+
+
+def interrupt(here, there):
+    forward(here, there, login="guest:wrong")
+    here.status(FORWARDING, reason="401")
+    until(lambda: here.names("shovels") == [FORWARDING], "the end of both carriers")
 
 
 def finish(here, there):
@@ -273,6 +280,56 @@ def a_backlog_needs_no_bindings_or_exchanges_after_a_restart():
         eq((site.ch.count(queue), site.ch.count(f"{queue}-unrelated")), (1, 0))
         got = [(m.exchange, m.routing_key, m.body.decode()) for m in site.take(f"{queue}-backlog", 300)]
         eq(got, [("amq.direct" if site is here else "", "k", body) for body in numbers(300)])
+
+
+@check
+def what_is_unbound_while_the_forwarding_is_down_gets_its_message_or_a_copy_is_kept():
+    here, there = sites()
+    here.queue("common")
+    there.ch.bind(there.queue("common"), there.ch.exchange("inner", "fanout"))
+    there.ch.rpc("exchange.bind", source="amq.direct", destination="inner", routing_key="unknown")
+    there.ch.bind(there.queue("far"), "amq.direct", "k")
+    start(here, there)
+    interrupt(here, there)
+    here.ch.bind(here.queue("unbound"), "amq.direct", "k")
+    for name in "deleted", "auto-deleted":
+        here.ch.bind(here.queue(name), here.ch.exchange(name, "fanout", auto_delete=name == "auto-deleted"))
+        here.ch.rpc("exchange.bind", source="amq.direct", destination=name, routing_key="k")
+    for key in "unknown", "k":
+        here.fill(key, [key], "amq.direct")
+    unbind(here, "unbound", "k")
+    here.ch.rpc("exchange.delete", exchange="deleted")
+    here.ch.rpc("queue.unbind", queue="auto-deleted", exchange="auto-deleted")
+    there.ch.rpc("queue.unbind", queue="common", exchange="inner")
+    finish(here, there)
+    eq([here.ch.count(queue) for queue in ("unbound", "deleted", "auto-deleted")], [1] * 3)
+    assert UNPROVEN in ctl(ours, "import-from", "--stop", "-p", here.vhost, code=69)
+    eq((here.ch.count(UNPROVEN), there.ch.count("far")), (1, 1))
+    here.ch.bind("common", "amq.direct", "unknown")
+    here.shovel(src_uri=here.local, src_queue=UNPROVEN, dest_uri=here.local)
+    eq(here.bodies("common", 1), ["unknown"])
+    here.delete_shovel()
+    here.ch.rpc("queue.delete", queue=UNPROVEN)
+    ctl(ours, "import-from", "--stop", "-p", here.vhost)
+
+
+@check
+def an_auto_delete_queue_misses_nothing_when_its_last_consumer_leaves_one_broker():
+    for step in 1, -1:
+        here, there = sites()
+        stays, leaves = (here, there)[::step]
+        for site in here, there:
+            site.ch.bind(site.ch.queue("shared", exclusive=False, durable=True, auto_delete=True), "amq.direct", "k")
+        consumer = leaves.channel()
+        consumer.consume("shared")
+        start(here, there)
+        leaves.fill("k", ["unacknowledged"], "amq.direct")
+        consumer.delivery()
+        consumer.c.end()
+        until(lambda: "shared" not in leaves.names("queues"))
+        leaves.fill("k", ["just after"], "amq.direct")
+        finish(here, there)
+        eq(set(stays.ch.drain("shared")), {"unacknowledged", "just after"})
 
 
 @check

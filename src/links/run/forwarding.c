@@ -7,6 +7,7 @@
 #include "broker/session/deliver.h"
 #include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
+#include "links/run/tap_sieve.h"
 #include "links/run/topology_fetch.h"
 
 #include <stdio.h>
@@ -29,7 +30,7 @@
 #define ARGUMENTS_BYTES 256U
 
 static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES,
-                                         FORWARDING_HISTORY};
+                                         OUTBOX_HISTORY};
 
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost)
 {
@@ -163,7 +164,7 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
         table_put_i32(&w, STR("x-consumer-timeout"), ACK_TIMEOUT_MS);
     }
     declare.arguments = writer_text(&w);
-    if (is_proxy)
+    if (is_proxy || str_equals(name, STR(FORWARDING_UNPROVEN)))
         end_try(end, AMQP_QUEUE_DECLARE, &declare, forwarding_note_reply);
     else
         end_ask(end, AMQP_QUEUE_DECLARE, &declare, NULL);
@@ -224,7 +225,7 @@ static const struct bridge *find_carrier(const struct forwarding *self, struct s
 static bool is_drained(const struct end_reply *queue, const struct bridge *carrier)
 {
     return queue->message_count == 0 && carrier && carrier->state == BRIDGE_RUNNING &&
-           mover_unsettled(&carrier->mover) == 0;
+           mover_unsettled(&carrier->mover) == 0 && !tap_sieve_is_on(carrier);
 }
 
 /* The outbox drains first, because its messages may come back through the tap. A count leaves out
@@ -281,6 +282,15 @@ void forwarding_doubt_queue(const struct bridge *carrier, struct str queue)
 
     if (self && forwarding_is_common_queue(self, queue))
         forwarding_want_snapshot(self, bridge_broker(carrier)->shard->now_ms + 1);
+}
+
+bool forwarding_want_unproven_queue(struct forwarding *self)
+{
+    if (view_find_queue(catalog_view(self->bridge.plan.vhost), STR(FORWARDING_UNPROVEN)))
+        return true;
+    self->needs_unproven_queue = true;
+    forwarding_hurry(self);
+    return false;
 }
 
 static void on_outbox_counted(void *context, const struct end_reply *reply)
@@ -362,6 +372,9 @@ static void on_fetched(void *context, const struct topology *topology, const cha
         set_stage(self, ends ? FORWARDING_DRAINS_OUTBOX : FORWARDING_RUNS);
     forwarding_reconcile(self);
     delete_unused_proxies(self);
+    if (self->needs_unproven_queue)
+        declare_own_queue(bridge->mover.destination, STR(FORWARDING_UNPROVEN), false);
+    self->needs_unproven_queue = false;
     end_count(bridge->mover.source, STR(FORWARDING_TAP), on_tap_counted);
 }
 

@@ -3,6 +3,7 @@
 #include "links/run/forwarding.h"
 
 #include "base/mem.h"
+#include "broker/ops/outbox_history.h"
 #include "broker/session/deliver.h"
 #include "links/run/exchange_copies.h"
 
@@ -23,7 +24,8 @@ bool forwarding_is_common_queue(const struct forwarding *self, struct str name)
     const struct topology_object *there = topology_find(&self->remote.queues, name);
     const struct queue_record *here = view_find_queue(view_of(self), name);
 
-    return here && there && !here->exclusive && !there->is_private;
+    return here && there && !here->exclusive && !there->is_private &&
+           !(here->auto_delete && there->is_auto_delete);
 }
 
 static bool has_common_destination(const struct forwarding *self,
@@ -115,14 +117,9 @@ static struct binding_set collect_remote(const struct forwarding *self)
 static struct topology_binding as_in_history(const struct forwarding *self,
                                              struct topology_binding binding)
 {
-    static const char *const built_in[] = {[EXCHANGE_DIRECT] = "amq.direct",
-                                           [EXCHANGE_FANOUT] = "amq.fanout",
-                                           [EXCHANGE_TOPIC] = "amq.topic",
-                                           [EXCHANGE_HEADERS] = "amq.headers"};
     const struct exchange *exchange = view_find_exchange(view_of(self), binding.source);
 
-    if (exchange && exchange->type <= EXCHANGE_HEADERS)
-        binding.routes_like = str_from_c(built_in[exchange->type]);
+    binding.routes_like = outbox_history_model(exchange);
     if (!exchange || exchange->type != EXCHANGE_HEADERS)
         binding.arguments = STR("");
     return binding;
