@@ -3,6 +3,7 @@
 # Nothing changes in silence when a vhost moves in or back: retained messages, offsets, late queues, and the account.
 import gzip
 import os
+import uuid
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import lz4.frame
@@ -265,6 +266,27 @@ def fields_are_kept_when_their_publisher_has_left():
     eq([connection.create_receiver(f"/queues/{queue}").receive().subject for queue in plain_ahead], ["kept"] * 2)
     connection.close()
     assert "unless --mixed names it" in said, said
+
+
+@check
+def a_message_that_rabbitmq_cannot_convert_moves_with_its_neighbours():
+    if TARGET != "rabbitmq4":
+        skip("only RabbitMQ 4 fails to convert a UUID")
+    move, properties = Move("import-from", ours, remote), {"order": uuid.UUID(int=7)}
+    old, connection = move.old, amqp10(move.old)
+    queues = [old.queue(f"limit-{n}", x_queue_type="quorum", x_delivery_limit=n) for n in (3, 20)] + [old.queue("q")]
+    for queue in queues:
+        old.fill(queue, ["before"])
+        connection.create_sender(f"/queues/{queue}").send(Message(b"own", inferred=True, properties=properties))
+        old.fill(queue, ["behind"])
+    connection.close()
+    move.run()
+    connection = amqp10(move.new)
+    for queue in queues:
+        count, receiver = move.new.ch.count(queue), connection.create_receiver(f"/queues/{queue}")
+        got = {bytes(each.body): each.properties for each in (receiver.receive() for _ in range(count))}
+        eq((got.keys(), got.get(b"own")), ({b"before", b"own", b"behind"}, properties))
+    connection.close()
 
 
 @check

@@ -44,6 +44,26 @@ static bool has_own_type(const struct amqp10_value *value)
     }
 }
 
+static bool has_exotic_item(const struct amqp10_value *value)
+{
+    struct amqp10_items items = amqp10_items_of(value);
+    struct amqp10_value item;
+
+    while (amqp10_next(&items, &item))
+        if (item.type == AMQP10_UUID || item.type == AMQP10_CHAR || item.type == AMQP10_DECIMAL ||
+            item.descriptor.len > 0 || has_exotic_item(&item))
+            return true;
+    return false;
+}
+
+bool amqp10_fields_are_exotic(const struct amqp10_sections *sections)
+{
+    struct amqp10_value annotations = amqp10_decode(sections->annotations);
+    struct amqp10_value properties = amqp10_decode(sections->application_properties);
+
+    return has_exotic_item(&annotations) || has_exotic_item(&properties);
+}
+
 /* Returns whether a broker may have added this name itself, whatever protocol the publisher used. */
 static bool is_added_by_broker(struct str name)
 {

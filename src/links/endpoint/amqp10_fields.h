@@ -9,6 +9,9 @@
 /* Returns true if the message has a field or a type that AMQP 0-9-1 lacks. */
 bool amqp10_fields_need_protocol(const struct amqp10_sections *sections);
 
+/* Returns true if an annotation or application property has a type that RabbitMQ may fail to convert. */
+bool amqp10_fields_are_exotic(const struct amqp10_sections *sections);
+
 /* Returns true if the origin of a queued message must go along with it. */
 bool amqp10_fields_are_in_origin(const struct content_props *props);
 

@@ -51,6 +51,7 @@ bool amqp10_parcel_init(struct amqp10_parcel *out, const struct end *source,
         .failed_deliveries = failed_deliveries(&sections),
         .needs_amqp10 = amqp10_fields_need_protocol(&sections),
     };
+    out->parcel.is_exotic = out->parcel.needs_amqp10 && amqp10_fields_are_exotic(&sections);
     return !w.failed;
 }
 

@@ -40,6 +40,7 @@ struct parcel {
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
+    bool is_exotic;    /* amqp10_fields_are_exotic */
     bool is_raw_entry; /* Its body is a whole entry of a stream (core/stream/raw_entry.h). */
     bool is_mandatory; /* the destination fails if no queue takes it, unless it `reports_returns` */
     bool is_unroutable; /* The mover does not publish it, but hands it over as returned. */

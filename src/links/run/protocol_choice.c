@@ -6,6 +6,10 @@
 #include "core/table.h"
 
 #define LONG_RUN 100U
+/* The messages of a quorum queue are searched after so many crashes at most. */
+#define SEARCHES_MAX 3U
+/* A search returns a message once, and the probe that follows may need three more returns. */
+#define SEARCH_RETURNS 4U
 
 enum message_kind { KIND_PLAIN, KIND_AMQP10, KIND_UNKNOWN };
 
@@ -22,7 +26,7 @@ static bool is_known_to_hide_amqp10(const struct protocol_choice *choice)
 
 static bool needs_care(const struct protocol_choice *choice)
 {
-    if (!choice->may_switch)
+    if (!choice->may_switch || choice->conversion != CONVERSION_TRUSTED)
         return false;
     if (choice->is_stream) /* AMQP 0-9-1 then only waits for the next message. */
         return !choice->wants_amqp10 &&
@@ -41,6 +45,7 @@ bool protocol_choice_begin(struct protocol_choice *choice)
 {
     if (choice->wants_amqp10)
         choice->plain_ahead = 0;
+    choice->searched = 0;
     choice->is_careful = needs_care(choice);
     choice->is_sampling = choice->is_stream && choice->wants_amqp10 && !choice->has_seen_amqp10;
     return choice->is_careful;
@@ -51,6 +56,34 @@ void protocol_choice_end_turn(struct protocol_choice *choice)
     if (choice->is_stream || choice->is_sampling)
         choice->wants_amqp10 = false;
     choice->is_sampling = false;
+    if (choice->conversion == CONVERSION_TRUSTED)
+        return;
+    choice->wants_amqp10 = choice->conversion == CONVERSION_BROKEN;
+    if (!choice->wants_amqp10)
+        choice->conversion = CONVERSION_TRUSTED;
+}
+
+void protocol_choice_note_crash(struct protocol_choice *choice)
+{
+    if (choice->is_source_local || !choice->can_use_amqp10 ||
+        choice->conversion != CONVERSION_TRUSTED)
+        return;
+    choice->wants_amqp10 = true;
+    choice->is_head_plain = choice->has_returned_head = false;
+    choice->crashes++;
+    if (!choice->is_stream) /* A stream is sampled in any case. */
+        choice->conversion = CONVERSION_DOUBTED;
+}
+
+/* A proxy or a connection limit may keep AMQP 1.0 out, which must not stop a queue that may not need it. After
+ * repeated crashes the shovel waits for AMQP 1.0, since further ones could drop messages. */
+void protocol_choice_fail_turn(struct protocol_choice *choice)
+{
+    if (choice->conversion == CONVERSION_DOUBTED && choice->crashes == 1 && choice->may_switch)
+        choice->conversion = CONVERSION_TRUSTED;
+    choice->may_probe = choice->checks_each;
+    choice->wants_amqp10 =
+        choice->has_seen_amqp10 || choice->checks_each || choice->conversion != CONVERSION_TRUSTED;
 }
 
 void protocol_choice_set_length(struct protocol_choice *choice, uint64_t length)
@@ -140,8 +173,33 @@ static bool accepts_from_queue(struct protocol_choice *choice, const struct parc
     return true;
 }
 
+static bool can_afford_search(const struct protocol_choice *choice, const struct parcel *head)
+{
+    return choice->is_classic ||
+           (choice->may_switch && choice->crashes <= SEARCHES_MAX &&
+            (uint64_t)head->failed_deliveries + SEARCH_RETURNS <= choice->delivery_limit);
+}
+
+/* A turn that has ignored a message must move none, because a later ack would cover the ignored one. */
+static enum sample search_after_crash(struct protocol_choice *choice, const struct parcel *parcel)
+{
+    if (choice->searched == 0)
+        choice->is_sampling = choice->conversion == CONVERSION_DOUBTED && !parcel->is_exotic &&
+                              can_afford_search(choice, parcel);
+    if (parcel->is_exotic)
+        choice->conversion = CONVERSION_BROKEN;
+    else if (!choice->is_sampling && choice->conversion == CONVERSION_DOUBTED)
+        choice->conversion = CONVERSION_AVOIDED;
+    if (!choice->is_sampling)
+        return SAMPLE_NONE;
+    choice->searched++;
+    return parcel->is_exotic || choice->searched >= SAMPLES_MAX ? SAMPLE_LAST : SAMPLE_MORE;
+}
+
 enum sample protocol_choice_sample(struct protocol_choice *choice, const struct parcel *parcel)
 {
+    if (choice->conversion != CONVERSION_TRUSTED)
+        return search_after_crash(choice, parcel);
     choice->is_sampling |= can_sample_queue(choice) && choice->wants_amqp10 &&
                            !choice->is_careful && !parcel->needs_amqp10;
     if (!choice->is_sampling)
@@ -184,7 +242,8 @@ bool protocol_choice_accepts(struct protocol_choice *choice, const struct parcel
 {
     enum message_kind kind = kind_of(choice, parcel);
 
-    if (!(choice->is_stream ? accepts_from_stream(choice, kind)
+    if (choice->conversion == CONVERSION_TRUSTED &&
+        !(choice->is_stream ? accepts_from_stream(choice, kind)
                             : accepts_from_queue(choice, parcel, kind)))
         return false;
     count(choice, kind);

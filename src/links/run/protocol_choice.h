@@ -8,6 +8,16 @@
 /* This is the prefetch of a shovel, so no more come without an ack. */
 #define SAMPLES_MAX 1000U
 
+/* RabbitMQ 4 crashes a connection of AMQP 0-9-1 when it cannot convert a message, such as one with a UUID among its
+ * application properties. Each crash counts against the delivery limit of all prefetched messages. Queues share the
+ * connection, so each must find out whether it has such a message. */
+enum conversion_state {
+    CONVERSION_TRUSTED,
+    CONVERSION_DOUBTED, /* The next turn of AMQP 1.0 searches the messages that were prefetched. */
+    CONVERSION_AVOIDED, /* This turn moves all messages, because returning them could drop them. */
+    CONVERSION_BROKEN,  /* All further messages move over AMQP 1.0. */
+};
+
 /* AMQP 0-9-1 loses fields of AMQP 1.0, and AMQP 1.0 loses nested headers of AMQP 0-9-1. So a message
  * that arrives in the wrong protocol goes back to its queue, and is read again in the other one.
  *
@@ -23,6 +33,7 @@
  * of them needs that protocol, the whole stream moves in it. */
 struct protocol_choice {
     /* The owner sets these before each connection. */
+    bool can_use_amqp10;
     bool may_switch;
     bool may_probe;       /* It may read a message over AMQP 1.0 just to learn its kind. */
     bool samples_backlog; /* Otherwise only the first message is probed. */
@@ -33,6 +44,10 @@ struct protocol_choice {
     bool hides_amqp10; /* Over AMQP 0-9-1, the source does not show what a message has lost. */
     bool is_source_local;
     uint64_t delivery_limit;
+
+    enum conversion_state conversion;
+    unsigned crashes;
+    unsigned searched; /* messages of this turn, with CONVERSION_DOUBTED */
 
     bool wants_amqp10;
     bool is_careful;
@@ -57,6 +72,11 @@ bool protocol_choice_begin(struct protocol_choice *choice);
 /* Call this when a turn of AMQP 1.0 has ended. */
 void protocol_choice_end_turn(struct protocol_choice *choice);
 void protocol_choice_set_length(struct protocol_choice *choice, uint64_t length);
+
+/* Call this when the remote source has ended a consumer of AMQP 0-9-1 with an internal error. */
+void protocol_choice_note_crash(struct protocol_choice *choice);
+/* Call this when a turn of AMQP 1.0 has failed. */
+void protocol_choice_fail_turn(struct protocol_choice *choice);
 
 enum sample { SAMPLE_NONE, SAMPLE_MORE, SAMPLE_LAST };
 

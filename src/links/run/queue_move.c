@@ -193,13 +193,16 @@ static void prepare_choice(struct queue_move *self)
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
                            (stores_amqp10 || choice->is_stream);
     choice->may_switch = queue && stores_amqp10 && write_amqp10_definition(self).len > 0;
+    choice->can_use_amqp10 = choice->may_switch && (choice->is_stream || effective.ttl_ms > 0);
+    if (!choice->can_use_amqp10)
+        choice->conversion = CONVERSION_TRUSTED;
     if (choice->is_stream)
         choice->may_switch &= !choice->is_source_local;
     else
         choice->may_switch &= effective.delivery_limit >= MIGRATION_SWITCH_DELIVERY_LIMIT &&
                               effective.ttl_ms > 0 &&
                               !str_starts_with(self->queue, STR("mqtt-subscription-"));
-    choice->wants_amqp10 &= choice->may_switch;
+    choice->wants_amqp10 &= choice->may_switch || choice->conversion != CONVERSION_TRUSTED;
 }
 
 /* ---- messages ---- */
@@ -555,18 +558,27 @@ static void on_stopping(struct bridge *bridge)
     }
 }
 
-/* A proxy or a connection limit may keep AMQP 1.0 out, which must not stop a queue that may not need it. */
+/* RabbitMQ adds a reason to the internal errors that it expects, such as a vhost that is down. */
+static bool has_source_crashed(const struct bridge *bridge)
+{
+    const char *reason = strrchr(bridge->error, ':');
+
+    return reason && strcmp(reason, ": INTERNAL_ERROR") == 0;
+}
+
 static void on_failed(struct bridge *bridge)
 {
     struct queue_move *self = move_of(bridge);
 
     if (self->is_followed)
         forwarding_doubt_queue(bridge, self->queue);
-    if (!has_turn(self) || bridge->mover.has_source)
+    if (bridge->mover.has_source)
         return;
+    if (has_turn(self))
+        protocol_choice_fail_turn(&self->choice);
+    else if (self->is_consuming && has_source_crashed(bridge))
+        protocol_choice_note_crash(&self->choice);
     end_turn(self);
-    self->choice.may_probe = self->choice.checks_each;
-    self->choice.wants_amqp10 = self->choice.has_seen_amqp10 || self->choice.checks_each;
 }
 
 static void fini(struct bridge *bridge)
