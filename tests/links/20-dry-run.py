@@ -18,14 +18,16 @@ no_node = SimpleNamespace(binary=ours.binary, data=os.path.join(ours.directory, 
 
 
 def import_from_mock(answers):
-    """Serves these paths below /api, and empty lists for all others. Returns the words of the command."""
+    """Serves these paths below /api, and empty lists for all others. A function gets the request's path.
+    Returns the words of the command."""
     answers = {"overview": {"rabbitmq_version": "3.13.7"}, **answers}
 
     class Management(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(200)
             self.end_headers()
-            self.wfile.write(json.dumps(answers.get(self.path.split("?")[0].removeprefix("/api/"), [])).encode())
+            answer = answers.get(self.path.split("?")[0].removeprefix("/api/"), [])
+            self.wfile.write(json.dumps(answer(self.path) if callable(answer) else answer).encode())
 
         def log_message(self, *_):
             pass
@@ -74,6 +76,54 @@ def clients_whose_user_id_would_be_lost_are_named():
         words = import_from_mock({"connections": connections, "users/anna": {"tags": ["administrator", *tags]}})
         report = json.loads(ctl(no_node, *words, "--dry-run", "--formatter", "json"))
         eq(named(report, "changes", "set a user_id"), wanted)
+
+
+def report_of(broker, *words):
+    return json.loads(ctl(broker, *words, "--dry-run", "--formatter", "json", code=1))
+
+
+@check
+def a_broker_without_statistics_is_asked_for_its_lengths():
+    def queues(path):
+        return [{"vhost": "/", "name": "q"} | ({"messages": 7} if "&enable_queue_totals=true" in path else {})]
+
+    overview = {"rabbitmq_version": "4.2.5", "disable_stats": True}
+    report = report_of(no_node, *import_from_mock({"overview": overview, "queues": queues}))
+    eq((report["totals"]["messages"], named(report, "unseen", "stored offsets")), (7, []))
+
+
+@check
+def arguments_that_take_effect_only_here_are_named():
+    arguments = {"x-message-deduplication": True, "x-rate-limit": 1, "x-max-length": 1}
+    queues = [{"vhost": "/", "name": key, "arguments": {key: value}} for key, value in arguments.items()]
+    for plugins, more in ([], ["x-message-deduplication"]), (["rabbitmq_message_deduplication"], []):
+        report = report_of(no_node, *import_from_mock({"queues": queues, "nodes": [{"enabled_plugins": plugins}]}))
+        eq(named(report, "changes", "TokkiMQ obeys it"), [*more, "x-rate-limit"])
+
+
+@check
+def shards_that_rabbitmq_would_not_read_lose_their_bindings():
+    old, shards = Site(ours), [f"sharding: images - rabbit@{host} - 0" for host in ("here", "there")]
+    for shard in shards:
+        old.ch.bind(old.queue(shard), "amq.fanout", "")
+    old.queue("slow", x_rate_limit=1)
+    words = import_from_mock({"nodes": [{"name": "rabbit@there", "enabled_plugins": ["rabbitmq_sharding"]}]})
+    report = report_of(ours, "export-to", *words[1:], "-p", old.vhost)
+    eq((named(report, "changes", "its own shards"), named(report, "moves", "of bindings: 1")), (shards[:1], []))
+    eq((named(report, "limits", "slows the move"), named(report, "stays", "topic permissions")), (["slow"], []))
+
+
+@check
+def an_export_leaves_its_own_login_alone():
+    source = start_with_plugins()
+    move = Move("export-to", source, remote)
+    move.old.api.put("/users/mover", {"password": "here", "tags": "management"})
+    move.new.api.put("/users/mover", {"password": "there", "tags": "administrator,impersonator"})
+    before = move.new.api.get("/users/mover")
+    uri, url = f"amqp://mover:there@127.0.0.1:{remote.port}", f"http://127.0.0.1:{remote.http_port()}"
+    said = ctl(source, "export-to", uri, "--management", url, "--no-messages")
+    eq((source.stop(), move.new.api.get("/users/mover")), ([], before))
+    assert "keeps the password" in said, said
 
 
 @check

@@ -49,6 +49,12 @@ void account_fini(struct account *account)
 
 /* ---- verification ---- */
 
+/* A new queue has no statistics yet, and its shovel may have failed before it could count. */
+static bool has_failed_uncounted(const struct queue_account *each)
+{
+    return each->outcome == OUTCOME_FAILED && each->moved == 0 && each->left == 0;
+}
+
 /* Takes what is left of the queues that are done from a listing. False: all are empty. */
 static bool count_what_is_left(struct account *account, const json_t *queues)
 {
@@ -58,7 +64,7 @@ static bool count_what_is_left(struct account *account, const json_t *queues)
     for (size_t i = 0; i < account->count; i++) {
         struct queue_account *each = &account->queues[i];
         const json_t *row = objects_find(listed, each->queue, "name");
-        if (each->outcome == OUTCOME_STAYS && row)
+        if (row && (each->outcome == OUTCOME_STAYS || has_failed_uncounted(each)))
             each->left = object_number(row, "messages");
         if (each->outcome != OUTCOME_DONE)
             continue;

@@ -24,6 +24,9 @@ static void check_definitions(struct move *move)
             report_note(&move->report, PART_MOVES, NULL, "Definitions of %s: %zu", kind,
                         json_array_size(list));
     }
+    if (move->options.vhost && move->options.with_definitions)
+        report_note(&move->report, PART_STAYS, NULL,
+                    "With -p, users, permissions and topic permissions do not move");
 }
 
 static void check_static_shovels(struct move *move)

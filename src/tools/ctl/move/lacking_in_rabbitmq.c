@@ -9,6 +9,8 @@
 #include "links/run/component.h"
 #include "tools/ctl/move/survey.h"
 
+#include <fnmatch.h>
+
 #define OPERATOR_KEYS                                                                              \
     "expires message-ttl max-length max-length-bytes max-in-memory-length max-in-memory-bytes "    \
     "delivery-limit queue-version overflow target-group-size ha-mode ha-params ha-sync-mode"
@@ -171,6 +173,9 @@ static void check_queue(struct move *move, const json_t *queue)
         report_warn(
             &move->report, PART_LACKING, queue,
             "RabbitMQ cannot pause a queue. Resume these queues, so that their messages can move");
+    if (survey_queue_rule(queue, "rate-limit"))
+        report_warn(&move->report, PART_LIMITS, queue,
+                    "The rate limit of these queues also slows the move. Remove it first");
     if (object_number(queue, "max_publish_rate") > 0)
         report_warn(&move->report, PART_LACKING, queue,
                     "RabbitMQ cannot limit the publish rate of a queue");
@@ -200,6 +205,37 @@ static void check_mqtt5_sessions(struct move *move)
     json_decref(queues);
 }
 
+/* The name of a shard contains its node, and RabbitMQ gives consumers only the shards of its own nodes. */
+static bool is_foreign_shard(struct side *rabbit, const char *name)
+{
+    if (fnmatch("sharding: * - *@* - *", name, 0) != 0 || side_is_tokkimq(rabbit) ||
+        !side_has_plugin(rabbit, "sharding"))
+        return false;
+    FOR_EACH_OBJECT (node, rabbit->nodes)
+        if (strstr(name,
+                   arena_print(&rabbit->arena, " - %s - ", json_string_in(node, "name")).data))
+            return false;
+    return true;
+}
+
+static bool keeps_binding(void *context, json_t *binding)
+{
+    struct move *move = context;
+
+    return !is_foreign_shard(&move->target, json_string_in(binding, "destination"));
+}
+
+static void unbind_foreign_shards(struct move *move)
+{
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        if (is_foreign_shard(&move->target, json_string_in(queue, "name")))
+            report_warn(&move->report, PART_CHANGES, queue,
+                        "RabbitMQ makes its own shards, and the consumers of a sharded exchange do "
+                        "not read these. They move without their bindings, so drain them first, or "
+                        "by name at the new broker");
+    objects_filter(move_defined(move, "bindings"), keeps_binding, move);
+}
+
 void remove_what_rabbitmq_lacks(struct move *move)
 {
     FOR_EACH_OBJECT (user, move_defined(move, "users")) {
@@ -222,6 +258,7 @@ void remove_what_rabbitmq_lacks(struct move *move)
             json_object_deln(json_object_get(queue, "arguments"), key.data, key.len);
         }
     check_mqtt5_sessions(move);
+    unbind_foreign_shards(move);
     objects_filter(move_defined(move, "exchanges"), keeps_exchange, move);
     objects_filter(move_defined(move, "policies"), keeps_policy, move);
     objects_filter(move_defined(move, "parameters"), keeps_parameter, move);

@@ -19,6 +19,17 @@ static void check_plugins(struct move *move)
                             json_string_value(plugin));
 }
 
+static bool is_ignored_by(const struct side *source, struct str argument)
+{
+    const struct argument_rule *rule = rule_of_argument(argument);
+
+    if (!rule || side_is_tokkimq(source))
+        return false;
+    if (str_equals(argument, STR("x-message-deduplication")))
+        return source->nodes && !side_has_plugin(source, "deduplication");
+    return rule->extended_types == TYPE_ALL;
+}
+
 /* An argument without "x-" is an application's own note. */
 static void check_arguments(struct move *move, const json_t *object, bool is_queue)
 {
@@ -35,6 +46,11 @@ static void check_arguments(struct move *move, const json_t *object, bool is_que
             report_warn(&move->report, PART_LACKING, object,
                         "The %s argument %s has no effect in TokkiMQ",
                         is_queue ? "queue" : "exchange", key);
+        if (is_queue && !json_is_false(value) && is_ignored_by(&move->source, name))
+            report_warn(&move->report, PART_CHANGES, object,
+                        "The old broker ignores the queue argument %s. TokkiMQ obeys it, also for "
+                        "the messages that move",
+                        key);
     }
 }
 

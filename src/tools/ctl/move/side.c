@@ -181,6 +181,11 @@ bool side_is_tokkimq(const struct side *side)
            json_object_get(side->overview, "compatibility"); /* product.name may be set. */
 }
 
+bool side_hides_statistics(const struct side *side)
+{
+    return !side->node && object_flag(side->overview, "disable_stats");
+}
+
 bool side_stores_amqp10(const struct side *side)
 {
     return side_is_tokkimq(side) || side_is_at_least(side, 4, 0);

@@ -42,6 +42,8 @@ MUST_CHECK bool side_describe(struct side *side);
 const char *side_version(const struct side *side);
 bool side_is_at_least(const struct side *side, unsigned major, unsigned minor);
 bool side_is_tokkimq(const struct side *side);
+/* Such a broker lists no plugins or listeners, and the lengths of queues only on request. */
+bool side_hides_statistics(const struct side *side);
 /* Does it keep AMQP 1.0 in that protocol's format? RabbitMQ 3 uses headers instead, which move in any protocol. */
 bool side_stores_amqp10(const struct side *side);
 /* Does the name of an enabled plugin contain this text? */

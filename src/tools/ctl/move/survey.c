@@ -49,7 +49,9 @@ static bool is_in_scope(void *context, json_t *object)
 
 json_t *survey_queues(const struct move *move, struct side *side)
 {
-    json_t *queues = side_get(side, "queues", move->options.vhost, QUEUE_COLUMNS);
+    json_t *queues = side_get(
+        side, "queues", move->options.vhost,
+        side_hides_statistics(side) ? QUEUE_COLUMNS "&enable_queue_totals=true" : QUEUE_COLUMNS);
 
     objects_filter(queues, is_not_of_the_move, NULL);
     return queues;
@@ -211,6 +213,12 @@ int survey_take(struct move *move)
         report_warn(&move->report, PART_UNSEEN, NULL,
                     "Plugins, listeners and the clients of other users are not checked: the user "
                     "needs the tag monitoring");
+    if (side_hides_statistics(move_remote_side(move)))
+        report_warn(
+            &move->report, PART_UNSEEN, NULL,
+            "RabbitMQ's statistics are off, so it shows no plugins, listeners or sizes. Retained "
+            "MQTT messages, stored offsets and compressed stream batches cannot move until you "
+            "unset management.disable_stats and management_agent.disable_metrics_collector");
     normalize_definitions(move);
     reconcile_queues(move);
     choose_amqp10_search(survey);

@@ -139,6 +139,22 @@ static bool keeps_voids(void *context, json_t *binding)
     return is_kept;
 }
 
+/* An export must not replace the password or the tags with which the move itself logs in. */
+static bool spares_own_login(void *context, json_t *user)
+{
+    struct move *move = context;
+    const json_t *present = move->survey.user;
+
+    if (!present || !object_says(user, "name", json_string_in(present, "name")) ||
+        (object_says(user, "password_hash", json_string_in(present, "password_hash")) &&
+         json_equal(json_object_get(user, "tags"), json_object_get(present, "tags"))))
+        return true;
+    report_note(
+        &move->report, PART_STAYS, user,
+        "The user of the URI keeps the password, tags and limits that it has at the new broker");
+    return false;
+}
+
 void topology_prepare(struct move *move)
 {
     struct queue_choice choice = {move, objects_index(move->survey.queues)};
@@ -148,6 +164,8 @@ void topology_prepare(struct move *move)
     json_decref(choice.listed);
     objects_filter(move_defined(move, "exchanges"), is_of_applications, NULL);
     name_queue_types(move);
+    if (move->options.is_export)
+        objects_filter(move_defined(move, "users"), spares_own_login, move);
     if (move->options.is_export)
         remove_what_rabbitmq_lacks(move);
     else
