@@ -264,7 +264,7 @@ def paged_messages_that_found_no_room_are_delivered():
 
 @check
 def a_transient_broadcast_is_paged_once():
-    """A copy for each queue would need 15 times the volume. Only the queues of the publisher's shard share one."""
+    """A copy for each queue would need 15 times the volume."""
     with small_volume("tokkimq.queue_memory = 1MiB") as site:
         site.broker.options += ["--shards", "1"]
         site.restart()

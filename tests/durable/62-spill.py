@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Transient messages that wait on the disk take no more of it than twice what they are, and a reserve. timeout: 240
+import contextlib
 import os
 import random
+from pathlib import Path
 
 from durable import *
 from harness import *
@@ -107,6 +109,33 @@ def mixed_with_kept_ones():
         left = [m.body for m, stay in zip(got, stays) if stay]
         until(lambda: p.ch.count(queue) == len(left), "what comes back")
         eq([m.body for m in take(node.channel(), queue)] == left, True)
+
+
+def copies(node, mark):
+    count = 0
+    for file in Path(node.broker.data, "transient").glob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            count += file.read_bytes().count(mark)
+    return count
+
+
+@check
+def the_queues_of_each_shard_share_a_paged_broadcast():
+    """Each of the two shards has 20 queues. The large bodies are chains. A sweep of the spill may cost each shard
+    another copy, so the segments are larger than all that is paged."""
+    for size, count, mode, durable in (50_000, 80, 1, 0), (400_000, 10, 1, 0), (400_000, 10, 2, 4):
+        with Node([*OPTIONS[:-1], "32MiB"]) as node:
+            p, mark = Publisher(node), os.urandom(16)
+            bodies = [mark + os.urandom(size) for _ in range(count)]
+            queues = [p.ch.queue(f"q{i}", exclusive=False, durable=i < durable) for i in range(40)]
+            for queue in queues:
+                p.ch.bind(queue, "amq.fanout")
+            for one in bodies:
+                p.put("", one, exchange="amq.fanout", delivery_mode=mode)
+            for queue in queues[:2] + queues[-2:]:
+                eq([m.body for m in take(node.channel(), queue)] == bodies, True, queue)
+            found = until(lambda node=node, mark=mark: copies(node, mark), "paged messages")
+            assert found <= 8 * count, f"{found} copies of {count} bodies of {size} bytes"
 
 
 main()

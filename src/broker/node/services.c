@@ -179,7 +179,7 @@ static const struct service services[] = {
      .node_free = shares_free},
 
     /* Publishers on other shards get their confirms, then those here. */
-    {.init = mail_init, .turn = mail_flush_confirms, .has_work = mail_has_confirms},
+    {.init = mail_init, .turn = mail_turn, .has_work = mail_has_work},
     {.turn = broker_send_confirms, .has_work = broker_has_confirms},
 
     /* The turn is measured, and blocked connections look at the result. */

@@ -6,6 +6,7 @@
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
+#include "broker/session/publish_internal.h"
 #include "broker/state/service.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
@@ -145,6 +146,9 @@ struct mail_state {
     /* The bytes of publishes to shard i that no mark has followed yet, and those whose mark is not back. */
     uint64_t unmarked_bytes[SHARDS_MAX];
     uint64_t marked_bytes[SHARDS_MAX];
+    /* The last message that may come again for another queue. It holds a reference to its descriptor until the end
+     * of the turn, and `shared` is NULL if there is none. */
+    struct message last_broadcast;
 };
 
 static struct mail_state *state_of(const struct broker_shard *here)
@@ -270,6 +274,45 @@ void mail_publish(struct broker_shard *broker, const struct publish_part *part,
         mark_publishes(broker, queue->shard);
 }
 
+static void forget_broadcast(struct broker_shard *here)
+{
+    struct message *last = &state_of(here)->last_broadcast;
+
+    if (!last->shared)
+        return;
+    message_unref(here->shard, &here->queues.descriptors, last);
+    last->shared = NULL;
+}
+
+/* Both descriptors keep their blocks, so equal addresses mean the same bytes. */
+static bool is_same_content(const struct message_shared *a, const struct message_shared *b)
+{
+    return a->place.block == b->place.block && a->place.offset == b->place.offset &&
+           a->body_id == b->body_id && a->chunk_count == b->chunk_count &&
+           (a->chunk_count == 0 || a->chunks[0].block == b->chunks[0].block);
+}
+
+/* A message for several queues here comes in one mail for each. The queues that do not store it get one descriptor,
+ * so that it is relocated and paged once for all of them. */
+static void join_broadcast(struct broker_shard *here, const struct queue_ref *target,
+                           struct message *message)
+{
+    const struct queue *queue = queue_find(&here->queues, *target);
+    struct message *last = &state_of(here)->last_broadcast;
+
+    if (!queue_is_live(queue) || target_keeps(&queue->ref, message))
+        return;
+    message_share(message, &here->queues.descriptors);
+    if (last->shared && is_same_content(last->shared, message->shared)) {
+        message_unref(here->shard, &here->queues.descriptors, message);
+        message->shared = last->shared;
+    } else {
+        forget_broadcast(here);
+        *last = *message;
+    }
+    message_ref(message, 1);
+}
+
 static void on_publish(struct broker_shard *broker, uint16_t from, const struct publish_mail *mail)
 {
     const struct queue_ref ref = {.incarnation = mail->incarnation, .slot = mail->queue_slot};
@@ -281,6 +324,9 @@ static void on_publish(struct broker_shard *broker, uint16_t from, const struct 
     struct message message = mail->message;
 
     message_import(&broker->queues.descriptors, &message);
+    /* A message that had a descriptor at its sender comes without spare references. */
+    if (message.spare == 0)
+        join_broadcast(broker, &ref, &message);
     publish_part_arrive(broker, &part, &ref, &message);
 }
 
@@ -305,9 +351,15 @@ void mail_flush_confirms(struct broker_shard *from)
     run->count = 0;
 }
 
-bool mail_has_confirms(const struct broker_shard *from)
+void mail_turn(struct broker_shard *here)
 {
-    return state_of(from)->confirm_run.count > 0;
+    forget_broadcast(here);
+    mail_flush_confirms(here);
+}
+
+bool mail_has_work(const struct broker_shard *here)
+{
+    return state_of(here)->confirm_run.count > 0 || state_of(here)->last_broadcast.shared;
 }
 
 void mail_confirm_later(struct broker_shard *from, struct session_ref to, uint64_t seq,

@@ -45,7 +45,6 @@ void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_ad
 void mail_confirm_later(struct broker_shard *from, struct session_ref to, uint64_t seq,
                         bool is_refused);
 void mail_flush_confirms(struct broker_shard *from);
-bool mail_has_confirms(const struct broker_shard *from);
 /* One run at once. */
 void mail_confirm(struct broker_shard *from, const struct confirm_run *run);
 /* For the link shard: a queue of this node came, or is gone (far.h). */
@@ -58,6 +57,8 @@ void mail_begin_transaction(struct broker_shard *from);
 uint64_t mail_end_transaction(struct broker_shard *from);
 
 void mail_init(struct broker_shard *here);
+void mail_turn(struct broker_shard *here);
+bool mail_has_work(const struct broker_shard *here);
 
 /* Receiver: shard_hooks.mail. */
 void mail_receive(struct shard *shard, uint16_t from, const void *entry);

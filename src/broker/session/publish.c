@@ -57,13 +57,6 @@ void session_publish_refused(struct session *session, struct message *message)
     publish_part_drop(session->broker, &part, message, true);
 }
 
-/* Does the message stay in this queue over a restart? */
-static inline bool keeps(const struct queue_ref *target, const struct message *message)
-{
-    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable
-                                                 : target->type != QUEUE_CLASSIC;
-}
-
 static HOT void publish_one(struct session *session, const struct queue_ref *target,
                             struct message *message)
 {
@@ -101,19 +94,22 @@ static HOT void publish_kept(struct session *session, const struct queue_ref *ta
 /* The targets of a route that lie here, and those that keep the message. */
 struct target_counts {
     uint32_t here;
+    uint32_t on_node;
     uint32_t keeping;
     uint32_t memories; /* exchange_memory.h */
 };
 
-static struct target_counts count_targets(const struct route_cache *cache, uint16_t here,
+static struct target_counts count_targets(const struct route_cache *cache,
+                                          const struct broker_shard *here,
                                           const struct message *message)
 {
     struct target_counts counts = {0};
 
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct queue_ref *target = &cache->targets[i];
-        counts.here += target->shard == here;
-        counts.keeping += keeps(target, message);
+        counts.here += target->shard == here->shard->id;
+        counts.on_node += target->shard != node_link_shard(here->node);
+        counts.keeping += target_keeps(target, message);
         counts.memories += target->slot == MEMORY_SLOT;
     }
     return counts;
@@ -172,7 +168,7 @@ static void publish_many(struct session *session, const struct route_cache *cach
                          struct message *message)
 {
     struct broker_shard *broker = session->broker;
-    struct target_counts counts = count_targets(cache, broker->shard->id, message);
+    struct target_counts counts = count_targets(cache, broker, message);
     bool is_kept = counts.keeping > 0 && stage_keeps(&broker->stage);
     struct publish_part part;
     lsn_t lsn;
@@ -191,7 +187,9 @@ static void publish_many(struct session *session, const struct route_cache *cach
         return;
     }
     part = part_of(session, count_confirm(session, cache->count - counts.here + (counts.here > 0)));
-    if (counts.here > 1 || (is_kept && counts.keeping > 1))
+    /* With more queues than shards, some shard has several, and it shares what comes from a descriptor (mail.c). */
+    if (counts.here > 1 || counts.on_node > broker->node->settings.shards ||
+        (is_kept && counts.keeping > 1))
         message_share(message, &broker->queues.descriptors);
     if (is_kept && counts.keeping > 1)
         stage_body(&broker->stage, message);
@@ -233,7 +231,7 @@ HOT void session_publish(struct session *session, struct message *message)
     if (LIKELY(cache->count == 1)) {
         if (UNLIKELY(cache->replicated_in))
             publish_each(session, cache, message, false, TICKET_NONE);
-        else if (is_kept && !session->needs_disk && keeps(cache->targets, message))
+        else if (is_kept && !session->needs_disk && target_keeps(cache->targets, message))
             publish_kept(session, cache->targets, message);
         else
             publish_one(session, cache->targets, message);

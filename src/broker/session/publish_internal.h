@@ -35,4 +35,11 @@ static inline struct message message_for(const struct queue_ref *target,
  * leader, so this renews their refs. Then it does what route_mind_failovers does. */
 void route_follow_leaders(struct broker_shard *here, struct route_cache *route);
 
+/* Does the message stay in this queue over a restart? */
+static inline bool target_keeps(const struct queue_ref *target, const struct message *message)
+{
+    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable
+                                                 : target->type != QUEUE_CLASSIC;
+}
+
 #endif
