@@ -370,7 +370,9 @@ void consumer_lost(struct subscription *subscription)
 
     subscription->local = NULL;
     holdings_consumer_lost(subscription, goes_on);
-    if (subscription->activity == ACTIVITY_ACTIVE && !holdings_may_claim(subscription))
+    /* A session without a vhost relays for another node, which decides this for its own client. */
+    if (subscription->activity == ACTIVITY_ACTIVE && subscription->session->vhost &&
+        !holdings_may_claim(subscription))
         receive_activity(subscription, false); /* the next leader may choose another one */
     if (goes_on && begin_move(subscription))
         return;
