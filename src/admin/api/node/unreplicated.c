@@ -8,7 +8,7 @@
 #include "core/catalog/replicated.h"
 #include "proto/mqtt/conn/queues.h"
 
-enum state_kind { STATE_DELAYED, STATE_MQTT, STATE_JOBS, STATE_KINDS };
+enum state_kind { STATE_DELAYED, STATE_DURABLE_DELAYED, STATE_MQTT, STATE_JOBS, STATE_KINDS };
 
 static const struct {
     const char *name;
@@ -16,6 +16,9 @@ static const struct {
 } kinds[STATE_KINDS] = {
     [STATE_DELAYED] = {"delayed_exchanges",
                        "transient delayed exchange(s) would lose their waiting messages"},
+    [STATE_DURABLE_DELAYED] = {"durable_delayed_exchanges",
+                               "durable delayed exchange(s) would be unavailable; they have no "
+                               "replicas yet, so keep this node's data directory"},
     [STATE_MQTT] = {"mqtt_queues", "unreplicated queue(s) of persistent MQTT sessions would be "
                                    "unavailable, so that their clients cannot connect"},
     [STATE_JOBS] = {"jobs", "running job(s) would end unfinished"},
@@ -31,9 +34,12 @@ static void count_exchanges(const struct node *node, const struct vhost_view *vi
     while ((exchange = view_next_exchange(&iter))) {
         const struct queue_record *queue = delayed_queue_find(view, exchange);
 
-        if (exchange->durable)
+        if (!queue || queue_home(queue) != node->home)
             continue;
-        counts[STATE_DELAYED] += queue && queue_home(queue) == node->home;
+        if (!exchange->durable)
+            counts[STATE_DELAYED]++;
+        else if (!view_find_replicated(view, queue->ref.incarnation))
+            counts[STATE_DURABLE_DELAYED]++;
     }
 }
 
