@@ -61,7 +61,8 @@ def an_unclear_choice_deletes_nothing():
     source = durable()
     publisher.put(source, b"a", b"b")
     for path in "jobs", "delayed":
-        for choice in {"filtr": "a"}, {"count": 1}, {"from": 1}, {"filter": ""}, {"filter": "body="}:
+        dry_run = {"filter": "a", "dry_run": True}
+        for choice in {"filtr": "a"}, {"count": 1}, dry_run, {"from": 1}, {"filter": ""}, {"filter": "body="}:
             run(source, 400, path, action="delete", **choice)
     eq(ch.drain(source), ["a", "b"])
 

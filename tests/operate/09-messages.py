@@ -2,6 +2,7 @@
 # rabbitmqctl looks at the messages of a queue.
 import json
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from configured import Configured
 from durable import *
@@ -96,6 +97,18 @@ def the_wait_for_a_job_ends_with_the_timeout():
     queue = ch.queue("slow", exclusive=False)
     publisher.put(queue, *[b"a"] * 100)
     assert "stop_job" in ctl("delete_messages", queue, "--filter=a", "--rate=1", "--timeout=5", code=75)
+
+
+@check
+def a_stopped_move_is_no_success():
+    source, target = ch.queue("halfway", exclusive=False), ch.queue("half", exclusive=False)
+    publisher.put(source, *[b"a"] * 300)
+    with ThreadPoolExecutor() as pool:
+        move = pool.submit(ctl, "move_messages", source, target, "--rate=1", code=69)
+        until(lambda: ch.count(target) > 0, "the first message")
+        jobs = json.loads(ctl("list_jobs", "--formatter", "json"))
+        ctl("stop_job", *[str(job["id"]) for job in jobs if job["queue"] == source])
+        assert "was stopped" in move.result()
 
 
 @check

@@ -101,7 +101,9 @@ static bool read_choice(struct request *request, bool is_of_past, json_t *order)
     json_t *positions = json_object_get(request->body, "positions");
     json_t *rate = json_object_get(request->body, "rate");
 
-    if (unknown) {
+    if (json_is_true(json_object_get(request->body, "dry_run"))) {
+        request_refuse(request, REQUEST_BAD, "A job has no dry run; 'browse' shows what matches");
+    } else if (unknown) {
         request_refuse(request, REQUEST_BAD,
                        "This job has no '%s'; choose messages by 'filter' or 'positions'", unknown);
     } else if (!filter && request_argument(request, "filter")) {

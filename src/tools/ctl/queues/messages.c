@@ -313,6 +313,10 @@ int run_job(struct invocation *invocation, const struct command *command)
     } else if (reason && *reason) {
         print_error(reason);
         code = EXIT_UNAVAILABLE;
+    } else if (strcmp(json_string_in(job, "state"), "done") != 0) {
+        print_error(
+            "the job was stopped; the messages that it has not reached are where they were");
+        code = EXIT_UNAVAILABLE;
     }
     json_decref(job);
     return code;
