@@ -179,6 +179,19 @@ check("a policy shows what it matches and drops before it is saved", async ({ op
   await waitForMessages(api, "long", 9);
 });
 
+check("deleting a policy says what the next policy drops", async ({ open, api }) => {
+  await api("PUT", "policies/%2F/tight", { pattern: "^spared", definition: { "max-length": 1 } });
+  await api("PUT", "policies/%2F/roomy", { pattern: "^spared", definition: { "max-length": 9 }, priority: 1 });
+  await api("PUT", "queues/%2F/spared", { durable: true });
+  for (let i = 0; i < 3; i++) await publish(api, "spared");
+  const page = await open();
+  await page.goto("/#/policies/%2F/roomy");
+  await confirm(page, button(page, "Delete"), "Delete and drop 2 messages");
+  await waitForMessages(api, "spared", 1);
+  await api("DELETE", "queues/%2F/spared");
+  await api("DELETE", "policies/%2F/tight");
+});
+
 check("a policy that shortens a stream's retention says so", async ({ open, api }) => {
   await api("PUT", "queues/%2F/journal", { durable: true, arguments: { "x-queue-type": "stream" } });
   await api("POST", "exchanges/%2F/amq.default/publish", { routing_key: "journal", payload: "a", payload_encoding: "string", properties: {} });

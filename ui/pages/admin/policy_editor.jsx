@@ -8,6 +8,7 @@ import { state } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
 import { Section } from "../../parts/basics.jsx";
+import { Danger } from "../../parts/danger.jsx";
 import { Entry, RequestForm, SettingsEntry } from "../../parts/request_form.jsx";
 import { act } from "../../parts/tray.jsx";
 import { Matches } from "./policy_matches.jsx";
@@ -30,15 +31,26 @@ const check = ({ priority, definition }) => ({
 
 const explain = ({ message }) => /regular expression/.test(message) && { pattern: message };
 
+const SAVING = {
+  unknown: () => t("Save and drop an unknown number of messages"),
+  counted: (n) => t("Save and drop {n} {n:message|messages}", { n }),
+  oldest: () => t("Save and drop the oldest messages"),
+};
+const DELETING = {
+  unknown: () => t("Delete and drop an unknown number of messages"),
+  counted: (n) => t("Delete and drop {n} {n:message|messages}", { n }),
+  oldest: () => t("Delete and drop the oldest messages"),
+};
+
 // The words of the button when messages are lost for good.
-function tellLoss(answer) {
+function tellLoss(answer, words = SAVING) {
   if (!answer) return null;
   const lost = answer.matches.filter((match) => match.messages_dropped !== 0 && match.type === "queue" && match.dead_letter_exchange === null);
-  if (lost.some((match) => match.messages === null)) return t("Save and drop an unknown number of messages");
+  if (lost.some((match) => match.messages === null)) return words.unknown();
   const isKnown = lost.every((match) => match.messages_dropped !== null) && answer.messages_dropped !== null;
   const n = isKnown ? answer.messages_dropped - answer.matches.reduce((all, match) => all + (lost.includes(match) ? 0 : match.messages_dropped || 0), 0) : 0;
-  if (isKnown && n > 0) return t("Save and drop {n} {n:message|messages}", { n });
-  return lost.length ? t("Save and drop the oldest messages") : null;
+  if (isKnown && n > 0) return words.counted(n);
+  return lost.length ? words.oldest() : null;
 }
 
 export class PolicyEditor extends Component {
@@ -103,6 +115,14 @@ export class PolicyEditor extends Component {
     return (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values));
   }
 
+  // Another policy may take over, with a lower limit. A pattern that matches nothing has the effect of a deletion.
+  async foreseeDeletion() {
+    const { kind, policy: { vhost, ...policy } } = this.props;
+    const deletionLoss = await ask(path`${kind.path}/${vhost}/preview`, { ...policy, pattern: "(?!)" })
+      .then((answer) => tellLoss(answer, DELETING), DELETING.unknown);
+    this.setState({ deletionLoss });
+  }
+
   async drop() {
     const { kind, policy, refresh, close } = this.props;
     const { vhost, name, ...rest } = policy;
@@ -112,11 +132,13 @@ export class PolicyEditor extends Component {
     refresh();
   }
 
-  render({ kind, policy, isNew, others, vhosts, refresh, close }, { answer, name, refusal }) {
+  render({ kind, policy, isNew, others, vhosts, refresh, close }, { answer, name, refusal, deletionLoss }) {
     const isUnfinished = refusal && /regular expression/.test(refusal.message);
     return (
       <div class="two editor">
-        <Section title={isNew ? t(kind.add) : t("Edit {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
+        <Section title={isNew ? t(kind.add) : t("Edit {name}", { name: policy.name })}
+          end={!isNew && <Danger title={t("Delete")} loss={deletionLoss || t("Delete {name}", { name: policy.name })}
+            onArm={() => this.foreseeDeletion()} onClick={() => this.drop()} />}>
           <RequestForm start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={tellLoss(answer)} onCancel={close}
             needs={{ name: t("Enter a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
             send={(values) => this.save(values)} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
