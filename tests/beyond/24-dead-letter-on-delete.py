@@ -79,6 +79,24 @@ def an_operator_or_the_end_of_the_vhost_discards_them():
 
 
 @check
+def unroutable_letters_are_kept_for_the_undo_window():
+    site.api.put("/operator-policies/%2F/brief", {"pattern": "^brief$", "definition": {"undo-window": 1000}})
+    ch = site.channel()
+    for queue in "patient", "brief":
+        arguments = {"x-dead-letter-exchange": "missing", "x-dead-letter-on-delete": True}
+        ch.rpc("queue.declare", queue=queue, durable=True, arguments=arguments)
+        site.fill(queue, numbers(0, 3))
+        ch.rpc("queue.delete", queue=queue)
+    until(lambda: "brief" not in unsent(), "the end of the short window")
+    eq(unsent(), {"patient": 3})
+    target = site.declare()
+    ch.rpc("exchange.declare", exchange="missing", type="fanout")
+    ch.bind(target, "missing", "")
+    until(lambda: not unsent(), "the dead letters")
+    eq(sorted(bodies(empty(node, target))), numbers(0, 3))
+
+
+@check
 def the_node_stops_with_unsent_letters():
     ch = site.channel()
     site.fill(ch.queue(exclusive=True, arguments=KEPT), [b"stuck"])

@@ -24,6 +24,7 @@
 #include "core/image.h"
 #include "core/image_limits.h"
 #include "core/queue/classic/dead_hand_over.h"
+#include "core/queue/features/last_letters.h"
 
 /* Of a turn. A letter takes a microsecond, but a millisecond when thousands of queues get it. */
 #define SLICE_NS 1000000U
@@ -228,6 +229,30 @@ static void try_later(struct dead_letters *letters, struct queue *queue,
     dead_put_off(queue, origin->position, origin->reason, &letters->put_off);
     if (!timer_is_running(&letters->again))
         timer_start(&shard->timers, &letters->again, shard->now_ms + AGAIN_MS);
+}
+
+static void on_unroutable(struct dead_letters *letters, struct queue *queue,
+                          const struct origin *origin, bool has_cycle)
+{
+    if (must_arrive(queue, origin->reason)) {
+        log_warn_rarely(
+            "a dead letter has no queue to go to, or would go round a cycle, so it is kept "
+            "and retried; check the queue's dead-letter exchange and its bindings",
+            "queue='%.*s' vhost='%.*s' cycle=%s", STR_ARG(queue->name), STR_ARG(queue->vhost),
+            has_cycle ? "yes" : "no");
+        try_later(letters, queue, origin);
+    } else if (death_is_of_queue(origin->reason) && !has_cycle && last_letters_await_route(queue)) {
+        log_warn_rarely("the messages of a deleted queue reach no queue, and are dropped when the "
+                        "undo window ends; create its dead-letter exchange, and bind a queue to it",
+                        "queue='%.*s' exchange='%.*s' vhost='%.*s'", STR_ARG(queue->name),
+                        STR_ARG(queue->settings.effective.dead_letter_exchange),
+                        STR_ARG(queue->vhost));
+        try_later(letters, queue, origin);
+    } else {
+        note_drop(letters->session.broker, queue, origin->reason,
+                  has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
+        queue_settle(queue, origin->position, 1, QUEUE_SETTLE_DEAD, NULL);
+    }
 }
 
 static void on_again(struct timer *timer)
@@ -555,17 +580,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable or full */
-    } else if (must_arrive(queue, reason)) {
-        log_warn_rarely(
-            "a dead letter has no queue to go to, or would go round a cycle, so it is kept "
-            "and retried; check the queue's dead-letter exchange and its bindings",
-            "queue='%.*s' vhost='%.*s' cycle=%s", STR_ARG(queue->name), STR_ARG(queue->vhost),
-            has_cycle ? "yes" : "no");
-        try_later(letters, queue, &origin);
     } else {
-        note_drop(here, queue, reason,
-                  has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
-        queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
+        on_unroutable(letters, queue, &origin, has_cycle);
     }
     if (targets > 0 && !obstacle && UNLIKELY(letters->session.route->is_leaderless) &&
         failover_holds_much(here))

@@ -150,18 +150,13 @@ static bool has_its_vhost(const struct queue *queue)
     return vhost && vhost->incarnation < (queue->ref.incarnation & LANE_REST);
 }
 
-static uint64_t seconds_left(const struct queue *queue, uint32_t since_s)
-{
-    uint64_t end_s = since_s + (queue_undo_window_ms(queue) + 999) / 1000;
-    return end_s - MIN(end_s, (uint64_t)past_now_s(queue->host));
-}
-
 /* Its messages expire by themselves, unless a job reads them. */
 static bool can_be_undone(const struct queue *queue)
 {
-    return has_its_vhost(queue) && ((queue_undo_window_ms(queue) > 0 &&
-                                     seconds_left(queue, remains_of(queue)->deleted_s) > 0) ||
-                                    queue_past_totals(queue, PAST_PURGED).count > 0);
+    return has_its_vhost(queue) &&
+           ((queue_undo_window_ms(queue) > 0 &&
+             queue_undo_seconds_left(queue, remains_of(queue)->deleted_s) > 0) ||
+            queue_past_totals(queue, PAST_PURGED).count > 0);
 }
 
 void undo_look(struct queue *queue)
@@ -407,7 +402,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
         .id = queue->ref.incarnation & LANE_REST,
         .messages = purged.count,
         .at_s = at_s,
-        .left_s = seconds_left(queue, at_s),
+        .left_s = queue_undo_seconds_left(queue, at_s),
     };
     if (!queue->sends_last_letters || can_be_undone(queue))
         *(struct undo_row *)listing_add(listing) = row;

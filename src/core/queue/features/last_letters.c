@@ -3,6 +3,8 @@
 #include "core/queue/features/last_letters.h"
 
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/features/past.h"
+#include "core/queue/features/remains.h"
 #include "core/queue/lane/dead.h"
 
 bool last_letters_are_wanted(const struct queue *queue)
@@ -23,6 +25,15 @@ uint64_t last_letters_count(const struct queue *queue)
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         count += lane->ready + lane->unacked - lane->retired;
     return count;
+}
+
+/* A replicated queue sends letters before it has remains. */
+bool last_letters_await_route(const struct queue *queue)
+{
+    const struct remains *remains = remains_of(queue);
+
+    return !queue->settings.auto_delete && queue_undo_window_ms(queue) > 0 &&
+           (!remains || queue_undo_seconds_left(queue, remains->deleted_s) > 0);
 }
 
 static enum queue_death reason_of(const struct lane *lane)

@@ -14,6 +14,8 @@
 bool last_letters_are_wanted(const struct queue *queue);
 /* Returns how many messages a deletion would have to dead-letter, or still has to. */
 uint64_t last_letters_count(const struct queue *queue);
+/* Returns whether a last letter that reaches no queue is retried. It is kept as long as undo would have kept it. */
+bool last_letters_await_route(const struct queue *queue);
 /* Gives up the ready and the delayed messages. Consumers can still settle theirs. */
 void last_letters_give_up_waiting(struct queue *queue);
 /* Gives up all messages of remains. A dead letter that is not confirmed yet is sent again. */

@@ -18,6 +18,12 @@ uint64_t queue_undo_window_ms(const struct queue *queue)
     return MIN(host->events->undo_window_ms(host), queue->settings.effective.undo_window_ms);
 }
 
+uint64_t queue_undo_seconds_left(const struct queue *queue, uint32_t since_s)
+{
+    uint64_t end_s = since_s + (queue_undo_window_ms(queue) + 999) / 1000;
+    return end_s - MIN(end_s, (uint64_t)past_now_s(queue->host));
+}
+
 /* ---- one chunk. The stamp comes with the candidates, and is left with those that were retired ---- */
 
 /* Both return how many of them were ready. */

@@ -28,6 +28,8 @@ static inline uint32_t past_now_s(const struct queue_host *host)
 
 /* 0: the queue does not keep what is purged. */
 uint64_t queue_undo_window_ms(const struct queue *queue);
+/* Returns what is left of an undo window that began at `since_s`. */
+uint64_t queue_undo_seconds_left(const struct queue *queue, uint32_t since_s);
 
 /* Retire messages of [first, end), and tell the log and the other copies. Returns their number. */
 uint64_t lane_retire(struct lane *lane, uint64_t first, uint64_t end, struct retirement *how);
