@@ -163,8 +163,8 @@ static bool lets_grow(const struct gauge *gauge, enum gauge_index index)
         return true;
     if (index == GAUGE_LOOK_AHEAD)
         log_warn_rarely(
-            "the values that queues deliver by take their vhost's share of memory, so a "
-            "queue looks no further ahead; consume or purge messages",
+            "a vhost has used up its memory for x-message-group, x-fair-by and x-rate-limit-by, so "
+            "later messages of this queue wait for earlier ones; consume or purge messages",
             "queue='%.*s' vhost='%.*s'", STR_ARG(queue->name), STR_ARG(queue->vhost));
     else
         log_warn_rarely("the names of stored offsets and publishers take their vhost's share of "
