@@ -214,6 +214,7 @@ struct figures_row {
     struct str vhost;        /* of a queue, an exchange; or whose row it is */
     struct str name;         /* likewise */
     enum queue_type type;    /* of a queue */
+    bool is_follower;        /* a stream's replica: it has only the figures of its readers */
     struct str labels;       /* vhost="/",queue="q" */
     const uint64_t *numbers; /* the subject's struct */
 };

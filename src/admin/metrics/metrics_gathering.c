@@ -224,6 +224,31 @@ static void add_stream_lag(struct listing *listing, const struct queue *stream)
     row->name = listing_keep(listing, stream->name);
 }
 
+/* Each node reports the readers of its own replica, so that a scrape needs no other node. */
+static void add_follower_readers(struct listing *listing, const struct queue *stream)
+{
+    struct gathering *all = listing->context;
+    struct queue_figures *figures = &all->queues;
+    struct counters counted;
+    struct figures_row *row;
+
+    all->node.consumers += queue_listed_consumers(stream);
+    if (all->not_in_sums && pattern_matches(all->not_in_sums, stream->name))
+        return;
+    if (!all->sums && (all->subjects & SUBJECT_BIT(OF_QUEUE))) {
+        figures = listing_reserve(listing, sizeof *figures);
+        row = gathering_add_row(listing, OF_QUEUE, figures);
+        row->vhost = listing_keep(listing, stream->vhost);
+        row->name = listing_keep(listing, stream->name);
+        row->is_follower = true;
+        queue_read_counters(stream, &counted);
+        figures->delivered = counted.values[COUNTER_DELIVER];
+        figures->delivered_no_ack = counted.values[COUNTER_DELIVER_NO_ACK];
+        figures->acked = counted.values[COUNTER_ACK];
+    }
+    figures->consumers += queue_listed_consumers(stream);
+}
+
 static void add_queue(struct listing *listing, const struct queue *queue)
 {
     struct gathering *all = listing->context;
@@ -238,7 +263,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
         (all->subjects & SUBJECT_BIT(OF_REPLICA)))
         add_replica(listing, queue);
     if (queue->ref.type == QUEUE_STREAM && queue->state == QUEUE_FOLLOWING)
-        all->node.consumers += queue_listed_consumers(queue);
+        add_follower_readers(listing, queue);
     if (queue->is_hidden || queue->state != QUEUE_LIVE)
         return;
     all->node.queues++;

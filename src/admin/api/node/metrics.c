@@ -100,6 +100,8 @@ static void write_type(struct metrics_page *page, const struct metric_name *name
 static void write_row(struct metrics_page *page, const struct metric *metric,
                       const struct metric_name *name, const struct figures_row *row)
 {
+    if (row->is_follower && ((metric->flags & METRIC_IS_1) || row->numbers[metric->number] == 0))
+        return;
     if (metric->ranges)
         page_add_histogram(page, name, row->labels, metric->ranges,
                            (const struct histogram_counts *)row->numbers);
