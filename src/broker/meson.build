@@ -98,6 +98,7 @@ sources += files(
   'ops/absent_queue.c',
   'ops/congestion.c',
   'ops/deleted_letters.c',
+  'ops/deleter.c',
   'ops/letter_duties.c',
   'ops/delivery_headers.c',
   'ops/divided_all.c',

@@ -197,6 +197,15 @@ def readers_of_replicas_count():
     until(lambda: apis[0].get("/overview")["object_totals"]["consumers"] == total, "the total of consumers")
     assert "stream\t3" in c.ctl("list_queues", "name", "consumers").splitlines()
 
+    def series(name):
+        key = f'rabbitmq_queue_{name}{{vhost="/",queue="stream"}}'
+        pages = [metrics.read("/metrics/per-object", node.http_port("metrics")) for node in nodes]
+        return [page[key] for page in pages if key in page]
+
+    for name in "consumers", "messages_delivered_ack_total":
+        until(lambda: sum(series(name)) == 3, f"all readers in the metric {name}")
+    until(lambda: series("messages") == [1], "the length, from the leader alone")
+
 
 @check
 def every_listing_command():
@@ -208,6 +217,20 @@ def every_listing_command():
         return code, sorted(out.splitlines())
 
     await_same(commands, listing, nodes)
+
+
+@check
+def an_event_names_who_deleted_a_queue():
+    eq(a.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
+    events = channels[0].queue()
+    channels[0].bind(events, "amq.rabbitmq.event", "queue.deleted")
+    for kind in "classic", "quorum":
+        for api in apis[:2]:
+            a.declare(f"doomed-{kind}", {"x-queue-type": kind})
+            api.delete(f"/queues/%2F/doomed-{kind}")
+            headers = until(lambda: channels[0].get(events), "the event").props["headers"]
+            eq([headers["name"], headers["user_who_performed_action"]], [f"doomed-{kind}", "guest"])
+    channels[0].rpc("queue.delete", queue=events)
 
 
 @check

@@ -30,6 +30,7 @@
 #include "core/queue/features/remains.h"
 #include "core/queue/model/consumer.h"
 #include "core/stream/stream.h"
+#include "broker/ops/deleter.h"
 #include "broker/ops/undo.h"
 #include "broker/stats/sampler.h"
 
@@ -264,6 +265,15 @@ static void deleted_far(struct operation *operation, struct broker_shard *here,
     operation_return(operation, here);
 }
 
+/* The name must fit into the tag of a question to another node. */
+static struct str requester_name(const struct queue_delete *delete)
+{
+    const struct requester *by = &delete->operation.by;
+    struct str name = by->identity ? identity_name(by->identity) : by->name;
+
+    return str_of(name.data, MIN(name.len, (size_t)UINT8_MAX));
+}
+
 static void delete_far(struct queue_delete *delete, struct broker_shard *here)
 {
     const struct far_question question = {
@@ -271,6 +281,7 @@ static void delete_far(struct queue_delete *delete, struct broker_shard *here)
         .queue = delete->queue,
         .vhost = delete->vhost->name,
         .name = delete->name,
+        .tag = requester_name(delete),
         .if_unused = delete->if_unused,
         .if_empty = delete->if_empty,
     };
@@ -319,6 +330,8 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
     if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
         replica_of(queue)->had_consumer)
         audit_unused_queue(here, queue); /* its last consumer left while the leader changed */
+    if (queue->copy)
+        deleter_note(queue, requester_name(delete));
     /* A leader that ends its queue does not serve, so this waits until the queue is gone. */
     errand.takes_any_leader = false;
     if (!ends_by_group(queue) || !failover_defers(here, queue, &errand))
@@ -328,9 +341,11 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
 static struct queue_delete *delete_new(struct broker_shard *here,
                                        const struct queue_delete *request)
 {
-    struct queue_delete *delete = operation_new(here, request, sizeof *request, request->name.len);
+    struct queue_delete *delete = operation_new(here, request, sizeof *request,
+                                                request->name.len + request->operation.by.name.len);
 
     operation_keep(&delete->operation, &delete->name);
+    operation_keep(&delete->operation, &delete->operation.by.name);
     return delete;
 }
 
@@ -383,7 +398,7 @@ static bool has_exchange(struct broker_shard *here, const struct queue *queue)
 void queue_delete_idle(struct queue *queue)
 {
     struct broker_shard *here = broker_of(queue->host->shard);
-    struct queue_delete request = {.name = queue->name};
+    struct queue_delete request = {.operation.by.name = deleter_name(queue), .name = queue->name};
 
     if (queue->is_hidden && has_exchange(here, queue)) {
         queue_touch(queue);

@@ -365,6 +365,7 @@ static void delete_queue(struct peer_server *server, struct vhost *vhost,
                                   .if_empty = has(question, PEER_IF_EMPTY)};
 
     delete.operation = operation_for(server, question, on_deleted);
+    delete.operation.by.name = question->tag; /* An older node names no user. */
     queue_delete_start(server->links->here, &delete);
 }
 
