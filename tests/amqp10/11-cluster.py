@@ -2,7 +2,6 @@
 # timeout: 180
 # Credit, drain and outcomes work with queues of other nodes, and links outlive the leader of a quorum queue.
 import shutil
-import signal
 
 from amqp10_client import *
 from amqp10_model import Model
@@ -81,7 +80,7 @@ def links_go_on_after_a_failover():
     model = Model(b.port, queues, has_settled_links=False).run(1000)
     home.sender(other := home.queue("quorum")).put(b"5")
     draining = s.receiver(other, 0)
-    os.kill(a.pid, signal.SIGSTOP)
+    a.freeze()
     draining.flow(9, drain=True)
     s.sender(None)  # a round trip
     a.kill()

@@ -43,7 +43,7 @@ def a_frozen_node_knows_what_was_declared_meanwhile():
 def a_node_whose_etcd_lags_asks_before_it_answers_404():
     asking, publishing, other = channel(c), channel(c), channel(c)
     publishing.rpc("confirm.select")
-    c.signal_etcd(signal.SIGSTOP)
+    c.freeze_etcd()
     try:
         channel(a).exchange("newer")
         asking.send("exchange.declare", exchange="newer", type="direct", passive=True)
@@ -71,7 +71,7 @@ def changes_wait_and_fail_while_messages_flow():
         (channel(a), "queue.bind", {"queue": "kept", "exchange": "x", "routing_key": "new"}),
     ]
     for host in hosts:
-        host.signal_etcd(signal.SIGSTOP)
+        host.freeze_etcd()
     for ch, method, arguments in changes:
         ch.send(method, **arguments)
     owner.c.send("connection.close", reply_code=200, reply_text="bye")

@@ -2,13 +2,11 @@
 # A consumer of higher priority gets the messages while it has room, on whichever nodes the consumers and the queue are.
 # timeout: 120
 import itertools
-import os
-import signal
 
 import codec
 from cluster import Node
 from harness import check, eq, main, unique
-from replicated import QUORUM, bodies, fill, numbers, stop_threads
+from replicated import QUORUM, bodies, fill, numbers
 
 home, other = nodes = [Node(letter, options=["--shards=2"]) for letter in "ab"]
 other.join(home)
@@ -128,12 +126,12 @@ def a_frozen_node_does_not_hold_up_lower_priorities_until_its_link_ends():
     with home.visit() as low:
         (high := other.connect().channel()).consume(queue, arguments={"x-priority": 5})
         low.consume(queue)
-        stop_threads(other)
+        other.freeze()
         try:
             fill(home, queue, numbers(0, 600))
             eq(low.delivery().redelivered, False)  # The end of the link would bring back what `high` was sent.
         finally:
-            os.kill(other.pid, signal.SIGCONT)
+            other.thaw()
         eq(high.delivery().body, b"0")
 
 

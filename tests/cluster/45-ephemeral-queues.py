@@ -32,11 +32,6 @@ def reaches(channel, queue, exchange, senders=nodes):
         eq(channel.get(queue).body, node.name.encode())
 
 
-def signal_etcd(number):
-    for node in nodes:
-        node.signal_etcd(number)
-
-
 def new_exchange(kind="fanout", **flags):
     with b.visit() as channel:
         channel.exchange(name := unique("x"), kind, **flags)
@@ -70,7 +65,8 @@ def it_needs_no_answer_from_etcd():
 
     def works_while_etcd_is_stopped():
         channel = a.connect().channel()
-        signal_etcd(signal.SIGSTOP)
+        for node in nodes:
+            node.freeze_etcd()
         try:
             channel.send("queue.declare", exclusive=True)
             queue = channel.wait("queue.declare-ok", patience=1).queue
@@ -80,7 +76,8 @@ def it_needs_no_answer_from_etcd():
         except TimeoutError:
             return False
         finally:
-            signal_etcd(signal.SIGCONT)
+            for node in nodes:
+                node.signal_etcd(signal.SIGCONT)
             channel.c.close()
 
     until(works_while_etcd_is_stopped, "a declare and a bind without etcd", 60)
@@ -144,11 +141,11 @@ def a_node_that_starts_knows_them_before_its_first_client():
 @check
 def a_frozen_node_finds_what_it_has_missed():
     exchange = new_exchange()
-    c.process.send_signal(signal.SIGSTOP)
+    c.freeze()
     try:
         channel, queue = subscribe(a, exchange)
     finally:
-        c.process.send_signal(signal.SIGCONT)
+        c.thaw()
     reaches(channel, queue, exchange)
     channel.c.end()
     until(lambda: not is_routed(c, exchange), "the end of the binding")

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Limits, expiry, auto-delete and dead letters hold on the next leader, too.
 # timeout: 120
-import signal
-
 from harness import *
 from replicated import *
 
@@ -64,7 +62,7 @@ Api(a.http_port()).put("/queues/gone/q", {"durable": True, "arguments": QUORUM})
 a.declare("target", QUORUM)
 b.declare("source", {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
 fill(b, "source", [b"on its way"])
-os.kill(a.pid, signal.SIGSTOP)
+a.freeze()
 reject(b, "source", False)
 a.kill()
 

@@ -11,7 +11,7 @@ import stream_client
 from broker import free_port
 from cluster import Node
 from harness import check, eq, main, until
-from replicated import PERSISTENT, QUORUM, bodies, empty, fill, mirror, numbers, shows, stop_threads
+from replicated import PERSISTENT, QUORUM, bodies, empty, fill, mirror, numbers, shows
 
 COUNT = 20
 LARGE = [bytes([i]) * size for i, size in enumerate((0, 9000, 300_000, 3_000_000))]
@@ -84,7 +84,7 @@ def what_a_dead_leader_never_got_goes_to_the_next():
     lasting = mqtt_wire.Client(PORTS["mqtt"], 4).connect("lasting", clean=False)
     lasting.publish("nowhere", "this declares the queue of its packet ids", 2)
 
-    stop_threads(a)
+    a.freeze()
     for i, body in enumerate(numbers(0, COUNT)):
         for name in ("amqp", "stream"):
             plain.publish("", name, body, PERSISTENT)
@@ -141,7 +141,7 @@ def publishes_without_confirms_go_to_the_next_leader_too():
     stomp = stomp_client.Client(stomp_client.dial(PORTS["stomp"])).login()
     amqp10 = amqp10_client.session_at(b).sender("/queues/plain-amqp10")
 
-    stop_threads(a)
+    a.freeze()
     for body in numbers(0, COUNT):
         for name in ("plain-amqp", "plain-stream", "ha.plain"):
             channel.publish("", name, body)

@@ -1,16 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # A consumer whose node stays up keeps its deliveries, prefetch, place and groups when the leader moves or dies.
 # timeout: 150
-import os
-import signal
-
 import amqp10_client
 import stomp_client
 from broker import free_port
 from cluster import Node
 from harness import check, eq, main, until
 from management import Api
-from replicated import PERSISTENT, QUORUM, bodies, empty, fill, mirror, numbers, stop_threads
+from replicated import PERSISTENT, QUORUM, bodies, empty, fill, mirror, numbers
 
 STOMP_PORT = free_port()
 
@@ -146,12 +143,12 @@ def a_late_claim_is_refused():
     transacted = consumer(c, other := declare("late.tx", 1), 1)
     transacted.delivery()
     transacted.rpc("tx.select")
-    stop_threads(c)
+    c.freeze()
     try:
         eq([(d.body, d.redelivered) for d in waiting.deliveries(2)], [(b"0", True), (b"1", True)])
         move(queue, b)
     finally:
-        os.kill(c.pid, signal.SIGCONT)
+        c.thaw()
     until(lambda: Api(b.http_port()).get(f"/queues/%2F/{queue}")["consumers"] == 2, "the return of the consumer")
     reject(rejecting, 1, False)
     rejecting.quiet(queue)
@@ -189,7 +186,7 @@ def a_crash_redelivers_only_what_the_dead_node_held():
     transfer = link.get()
 
     # These settles are under way: the leader never reads them.
-    stop_threads(a)
+    a.freeze()
     worker.ack(1)
     reject(worker, 2, False)
     reject(worker, 3, True)

@@ -3,13 +3,12 @@
 # timeout: 300
 import os
 import shutil
-import signal
 import subprocess
 
 import metrics
 import streams
 from harness import check, eq, main, until
-from replicated import QUORUM, bodies, empty, fill, mirror, numbers, send, stop_threads, three_nodes
+from replicated import QUORUM, bodies, empty, fill, mirror, numbers, send, three_nodes
 
 a, b, c = nodes = three_nodes("--management-port=0", "--metrics-port=0")
 mirror(a, "mirrored", sync_mode="automatic", promote_on_failure="when-synced")
@@ -23,11 +22,11 @@ def own_files(directory):
 
 def take_snapshot(node):
     os.mkdir(snapshot := f"{node.directory}/snapshot")
-    stop_threads(node)
+    node.freeze()
     try:
         subprocess.run(["cp", "-a", "--sparse=always", *own_files(node.data), snapshot], check=True)
     finally:
-        os.kill(node.pid, signal.SIGCONT)
+        node.thaw()
 
 
 def restore(node):

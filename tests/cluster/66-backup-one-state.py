@@ -4,7 +4,6 @@
 import contextlib
 import json
 import os
-import signal
 import subprocess
 import time
 from pathlib import Path
@@ -25,7 +24,7 @@ from backups import (
 )
 from cluster import Node
 from harness import check, eq, main, skip, until
-from replicated import PERSISTENT, QUORUM, fill, shows, stop_threads, three_nodes
+from replicated import PERSISTENT, QUORUM, fill, shows, three_nodes
 
 a, b, c = three_nodes("--log-segment-size=4MiB")
 
@@ -80,13 +79,13 @@ def a_frozen_node_does_not_hold_up_the_pause_of_another_and_gets_the_blame():
         """False also if the node froze before the coordinator had seen that it is ready, which nothing shows."""
         with only_one_ready(path, frozen, healthy) as (tool, first):
             time.sleep(delay)  # it only varies the moment
-            stop_threads(frozen)
+            frozen.freeze()
         thaw = time.monotonic() + 5
         until(lambda: as_a_node(healthy, "GET", "part")["state"] == "done" or time.monotonic() > thaw)
         is_done = as_a_node(healthy, "GET", "part")["state"] == "done"
         # Its log is idle, so its pause lasts until somebody ends it.
         was_resumed = is_done and not as_a_node(healthy, "PUT", "part/pin", {"id": first})["was_paused"]
-        os.kill(frozen.pid, signal.SIGCONT)
+        frozen.thaw()
         tool.communicate()
         return was_resumed
 

@@ -6,7 +6,6 @@ import os
 import re
 import signal
 import ssl
-import subprocess
 import urllib.request
 from pathlib import Path
 
@@ -32,19 +31,14 @@ def ask_etcd(node, files, call, **request):
         return json.load(answer)
 
 
-def etcd_of(node):
-    children = subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(node.pid)]).split()
-    eq(len(children), 1)
-    return int(children[0])
-
-
 def restart_fails_on_a_full_disk(node, mount):
     """The disk is filled again and again, because the message store frees a little room when the alarm begins."""
-    os.kill(etcd_of(node), signal.SIGSTOP)
+    eq(len(node.etcd_pids()), 1)
+    node.freeze_etcd()
     for spare in Path(mount.outside, "data/etcd/data/member/wal").glob("*.tmp"):
         os.truncate(spare, 0)
     mount.fill(0)
-    os.kill(etcd_of(node), signal.SIGKILL)
+    node.signal_etcd(signal.SIGKILL)
     with contextlib.suppress(AssertionError):
         until(lambda: mount.fill(0) or b"no space left on device" in node.log())
     return b"no space left on device" in node.log()

@@ -236,7 +236,7 @@ def etcd_killed(victim, others):
 
 
 def etcd_frozen(victim, others):
-    victim.signal_etcd(signal.SIGSTOP)
+    victim.freeze_etcd()
     yield others
     victim.signal_etcd(signal.SIGCONT)
 

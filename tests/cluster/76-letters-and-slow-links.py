@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # What a node publishes by itself waits for a full link to another node, or for a leader, as a client does.
 # timeout: 120
-import os
-import signal
 from pathlib import Path
 
 from broker import rss_kib
 from harness import check, eq, main, memory_below, until
-from replicated import QUORUM, fill, in_sync, shows, stop_threads, three_nodes
+from replicated import QUORUM, fill, in_sync, shows, three_nodes
 
 a, b, c = three_nodes("--queue-memory=1MiB")
 COUNT, BODY = 600, bytes(250_000)
@@ -73,12 +71,12 @@ def dead_letters_for_a_frozen_node_stay_on_the_disk():
         last = hold_backlog(channel, "second", remote_target(channel, "frozen"))
         Path(f"/proc/{a.pid}/clear_refs").write_text("5")  # The peak begins anew.
         before, logged = rss_kib(a.pid), len(a.log())
-        stop_threads(b)
+        b.freeze()
         try:
             channel.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
             until(lambda: b"link to a node is down" in a.log()[logged:], "the end of the link")
         finally:
-            os.kill(b.pid, signal.SIGCONT)
+            b.thaw()
         memory_below(peak_kib(a) - before, COUNT * len(BODY) // 1024 // 2, "the growth in KiB by dead letters")
 
 

@@ -2,7 +2,6 @@
 # Backups and their standby lose nothing through an upgrade, changes of leaders, and the loss of a node.
 # timeout: 300
 import os
-import signal
 import time
 
 import s3
@@ -123,13 +122,13 @@ def a_backup_does_not_wait_for_a_frozen_node():
         first.declare("q", QUORUM)
         until(lambda: in_sync(first, "q") == "def", "the replicas", 60)
         until(lambda: backs_up(first, store.place()), "a backup", 60)
-        frozen.process.send_signal(signal.SIGSTOP)
+        frozen.freeze()
         try:
             first.api.send("POST", "/backup", {"path": store.place()})
             backup = until(lambda: (last := first.api.get("/backup"))["state"] == "done" and last, "the backup", 60)
             assert backup["ended_at"] - backup["started_at"] < 30, "a request has run into its timeout"
         finally:
-            frozen.process.send_signal(signal.SIGCONT)
+            frozen.thaw()
 
 
 @check

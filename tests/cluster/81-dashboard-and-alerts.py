@@ -9,7 +9,7 @@ from broker import free_port
 from harness import check, main, until
 from management import Api
 from prometheus import SHIPPED, Prometheus, need_prometheus
-from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, stop_threads, three_nodes
+from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, three_nodes
 
 need_prometheus()
 a, b, c = nodes = three_nodes()
@@ -109,7 +109,7 @@ def a_lost_majority_fires(left):
     leader, follower = leader_first(left)
     with leader.visit() as channel:
         channel.rpc("confirm.select")
-        stop_threads(follower)
+        follower.freeze()
         for body in numbers(0, 7):
             channel.publish("", "q", body, PERSISTENT)
         until(lambda: member(leader)["open"] == 7, "seven messages that wait for their commit")

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Every GET route and listing command gives one answer on all nodes, or names the node that it lacks. timeout: 180
 import json
-import os
 import re
-import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
@@ -12,7 +10,7 @@ import metrics
 from broker import SLOW
 from harness import check, eq, main, until
 from management import Api
-from replicated import QUORUM, stop_threads, three_nodes
+from replicated import QUORUM, three_nodes
 
 nodes = a, b, c = three_nodes("--management-port=0")
 apis = [Api(node.http_port()) for node in nodes]
@@ -214,7 +212,7 @@ def every_listing_command():
 def a_node_that_hangs_is_named():
     api, paths = apis[1], ["/overview", "/queues", "/queues/%2F/on-a", "/queues/%2F/on-c", "/consumers", "/nodes"]
     paths.append(f"/nodes/{c.name}")
-    stop_threads(c)
+    c.freeze()
     try:
         # All requests begin before the link to the node times out.
         with ThreadPoolExecutor(16) as pool:
@@ -224,7 +222,7 @@ def a_node_that_hangs_is_named():
             memory = pool.submit(api.get, f"/nodes/{c.name}/memory", 404)
             answers = dict(zip(paths, pool.map(lambda path: api.send("GET", path), paths)))
     finally:
-        os.kill(c.pid, signal.SIGCONT)
+        c.thaw()
     for path, (status, headers, _) in answers.items():
         assert status == 200 and c.name in headers["X-Missing-Nodes"], (path, status, headers.items())
     eq(["messages" in row for row in json.loads(answers["/queues"][2]) if row["name"] == "on-c"], [False])

@@ -11,8 +11,8 @@ import backups
 from crash import *
 from damage import crc32c
 from durable import Node, Publisher, bodies
+from frozen import freeze_process
 from harness import *
-from replicated import stop_threads
 
 # Damaged places per kind of file. TOKKI_CRASH_PLACES makes a long run of it.
 PLACES = int(os.environ.get("TOKKI_CRASH_PLACES", "25"))
@@ -372,7 +372,7 @@ def in_use():
     with Original([10]) as original:
         assert original.start()
         first = original.broker.process
-        stop_threads(original.broker)  # it keeps its lock, and does not write the seal of its log meanwhile
+        freeze_process(first.pid)  # it keeps its lock, and does not write the seal of its log meanwhile
         original.broker.port, port = broker.free_port(), original.broker.port
         try:
             before = digest(original.broker.data)

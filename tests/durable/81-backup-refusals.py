@@ -11,10 +11,10 @@ import streams
 from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, fingerprint, finish, holding_up, largest
 from damage import crc32c, flip
 from durable import Node, Publisher
+from frozen import freeze_process
 from harness import TOKKI, check, eq, lacks, main, skip, until
 from management import Api
 from mount import Mount
-from replicated import stop_threads
 
 if not TOKKI:
     skip("RabbitMQ has no such backup")
@@ -229,7 +229,7 @@ def a_full_disk():
             earlier = api.get("/backup")["id"]
             tool = begin(node.broker.data, "backup", path, "--rate", "20000")
             until(lambda: (now := api.get("/backup"))["id"] != earlier and now["bytes_copied"], "the first bytes")
-            stop_threads(node.broker)
+            freeze_process(node.broker.pid)
             small.fill(leave=0)
             os.kill(node.broker.pid, signal.SIGCONT)
             assert "No space left" in finish(tool, 69)

@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 from broker import SLOW, TokkiMQ, free_port
+from frozen import freeze_process
 from harness import until
 from wire import connect
 
@@ -60,17 +61,25 @@ class Node(TokkiMQ):
         self.power_off()
         shutil.rmtree(self.data)
 
+    def etcd_pids(self):
+        children = subprocess.run(["ps", "-o", "pid=", "--ppid", str(self.pid)], capture_output=True).stdout
+        return [int(child) for child in children.split()]
+
     def signal_etcd(self, number):
-        for child in subprocess.run(["ps", "-o", "pid=", "--ppid", str(self.pid)], capture_output=True).stdout.split():
-            os.kill(int(child), number)
+        for pid in self.etcd_pids():
+            os.kill(pid, number)
+
+    def freeze_etcd(self):
+        for pid in self.etcd_pids():
+            freeze_process(pid)
 
     def freeze(self):
-        """SIGSTOP for the node and its etcd, as when a virtual machine is suspended.
+        """Stops all threads of the node and its etcd, as when a virtual machine is suspended.
 
         An etcd that runs on behind a stopped node loses some of its connections without noticing. It may then lead with
         heartbeats alone, so that the others can neither commit nor elect."""
-        self.process.send_signal(signal.SIGSTOP)
-        self.signal_etcd(signal.SIGSTOP)
+        self.freeze_etcd()
+        freeze_process(self.pid)
 
     def thaw(self):
         self.signal_etcd(signal.SIGCONT)

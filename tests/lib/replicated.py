@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three nodes with mirrored and quorum queues."""
 import json
-import os
-import signal
 
 from cluster import Node
 from harness import until
@@ -23,20 +21,6 @@ def mirror(node, pattern, **keys):
     """A policy; `sync_mode` is ha-sync-mode."""
     definition = {"ha-" + key.replace("_", "-"): value for key, value in {"mode": "all", **keys}.items()}
     node.ctl("set_policy", pattern, "^" + pattern, json.dumps(definition))
-
-
-def stop_threads(node):
-    """SIGSTOP takes effect later: on a busy machine some threads go on for a while."""
-
-    def state(task):
-        try:
-            with open(f"/proc/{node.pid}/task/{task}/stat") as file:
-                return file.read().rpartition(")")[2].split()[0]
-        except OSError:  # The thread has just ended.
-            return None
-
-    os.kill(node.pid, signal.SIGSTOP)
-    until(lambda: all(state(task) == "T" for task in os.listdir(f"/proc/{node.pid}/task")), "the stop of all threads")
 
 
 def numbers(first, end):

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 from broker import TokkiMQ, answers
+from frozen import freeze_process
 from harness import PATIENCE, check, connect, eq, lacks, main, until
 from hosts import isolate, run
 
@@ -75,7 +76,7 @@ def a_second_broker_inherits_the_plugins_and_changes_only_its_own():
 
 @check
 def the_installed_broker_keeps_its_note_even_while_it_is_frozen():
-    installed.process.send_signal(signal.SIGSTOP)
+    freeze_process(installed.pid)
     try:
         with TokkiMQ():
             eq(os.readlink(f"/run/tokkimq/{NAME}"), installed.data)

@@ -8,6 +8,7 @@ import subprocess
 
 from broker import free_port
 from configured import Configured, run_tool
+from frozen import freeze_process
 from harness import TOKKI, check, eq, main, skip, until
 from stomp_client import dial
 from stream_client import Server, pack
@@ -111,9 +112,8 @@ def a_password_leaves_the_command_line():
     with named() as broker:
         tool = os.path.join(os.path.dirname(broker.binary), "rabbitmqctl")
         command = [tool, "--data-dir", broker.data, "eval", LOGIN.format("guest", "hunter2")]
-        os.kill(broker.pid, signal.SIGSTOP)  # so the tool has to wait
+        freeze_process(broker.pid)  # so the tool has to wait
         try:
-            os.waitid(os.P_PID, broker.pid, os.WSTOPPED)
             waiting = subprocess.Popen(command, stdout=subprocess.PIPE)
 
             def is_hidden():

@@ -71,7 +71,7 @@ def what_only_the_old_leader_had_is_cut_off():
     ch = a.connect().channel()
     subscribe(ch, "cut")
     for node in b, c:
-        stop_threads(node)
+        node.freeze()
     ch.publish("", "cut", b"never confirmed")
     for _ in range(2):
         append(ch, "witness", [b"the log has what came before"], PERSISTENT)
