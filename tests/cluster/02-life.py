@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # Nodes of a cluster stop, start, crash and get lost, and what is declared stays.
-import shutil
-
 from cluster import Node
 from harness import *
 
@@ -68,8 +66,7 @@ def a_crash():
 
 @check
 def who_lost_his_disk_joins_under_his_old_name():
-    c.kill()
-    shutil.rmtree(c.data)
+    c.wipe()
     c.start()
     eq(c.nodes(), ("c", "c"))
     c.join(a)

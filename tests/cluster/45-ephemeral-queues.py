@@ -16,13 +16,17 @@ def subscribe(node, exchange="amq.fanout", key=""):
     return channel, queue
 
 
-def is_routed(node, exchange, key=""):
+def answer_to_publish(node, exchange, key=""):
     with node.visit() as channel:
         channel.rpc("confirm.select")
         channel.publish(exchange, key, node.name.encode(), mandatory=True)
         if (answer := channel.wait("basic.return", "basic.ack", "basic.nack")).name == "basic.return":
             channel.wait("basic.ack")
-        return answer.name != "basic.return"
+        return answer.name
+
+
+def is_routed(node, exchange, key=""):
+    return answer_to_publish(node, exchange, key) != "basic.return"
 
 
 def reaches(channel, queue, exchange, senders=nodes):
@@ -140,13 +144,21 @@ def a_node_that_starts_knows_them_before_its_first_client():
 
 @check
 def a_frozen_node_finds_what_it_has_missed():
+    def is_confirmed(node):
+        """On a slow machine the freeze outlasts the links, and messages get a nack until those are back."""
+        answer = answer_to_publish(node, exchange)
+        assert answer != "basic.return", f"{node.name} does not route to {queue}"
+        return answer == "basic.ack"
+
     exchange = new_exchange()
     c.freeze()
     try:
         channel, queue = subscribe(a, exchange)
     finally:
         c.thaw()
-    reaches(channel, queue, exchange)
+    for node in nodes:
+        until(lambda: is_confirmed(node), f"a confirm on {node.name}")
+        assert node.name in channel.drain(queue)
     channel.c.end()
     until(lambda: not is_routed(c, exchange), "the end of the binding")
 

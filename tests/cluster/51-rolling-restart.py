@@ -59,6 +59,7 @@ def publishers_notice_nothing():
     a.declare("quorum", QUORUM)
     a.declare("tx", QUORUM)
     a.declare("ha")
+    await_all_in_sync(a, "quorum", "tx", "ha")
     count = publish_during(b, ["quorum", "ha"], a.halt)
     for queue in ("quorum", "ha", "tx"):
         eq(bodies(empty(c, queue)), numbers(0, count))

@@ -90,6 +90,7 @@ def mirrors_take_over_and_exactly_finds_a_replacement():
     a.declare("two.q")
     for name in GUIDE + ["two.q"]:
         fill(a, name, numbers(0, 3), {})
+    until(lambda: len(in_sync(a, "two.q")) == 2, "a mirror in sync")
     eq(len(listed(a, "slave_pids")["two.q"]["slave_pids"]), 1)
     a.kill()
     for name in GUIDE:

@@ -21,6 +21,7 @@ def let_mirrors_follow(name):
     mirror(a, name)
     for i in range(4):
         a.declare(f"{name}{i}")
+        await_all_in_sync(a, f"{name}{i}")  # A mirror that misses the message would stay behind.
         fill(a, f"{name}{i}", [b""])
         shows(a, f"{name}{i}", synchronised_slave_nodes="bc")
 

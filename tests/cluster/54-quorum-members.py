@@ -93,6 +93,7 @@ def rebalance_and_drain_disturb_no_client():
     mirror(a, "load.ha")
     for name in names:
         a.declare(name, {} if "ha" in name else QUORUM)
+    await_all_in_sync(a, *names)
     traffic = Traffic(names, publishers=[b], consumers=[c])
     try:
         traffic.flows()

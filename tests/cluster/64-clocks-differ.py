@@ -7,7 +7,7 @@ import codec
 from fake_clock import HOUR, start_with_clock
 from harness import check, eq, until
 from mqtt_brokers import MqttNode, run
-from replicated import QUORUM, fill, numbers
+from replicated import QUORUM, await_all_in_sync, fill, numbers
 
 OLD = os.environ.get("TOKKI_OLD_BIN")  # If it is 0.11, c runs it. Much older releases cannot join.
 if OLD and "0.11." not in subprocess.run([OLD, "--version"], capture_output=True, text=True).stdout:
@@ -32,7 +32,7 @@ def use_times(name):
     """The queues are a's, and the publisher is on c."""
     a.declare(name, {**QUORUM, "x-message-ttl": HOUR * 1000, "x-history": "1h"})
     a.declare(f"{name}.later", QUORUM)
-    until(lambda: all(len(q.get("online", ())) == 3 for q in a.queues_with(name).values()), "three replicas")
+    await_all_in_sync(a, name, f"{name}.later")
     fill(c, name, numbers(0, 10))
     a.take(name)
     fill(c, name, [b"own"], {"delivery_mode": 2, "expiration": str(HOUR * 500)})

@@ -136,7 +136,8 @@ def counts_before_a_loss_are_of_all_nodes():
 
 @check
 def a_finding_is_told_everywhere():
-    eq(c.tool("findings", "--critical", tool="rabbitmq-diagnostics")[0], 0)
+    # A node that was slow to start after its join counts as down for one more round.
+    until(lambda: c.tool("findings", "--critical", tool="rabbitmq-diagnostics")[0] == 0, "no critical finding")
     eq(c.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
     events = channels[2].queue()
     channels[2].bind(events, "amq.rabbitmq.event", "finding.began")

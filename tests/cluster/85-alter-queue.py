@@ -60,6 +60,7 @@ def converted_queues_survive_their_node():
         fill(b, queue, numbers(0, 300), TRANSIENT)
     c.ctl("alter_queue", "--pattern", "to", "--type", "quorum")
     a.declare("ha.ranked")
+    until(lambda: in_sync(a, "ha.ranked") == "abc", "three mirrors")
     a.declare("absent")
     fill(b, "absent", [b"old"])
     fill(b, "ha.ranked", [b"old"])

@@ -78,12 +78,22 @@ def in_sync(node, name):
     return letters(row["node"] for row in rows if row["synchronised"])
 
 
+def await_all_in_sync(node, *queues):
+    """A new queue serves without a replica that is two seconds late, so a confirm does not show this."""
+    for queue in queues:
+        until(lambda: in_sync(node, queue) == "abc", f"the replicas of {queue}")
+
+
 def shows(node, queue, **wanted):
     """Waits until the HTTP API shows these values; nodes are given by their letters, and `on` is the column "node"."""
     api, seen = Api(node.http_port()), {}
 
     def look():
-        row = api.get(f"/queues/%2F/{queue}")
+        status, _, text = api.send("GET", f"/queues/%2F/{queue}")
+        if status == 404:  # A declaration waits only two seconds for the other nodes.
+            return False
+        assert status == 200, (status, text)
+        row = json.loads(text)
         row["on"] = [row["node"] or "?"]
         seen.update({key: letters(row[key]) if isinstance(row.get(key), list) else row.get(key) for key in wanted})
         return seen == wanted
