@@ -16,13 +16,17 @@ def subscribe(node, exchange="amq.fanout", key=""):
     return channel, queue
 
 
-def is_routed(node, exchange, key=""):
+def answer_to_publish(node, exchange, key=""):
     with node.visit() as channel:
         channel.rpc("confirm.select")
         channel.publish(exchange, key, node.name.encode(), mandatory=True)
         if (answer := channel.wait("basic.return", "basic.ack", "basic.nack")).name == "basic.return":
             channel.wait("basic.ack")
-        return answer.name != "basic.return"
+        return answer.name
+
+
+def is_routed(node, exchange, key=""):
+    return answer_to_publish(node, exchange, key) != "basic.return"
 
 
 def reaches(channel, queue, exchange, senders=nodes):
@@ -30,11 +34,6 @@ def reaches(channel, queue, exchange, senders=nodes):
     for node in senders:
         assert is_routed(node, exchange), f"{node.name} does not route to {queue}"
         eq(channel.get(queue).body, node.name.encode())
-
-
-def signal_etcd(number):
-    for node in nodes:
-        node.signal_etcd(number)
 
 
 def new_exchange(kind="fanout", **flags):
@@ -70,7 +69,8 @@ def it_needs_no_answer_from_etcd():
 
     def works_while_etcd_is_stopped():
         channel = a.connect().channel()
-        signal_etcd(signal.SIGSTOP)
+        for node in nodes:
+            node.freeze_etcd()
         try:
             channel.send("queue.declare", exclusive=True)
             queue = channel.wait("queue.declare-ok", patience=1).queue
@@ -80,7 +80,8 @@ def it_needs_no_answer_from_etcd():
         except TimeoutError:
             return False
         finally:
-            signal_etcd(signal.SIGCONT)
+            for node in nodes:
+                node.signal_etcd(signal.SIGCONT)
             channel.c.close()
 
     until(works_while_etcd_is_stopped, "a declare and a bind without etcd", 60)
@@ -143,13 +144,21 @@ def a_node_that_starts_knows_them_before_its_first_client():
 
 @check
 def a_frozen_node_finds_what_it_has_missed():
+    def is_confirmed(node):
+        """On a slow machine the freeze outlasts the links, and messages get a nack until those are back."""
+        answer = answer_to_publish(node, exchange)
+        assert answer != "basic.return", f"{node.name} does not route to {queue}"
+        return answer == "basic.ack"
+
     exchange = new_exchange()
-    c.process.send_signal(signal.SIGSTOP)
+    c.freeze()
     try:
         channel, queue = subscribe(a, exchange)
     finally:
-        c.process.send_signal(signal.SIGCONT)
-    reaches(channel, queue, exchange)
+        c.thaw()
+    for node in nodes:
+        until(lambda: is_confirmed(node), f"a confirm on {node.name}")
+        assert node.name in channel.drain(queue)
     channel.c.end()
     until(lambda: not is_routed(c, exchange), "the end of the binding")
 

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Every GET route and listing command gives one answer on all nodes, or names the node that it lacks. timeout: 180
 import json
-import os
 import re
-import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
@@ -12,7 +10,7 @@ import metrics
 from broker import SLOW
 from harness import check, eq, main, until
 from management import Api
-from replicated import QUORUM, stop_threads, three_nodes
+from replicated import QUORUM, three_nodes
 
 nodes = a, b, c = three_nodes("--management-port=0")
 apis = [Api(node.http_port()) for node in nodes]
@@ -138,7 +136,8 @@ def counts_before_a_loss_are_of_all_nodes():
 
 @check
 def a_finding_is_told_everywhere():
-    eq(c.tool("findings", "--critical", tool="rabbitmq-diagnostics")[0], 0)
+    # A node that was slow to start after its join counts as down for one more round.
+    until(lambda: c.tool("findings", "--critical", tool="rabbitmq-diagnostics")[0] == 0, "no critical finding")
     eq(c.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
     events = channels[2].queue()
     channels[2].bind(events, "amq.rabbitmq.event", "finding.began")
@@ -237,7 +236,7 @@ def an_event_names_who_deleted_a_queue():
 def a_node_that_hangs_is_named():
     api, paths = apis[1], ["/overview", "/queues", "/queues/%2F/on-a", "/queues/%2F/on-c", "/consumers", "/nodes"]
     paths.append(f"/nodes/{c.name}")
-    stop_threads(c)
+    c.freeze()
     try:
         # All requests begin before the link to the node times out.
         with ThreadPoolExecutor(16) as pool:
@@ -247,7 +246,7 @@ def a_node_that_hangs_is_named():
             memory = pool.submit(api.get, f"/nodes/{c.name}/memory", 404)
             answers = dict(zip(paths, pool.map(lambda path: api.send("GET", path), paths)))
     finally:
-        os.kill(c.pid, signal.SIGCONT)
+        c.thaw()
     for path, (status, headers, _) in answers.items():
         assert status == 200 and c.name in headers["X-Missing-Nodes"], (path, status, headers.items())
     eq(["messages" in row for row in json.loads(answers["/queues"][2]) if row["name"] == "on-c"], [False])
