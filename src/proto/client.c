@@ -17,6 +17,7 @@
 #define LINGER_MS 2000U
 /* No event tells that a transport has sent its last bytes, so a closing client is polled. */
 #define CLOSE_POLL_MS 100U
+#define UNREAD_GRACE_MS 100U
 
 static uint64_t now_ms(const struct client *client)
 {
@@ -228,6 +229,9 @@ static void keep_alive(struct client *client)
     uint64_t silence_ms = silence_deadline(client);
     uint64_t heartbeat_ms = send_heartbeat(client);
 
+    /* If the node itself was paused, the client's heartbeats are still in the socket. */
+    if (silence_ms <= now_ms(client) && stream_unread_bytes(&client->stream) > 0)
+        silence_ms = now_ms(client) + UNREAD_GRACE_MS;
     if (silence_ms <= now_ms(client))
         client_dismiss(client, DISMISS_SILENT, "missed heartbeats from client");
     else

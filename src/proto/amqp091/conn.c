@@ -293,7 +293,7 @@ void conn_send_heartbeat(struct amqp_conn *conn)
 }
 
 /* Runs twice per heartbeat interval. Sends a heartbeat when nothing else was sent, and closes the
- * connection when nothing has arrived for two intervals. */
+ * connection when nothing has arrived for two intervals. After a pause of the node, input may still be unread. */
 static void check_heartbeat(struct amqp_conn *conn)
 {
     struct stream *stream = &conn->stream;
@@ -304,7 +304,7 @@ static void check_heartbeat(struct amqp_conn *conn)
     if (conn->flow.stops != 0 || stream->received_total != conn->received_seen) {
         conn->received_seen = stream->received_total;
         conn->quiet_since_ms = now;
-    } else if (now - conn->quiet_since_ms >= 2 * period) {
+    } else if (now - conn->quiet_since_ms >= 2 * period && stream_unread_bytes(stream) == 0) {
         conn_log_closing(conn, LOG_ERROR, "missed heartbeats from client, timeout: %us",
                          conn->heartbeat_s);
         conn_drop(conn);
