@@ -75,6 +75,16 @@ uint64_t reserve_usual_bytes(const struct reserve *reserve, enum reserve_use use
     return reserve->segment_bytes;
 }
 
+/* A copy of the data directory may have sparse files, which have their size but hold no room. */
+static void fill_holes(struct disk *disk, const char *name, uint64_t bytes)
+{
+    struct disk_file *file = NULL;
+
+    if (bytes > 0 && disk_open(disk, name, 0, &file) == 0)
+        (void)!disk_reserve(file, bytes);
+    disk_close(file);
+}
+
 void reserve_plan(struct reserve *reserve, uint64_t budget_bytes, bool has_checkpoints)
 {
     char name[DISK_NAME_MAX];
@@ -93,6 +103,7 @@ void reserve_plan(struct reserve *reserve, uint64_t budget_bytes, bool has_check
         budget_bytes -= bytes;
         if (measure(reserve->disk, name, &found_bytes) != 0)
             found_bytes = 0;
+        fill_holes(reserve->disk, name, found_bytes);
         file->bytes = found_bytes;
         /* Until a checkpoint is written, the earlier process knows best how large one is. */
         file->wanted_bytes = uses[i] == RESERVE_CHECKPOINT ? MAX(bytes, found_bytes) : bytes;
