@@ -22,15 +22,16 @@
 
 /* ---- the backlog ---- */
 
-/* Replace the backlog by a copy of `bytes`, which may lie in it, with as much room again. */
+/* Replace the backlog by a copy of `bytes`, which may lie in it, with as much room again. The room is not resident
+ * until it is filled, so it does not count as used memory. */
 static void set_backlog(struct client *client, struct str bytes)
 {
     struct client_backlog fresh = {.end = bytes.len, .capacity = 2 * bytes.len};
 
     if (bytes.len > 0)
         fresh.data = memcpy(mem_alloc(fresh.capacity), bytes.data, bytes.len);
-    client->broker->other_bytes += fresh.capacity;
-    client->broker->other_bytes -= client->backlog.capacity;
+    client->broker->other_bytes += fresh.end;
+    client->broker->other_bytes -= client->backlog.end;
     mem_free(client->backlog.data);
     client->backlog = fresh;
 }
@@ -79,8 +80,10 @@ static long receive(struct client *client)
         set_backlog(client, unparsed(client));
     n = stream_receive(&client->stream, backlog->data + backlog->end,
                        MIN(backlog->capacity - backlog->end, (size_t)limit));
-    if (n > 0)
+    if (n > 0) {
         backlog->end += (size_t)n;
+        client->broker->other_bytes += (size_t)n;
+    }
     return n;
 }
 

@@ -31,7 +31,7 @@ static void arrive(struct broker_shard *there, void *moving)
     int rc = stream_attach(&client->stream, there->shard, luggage->fd, luggage->transport);
 
     client->broker = there;
-    there->other_bytes += client->backlog.capacity;
+    there->other_bytes += client->backlog.end;
     input_attach(&client->input, there->shard, luggage->input, luggage->input_len);
     timer_start(&there->shard->timers, &client->timer, luggage->login_due_ms);
     mem_free(luggage);
@@ -56,7 +56,7 @@ void client_move_now(struct client *client)
     *luggage = (struct luggage){.client = client, .login_due_ms = client->timer.due_ms};
     luggage->input = input_detach(&client->input, here->shard, &luggage->input_len);
     luggage->fd = stream_detach(&client->stream, &luggage->transport);
-    here->other_bytes -= client->backlog.capacity;
+    here->other_bytes -= client->backlog.end;
     timer_stop(&here->shard->timers, &client->timer);
     broker_lend_connection(here, &client->base);
     broker_move(here, client->move_to, luggage, arrive);

@@ -307,6 +307,9 @@ void flow_check(struct flow *flow)
         if (UNLIKELY(flow->was_congested))
             flow_stop(flow, STOP_CONGESTION);
     }
+    /* The large reads of a single turn could take the memory beyond the limit for passes. */
+    if (flow->has_much_input)
+        alarm_measure(flow_broker(flow));
     return_pass_if_done(flow);
     flow->has_published = false;
     flow->may_be_congested = false;

@@ -210,13 +210,23 @@ void broker_block(struct broker_shard *broker, struct connection *connection)
                     broker->shard->now_ms + BLOCK_LOOK_MS);
 }
 
+/* Half of the memory above the watermark is left for the copy that the store makes of a finished message. */
+static uint64_t pass_excess_bytes(const struct limits *limits)
+{
+    uint64_t watermark = limits->memory_bytes;
+    uint64_t above = limits->memory_total_bytes - MIN(limits->memory_total_bytes, watermark);
+    uint64_t affordable = MIN(above / 2, watermark);
+
+    return MAX(affordable, watermark / PASS_EXCESS_PART);
+}
+
 /* Without paging, the queues fill the memory, and their consumers end the alarm. */
 static bool allows_pass(const struct node *node)
 {
     uint64_t watermark = node_limits(node)->memory_bytes;
 
     return !is_held(node, ALARM_MEMORY) && node_paging_budget(node) < watermark &&
-           node_memory_used(node) < watermark + watermark / PASS_EXCESS_PART;
+           node_memory_used(node) < watermark + pass_excess_bytes(node_limits(node));
 }
 
 uint64_t alarm_take_pass(struct node *node, uint64_t pass, uint64_t now_ms)

@@ -38,7 +38,7 @@ void broker_block(struct broker_shard *broker, struct connection *connection);
 
 /* Unfinished messages and open transactions cannot be paged out or consumed. If they raise the memory alarm and all
  * their connections are blocked, it never ends. So one connection of the node at a time gets a pass to finish, while
- * memory is less than a quarter above the watermark. A pass that is not renewed expires within seconds.
+ * memory is below 125 to 200 % of the watermark. A pass that is not renewed expires within seconds.
  * This takes the pass if `pass` is 0, and else renews it. Returns the new pass, or 0. Any shard. */
 MUST_CHECK uint64_t alarm_take_pass(struct node *node, uint64_t pass, uint64_t now_ms);
 void alarm_return_pass(struct node *node, uint64_t pass);
