@@ -208,6 +208,8 @@ static void on_readable(struct stream *stream)
         stream_read_later(stream);
         return;
     }
+    if (client->state == CLIENT_OPEN && flow_postpones_read(&client->flow))
+        return;
     n = receive(client);
     client->has_input_end |= n < 0 && n != ERR_AGAIN;
     connection_note_traffic(client->broker, &client->base);

@@ -7,6 +7,7 @@
 #include "io/input.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/departed.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/ops/congestion.h"
 
 /* While consumers are behind, a read takes about this many messages, and at least READ_MIN bytes.
@@ -77,6 +78,11 @@ void flow_forget(struct flow *flow)
     list_remove(&flow->connection->blocked);
 }
 
+static bool meets_burst(const struct flow *flow)
+{
+    return disk_budget_has_burst(flow_broker(flow)->node);
+}
+
 static bool is_congested(const struct flow *flow)
 {
     return connection_is_congested(flow->connection) ||
@@ -130,8 +136,9 @@ static uint64_t recent_bytes(struct flow *flow)
 
 static bool has_much_to_finish(const struct flow *flow)
 {
-    return flow->has_much_input || (flow->connection->safety.held_back > 0 &&
-                                    flow->stream->received_total >= SHARE_INCOMING_MIN);
+    return flow->input_bytes >= SHARE_INCOMING_MIN ||
+           (flow->connection->safety.held_back > 0 &&
+            flow->stream->received_total >= SHARE_INCOMING_MIN);
 }
 
 static void ask_for_pass(struct flow *flow)
@@ -300,15 +307,27 @@ bool flow_awaits_answers(struct flow *flow, bool is_busy)
     return true;
 }
 
+/* A message counts when it is complete, since only then it is written. */
+static void count_for_disk(struct flow *flow)
+{
+    uint64_t total = flow->stream->received_total;
+    uint64_t taken = total - MIN(total, flow->input_bytes);
+
+    if (flow->has_published && taken > flow->taken_bytes)
+        disk_budget_count_input(flow_broker(flow)->node, taken - flow->taken_bytes);
+    flow->taken_bytes = taken;
+}
+
 void flow_check(struct flow *flow)
 {
+    count_for_disk(flow);
     if (flow->has_published || flow->may_be_congested) {
-        flow->was_congested = is_congested(flow);
+        flow->was_congested = is_congested(flow) || (flow->has_published && meets_burst(flow));
         if (UNLIKELY(flow->was_congested))
             flow_stop(flow, STOP_CONGESTION);
     }
     /* The large reads of a single turn could take the memory beyond the limit for passes. */
-    if (flow->has_much_input)
+    if (flow->input_bytes >= SHARE_INCOMING_MIN)
         alarm_measure(flow_broker(flow));
     return_pass_if_done(flow);
     flow->has_published = false;
@@ -327,16 +346,27 @@ void flow_unblock(struct flow *flow)
 
     if (flow->stops & STOP_ALARM)
         ask_for_pass(flow);
-    if ((flow->stops & STOP_ALARM) && alarms_beyond(flow, flow->passes) == 0) {
+    if ((flow->stops & STOP_ALARM) && alarms_beyond(flow, flow->passes) == 0 &&
+        !meets_burst(flow)) {
+        /* Some protocols parse the held input only after all connections were released. */
+        disk_budget_count_input(broker->node, flow->input_bytes);
         tell_alarms(flow, 0);
         flow_go_on(flow, STOP_ALARM);
     }
-    if ((flow->stops & STOP_CONGESTION) && !is_congested(flow))
+    if ((flow->stops & STOP_CONGESTION) && !is_congested(flow) && !meets_burst(flow))
         flow_go_on(flow, STOP_CONGESTION);
     if (flow->may_read_on)
         review_reading_on(flow);
     if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
         broker_block(broker, flow->connection);
+}
+
+bool flow_postpones_read(struct flow *flow)
+{
+    if (flow->input_bytes < READ_MIN || flow->stops != 0 || LIKELY(!meets_burst(flow)))
+        return false;
+    flow_stop(flow, STOP_CONGESTION);
+    return true;
 }
 
 static bool has_turn(const struct flow *flow)
@@ -360,6 +390,8 @@ uint32_t flow_read_limit(const struct flow *flow)
 
     if (UNLIKELY(flow_may_hold(flow)))
         return has_turn(flow) || flow->pass != 0 ? READ_IN_TURN : READ_MIN;
+    if (UNLIKELY(meets_burst(flow)))
+        return READ_MIN;
     return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
                      : INPUT_READ_MAX;
 }

@@ -50,7 +50,8 @@ struct flow {
     uint64_t answers_until_ms; /* flow_awaits_answers; 0 until the input has ended */
     uint64_t pass;             /* alarm_take_pass; 0: it has none */
     uint64_t asks_at_ms;       /* it asks for that pass if it is still blocked then */
-    bool has_much_input;       /* that no queue or transaction has taken */
+    uint64_t input_bytes;      /* that no queue or transaction has taken */
+    uint64_t taken_bytes;      /* all its other input, as of the last parse */
     uint8_t stops;             /* enum flow_stop */
     uint8_t passes;            /* alarms that do not hold the frame at which STOP_ALARM was set */
     bool
@@ -115,8 +116,8 @@ uint32_t flow_alarms_for_rest(struct flow *flow);
  * transaction has taken. They count for the vhost's max-bytes. */
 static inline void flow_count_input(struct flow *flow, uint64_t bytes)
 {
-    flow->has_much_input = bytes >= SHARE_INCOMING_MIN;
-    if (UNLIKELY(flow->has_much_input || flow->buffers.incoming_bytes > 0))
+    flow->input_bytes = bytes;
+    if (UNLIKELY(bytes >= SHARE_INCOMING_MIN || flow->buffers.incoming_bytes > 0))
         share_buffers_count_incoming(&flow->buffers, flow->connection->vhost, bytes);
 }
 
@@ -151,6 +152,9 @@ void flow_forget(struct flow *flow);
 void flow_unblock(struct flow *flow);
 /* Make the consumers of all its sessions wait, or go on. */
 void flow_set_output_full(struct flow *flow, bool is_full);
+/* Before a read of an open connection. True: it is stopped, because the read could finish a message during a burst
+ * (disk_budget_has_burst). */
+MUST_CHECK bool flow_postpones_read(struct flow *flow);
 /* How many bytes the next read may take. */
 uint32_t flow_read_limit(const struct flow *flow);
 /* Fill `state` and `blocked_ms` of an open connection. */

@@ -12,9 +12,13 @@
 #define ENTRY_OVERHEAD_BYTES 64U
 /* Grants and alarms count for so many more measurements, since mail and the reports of other nodes take time. */
 #define REMEMBERED_LOOKS 2U
+/* One read of a connection publishes less than this without a grant. */
+#define READ_BYTES MEBIBYTE
+/* The store's reserve takes the reads of fewer connections. */
+#define CROWD_CONNECTIONS 32U
 #define ANY_DISK_ALARM (ALARMS_OF_DISK | ALARM_FAR_DISK)
 
-/* Owner: the node. Thread: any, but only the disk watch touches `grants`. */
+/* Owner: the node. Thread: any, but only the disk watch touches `grants` and `older_input_bytes`. */
 struct disk_budget {
     _Atomic uint64_t room_bytes;
     _Atomic uint64_t written_bytes; /* by the store, when the room was measured */
@@ -22,6 +26,8 @@ struct disk_budget {
     _Atomic uint32_t remote_mebibytes;
     _Atomic uint32_t alarm_looks;      /* not 0: there was a disk alarm a moment ago */
     uint64_t grants[REMEMBERED_LOOKS]; /* between the last measurements, oldest first */
+    _Atomic uint64_t input_bytes;      /* published since the last measurement but one */
+    uint64_t older_input_bytes;        /* of these, before the last measurement */
 };
 
 static struct disk_budget *budget_of(const struct node *node)
@@ -65,6 +71,8 @@ void disk_budget_renew(struct node *node, uint64_t free_bytes)
         free_bytes == DISK_BUDGET_UNLIMITED ? free_bytes : log_room_bytes(node->log, free_bytes);
     budget->written_bytes = written_bytes;
     expire_grants(budget);
+    budget->older_input_bytes = atomic_fetch_sub(&budget->input_bytes, budget->older_input_bytes) -
+                                budget->older_input_bytes;
 }
 
 uint32_t disk_budget_report(const struct node *node)
@@ -78,6 +86,34 @@ void disk_budget_set_remote(struct node *node, uint32_t mebibytes)
 {
     if (budget_of(node)->remote_mebibytes != mebibytes)
         budget_of(node)->remote_mebibytes = mebibytes;
+}
+
+/* ---- bursts of small writes ---- */
+
+static bool is_crowded(const struct node *node)
+{
+    uint64_t connections = node->open_connections;
+    uint64_t room_bytes = budget_of(node)->room_bytes;
+
+    return connections >= CROWD_CONNECTIONS &&
+           room_bytes < MIN(connections * READ_BYTES, PLENTY_BYTES);
+}
+
+void disk_budget_count_input(struct node *node, uint64_t bytes)
+{
+    if (UNLIKELY(is_crowded(node)))
+        budget_of(node)->input_bytes += MIN(bytes, READ_BYTES);
+}
+
+bool disk_budget_has_burst(const struct node *node)
+{
+    const struct disk_budget *budget = budget_of(node);
+    uint64_t bytes;
+
+    if (LIKELY(!is_crowded(node)))
+        return false;
+    bytes = budget->input_bytes + log_unwritten_bytes(node->log);
+    return bytes > READ_BYTES && bytes > budget->room_bytes / 2;
 }
 
 /* ---- publishers ---- */

@@ -35,6 +35,12 @@ void disk_need_add_for(struct disk_need *need, const struct node *node,
 MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_need need,
                                               const char *what, struct refusal *refusal);
 
+/* Small writes need no grant, but those of hundreds of connections can together fill a small disk before its alarm.
+ * So connections count what they publish, and wait while a burst has taken half of the room. A burst ends within two
+ * measurements, unless the store is behind. Any thread. */
+void disk_budget_count_input(struct node *node, uint64_t bytes);
+bool disk_budget_has_burst(const struct node *node);
+
 /* The free space was measured, or is DISK_BUDGET_UNLIMITED. Thread: the disk watch's. */
 void disk_budget_renew(struct node *node, uint64_t free_bytes);
 /* The room that this node reports to others, in MiB. 0 stands for plenty, and is what older versions send. */

@@ -341,6 +341,8 @@ static void on_readable(struct stream *stream)
         conn_depart(conn);
         return;
     }
+    if (conn->state == CONN_OPEN && flow_postpones_read(&conn->flow))
+        return;
     n = input_fill(&conn->input, stream, flow_read_limit(&conn->flow));
     if (n == ERR_AGAIN) {
         input_settle(&conn->input, stream->shard);
