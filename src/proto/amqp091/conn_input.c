@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/session/deliver.h"
 #include "broker/state/port.h"
 #include "broker/stats/sampler.h"
@@ -297,6 +298,8 @@ void conn_take_input(struct amqp_conn *conn)
         return;
     }
     if (conn->is_moving) {
+        /* The other shard publishes this input at once, and would count it too late. */
+        disk_budget_count_input(conn->broker->node, conn->unparsed_bytes);
         conn_move_now(conn);
         return;
     }
