@@ -127,6 +127,18 @@ def an_export_leaves_its_own_login_alone():
 
 
 @check
+def queues_that_can_expire_while_disconnected_are_named():
+    queues = [
+        {"vhost": "/", "name": "by-argument", "arguments": {"x-expires": 9}},
+        {"vhost": "/", "name": "by-policy", "effective_policy_definition": {"expires": 9}},
+        {"vhost": "/", "name": "lasting"},
+    ]
+    policies = [{"vhost": "/", "name": "idle", "pattern": "policy", "definition": {"expires": 9}}]
+    report = report_of(no_node, *import_from_mock({"queues": queues, "definitions": {"policies": policies}}))
+    eq(named(report, "clients", "can expire with its messages"), ["by-argument", "by-policy", "idle"])
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)
@@ -173,6 +185,7 @@ def clients_that_will_notice_the_move_are_named():
     eq([named(move.report(), "clients", words) for words in ("nacks a forwarded", "stood still")], [["amq.topic"]] * 2)
     eq(sorted(named(move.report(), "clients", "Delete these queues")), ["expiring", "polled"])
     said = move.run("--follow")
+    assert "can expire with its messages" in said, said
     eq([words for words in ("'polled'", "'expiring'", "'amq.topic'", "if-unused") if words not in said], [], said)
     move.run("--stop")
 

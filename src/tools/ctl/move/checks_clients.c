@@ -300,6 +300,22 @@ static void check_overflow(struct move *move, const json_t *queue)
             "limits");
 }
 
+#define EXPIRY_RISK                                                                                \
+    "do not expire while --follow connects the brokers. But if the connection is down for longer " \
+    "than the expiry, the copy without consumers can expire with its messages. Remove an expires " \
+    "policy at both brokers first. With x-expires, stop the publishers, let the queue run empty, " \
+    "move its consumers, and start the publishers at the new broker"
+
+/* A queue that is new, or has no statistics, does not show its policy. */
+static void check_expiry_policies(struct move *move, const json_t *policies)
+{
+    if (!move->options.follows && !move->options.is_dry_run)
+        return;
+    FOR_EACH_OBJECT (policy, policies)
+        if (json_object_get(survey_policy_keys(policy), "expires"))
+            MOVE_ANNOUNCE(move, PART_CLIENTS, policy, "The queues of these policies " EXPIRY_RISK);
+}
+
 /* Names the queues whose clients will notice the shovel of --follow. */
 static void check_followed_queue(struct move *move, const json_t *queue)
 {
@@ -312,9 +328,9 @@ static void check_followed_queue(struct move *move, const json_t *queue)
         report_warn(&move->report, PART_CLIENTS, queue,
                     "Clients have polled these queues. With --follow, the messages go to the new "
                     "broker, so move those clients first");
-    if (survey_queue_rule(queue, "expires"))
-        report_warn(&move->report, PART_CLIENTS, queue,
-                    "These queues do not expire while --follow is on");
+    if (survey_queue_rule(queue, "expires") ||
+        survey_queue_rule(objects_find(move->survey.target_queues, queue, "name"), "expires"))
+        report_warn(&move->report, PART_CLIENTS, queue, "These queues " EXPIRY_RISK);
     if (!str_equals(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish-dlx")))
         return;
     if (survey_queue_rule(queue, "max-length-bytes"))
@@ -355,6 +371,8 @@ void move_check_clients(struct move *move)
         check_overflow(move, queue);
         check_followed_queue(move, queue);
     }
+    check_expiry_policies(move, move_defined(move, "policies"));
+    check_expiry_policies(move, move_defined(move, "parameters"));
     check_subscribers(move, queues);
     check_consumers(move, queues);
     json_decref(queues);
