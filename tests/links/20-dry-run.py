@@ -117,12 +117,22 @@ def shards_that_rabbitmq_would_not_read_lose_their_bindings():
 def an_export_leaves_its_own_login_alone():
     source = start_with_plugins()
     move = Move("export-to", source, remote)
-    move.old.api.put("/users/mover", {"password": "here", "tags": "management"})
-    move.new.api.put("/users/mover", {"password": "there", "tags": "administrator,impersonator"})
-    before = move.new.api.get("/users/mover")
-    uri, url = f"amqp://mover:there@127.0.0.1:{remote.port}", f"http://127.0.0.1:{remote.http_port()}"
+    vhost, users, rights = move.old.vhost, ("mover", "manager"), ("configure", "write", "read")
+    for user in *users, "bystander":
+        move.old.api.put(f"/users/{user}", {"password": "here", "tags": "management"})
+        move.new.api.put(f"/users/{user}", {"password": "there", "tags": "administrator,impersonator"})
+        move.old.api.put(f"/permissions/{vhost}/{user}", dict.fromkeys(rights, "^own"))
+        move.new.api.put(f"/permissions/{vhost}/{user}", dict.fromkeys(rights, ".*"))
+        move.old.api.put(f"/topic-permissions/{vhost}/{user}", {"exchange": "amq.topic", "write": "a", "read": "a"})
+    move.old.api.put("/permissions/%2F/mover", dict.fromkeys(rights, "^own"))
+    paths = [f"/users/{user}{part}" for user in users for part in ("", "/topic-permissions")]
+    paths += [f"/permissions/{vhost}/{user}" for user in users]
+    before = [move.new.api.get(path) for path in paths]
+    uri, url = f"amqp://mover:there@127.0.0.1:{remote.port}", f"http://manager:there@127.0.0.1:{remote.http_port()}"
     said = ctl(source, "export-to", uri, "--management", url, "--no-messages")
-    eq((source.stop(), move.new.api.get("/users/mover")), ([], before))
+    eq((source.stop(), [move.new.api.get(path) for path in paths]), ([], before))
+    eq([move.new.api.get(f"/permissions/{each}")["read"] for each in (f"{vhost}/bystander", "%2F/mover")], ["^own"] * 2)
+    assert "Set them after the move" in said, said
     assert "keeps the password" in said, said
 
 

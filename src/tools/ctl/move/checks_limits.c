@@ -77,13 +77,9 @@ static void check_nodes(struct move *move, const struct move_totals *totals)
 
 static bool grants_all(const json_t *permissions, const char *user, const char *vhost)
 {
-    const struct str all = STR(".* ^.* ^.*$ .+");
-
     FOR_EACH_OBJECT (row, permissions)
         if (object_says(row, "user", user) && object_says(row, "vhost", vhost))
-            return str_has_word(all, json_text(json_object_get(row, "configure"))) &&
-                   str_has_word(all, json_text(json_object_get(row, "write"))) &&
-                   str_has_word(all, json_text(json_object_get(row, "read")));
+            return survey_grants_all(row);
     return false;
 }
 

@@ -308,6 +308,15 @@ const json_t *survey_queue_rule(const json_t *queue, const char *key)
     return json_object_get(json_object_get(queue, "effective_policy_definition"), key);
 }
 
+bool survey_grants_all(const json_t *permission)
+{
+    const struct str all = STR(".* ^.* ^.*$ .+");
+
+    return str_has_word(all, json_text(json_object_get(permission, "configure"))) &&
+           str_has_word(all, json_text(json_object_get(permission, "write"))) &&
+           str_has_word(all, json_text(json_object_get(permission, "read")));
+}
+
 bool survey_is_amqp10(const json_t *connection)
 {
     return strstr(json_string_in(connection, "protocol"), "AMQP 1") != NULL;

@@ -30,6 +30,7 @@ const char *survey_mqtt_extension(const json_t *queue);
 json_t *survey_policy_keys(const json_t *policy);
 /* Returns a listed queue's argument "x-KEY", or else its policy's KEY. It is borrowed, or NULL. */
 const json_t *survey_queue_rule(const json_t *queue, const char *key);
+bool survey_grants_all(const json_t *permission);
 bool survey_is_amqp10(const json_t *connection);
 /* Returns the value of a key of the target's configuration, or "" unless the target is a running node of ours. */
 const char *survey_setting(const struct move *move, const char *key);

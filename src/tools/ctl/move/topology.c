@@ -139,20 +139,78 @@ static bool keeps_voids(void *context, json_t *binding)
     return is_kept;
 }
 
-/* An export must not replace the password or the tags with which the move itself logs in. */
-static bool spares_own_login(void *context, json_t *user)
-{
-    struct move *move = context;
-    const json_t *present = move->survey.user;
+/* What the target of an export has of a user with which the move logs in. */
+struct own_login {
+    struct move *move;
+    const json_t *user;
+    json_t *permissions;
+};
 
-    if (!present || !object_says(user, "name", json_string_in(present, "name")) ||
+static bool keeps_user(void *context, json_t *user)
+{
+    const struct own_login *login = context;
+    const json_t *present = login->user;
+
+    if (!object_says(user, "name", json_string_in(present, "name")) ||
         (object_says(user, "password_hash", json_string_in(present, "password_hash")) &&
-         json_equal(json_object_get(user, "tags"), json_object_get(present, "tags"))))
+         json_equal(json_object_get(user, "tags"), json_object_get(present, "tags")) &&
+         json_object_size(json_object_get(user, "limits")) == 0))
         return true;
-    report_note(
-        &move->report, PART_STAYS, user,
-        "The user of the URI keeps the password, tags and limits that it has at the new broker");
+    report_note(&login->move->report, PART_STAYS, user,
+                "A user of the URI or of --management keeps the password, tags and limits that it "
+                "has at the new broker");
     return false;
+}
+
+/* A first permission in a vhost only adds rights, but a first topic permission takes some away. */
+static bool keeps_permission(void *context, json_t *row)
+{
+    const struct own_login *login = context;
+    const char *vhost = json_string_in(row, "vhost");
+    const json_t *present = objects_first(login->permissions, "vhost", vhost);
+    bool is_for_topics = json_object_get(row, "exchange") != NULL;
+
+    if (!object_says(row, "user", json_string_in(login->user, "name")))
+        return true;
+    if (!is_for_topics &&
+        (survey_grants_all(row) || json_equal(row, present) || (login->permissions && !present)))
+        return true;
+    report_note(&login->move->report, PART_STAYS, login->user,
+                "The move logs in as these users, so their %spermissions in vhost '%s' stay as "
+                "they are at the new broker. Set them after the move",
+                is_for_topics ? "topic " : "", vhost);
+    return false;
+}
+
+/* `user` is NULL if the target lacks it. */
+static void spare_login(struct move *move, const json_t *user)
+{
+    struct side *target = &move->target;
+    const char *name = json_string_in(user, "name");
+    struct own_login login = {.move = move, .user = user};
+
+    if (!name[0])
+        return;
+    login.permissions = side_get(target, side_path(target, "users", name), "permissions", NULL);
+    objects_filter(move_defined(move, "users"), keeps_user, &login);
+    objects_filter(move_defined(move, "permissions"), keeps_permission, &login);
+    objects_filter(move_defined(move, "topic_permissions"), keeps_permission, &login);
+    json_decref(login.permissions);
+}
+
+/* An export must not lock itself out. The URL of --management may have another user than the URI. */
+static void spare_own_logins(struct move *move)
+{
+    json_t *identity = side_get(&move->target, "whoami", NULL, NULL);
+    const char *name = json_string_in(identity, "name");
+    json_t *manager = NULL;
+
+    if (name[0] && strcmp(name, move->address.uri.user) != 0)
+        manager = side_get(&move->target, "users", name, NULL);
+    spare_login(move, move->survey.user);
+    spare_login(move, manager);
+    json_decref(manager);
+    json_decref(identity);
 }
 
 void topology_prepare(struct move *move)
@@ -164,8 +222,8 @@ void topology_prepare(struct move *move)
     json_decref(choice.listed);
     objects_filter(move_defined(move, "exchanges"), is_of_applications, NULL);
     name_queue_types(move);
-    if (move->options.is_export)
-        objects_filter(move_defined(move, "users"), spares_own_login, move);
+    if (move->options.is_export && !move->options.vhost)
+        spare_own_logins(move);
     if (move->options.is_export)
         remove_what_rabbitmq_lacks(move);
     else
