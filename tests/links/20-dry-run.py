@@ -149,6 +149,23 @@ def queues_that_can_expire_while_disconnected_are_named():
 
 
 @check
+def values_that_rabbitmq_refuses_are_named_and_left_out():
+    move = Move("export-to", ours, remote)
+    move.old.queue("good", x_queue_mode="lazy", x_queue_version=2)
+    move.old.queue("mode", x_queue_mode="Lazy")
+    move.old.queue("version", x_queue_version="2")
+    move.old.queue("leader", x_queue_leader_locator="balanced")
+    move.old.queue("master", x_queue_master_locator="balanced")
+    for version, more in ("3.13.7", ["leader", "master"]), ("4.2.5", []):
+        words = import_from_mock({"overview": {"rabbitmq_version": version}})
+        report = report_of(ours, "export-to", *words[1:], "-p", move.old.vhost)
+        eq(named(report, "lacking", "RabbitMQ refuses"), [*more, "mode", "version"])
+    move.run("--no-messages")
+    for name, kept in ("good", {"x-queue-mode", "x-queue-version"}), ("mode", set()), ("version", set()):
+        eq(move.new.api.get(f"/queues/{move.new.vhost}/{name}")["arguments"].keys() - {"x-queue-type"}, kept)
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)

@@ -149,6 +149,48 @@ static bool keeps_exchange(void *context, json_t *exchange)
     return false;
 }
 
+/* TokkiMQ takes a hint with any value. RabbitMQ takes the values that a policy may have. */
+static bool is_wrong_hint(struct str key, const json_t *value)
+{
+    const struct argument_rule *rule = rule_of_argument(key);
+    struct table_value given = {.tag = 'V'};
+
+    if (json_is_string(value))
+        given = (struct table_value){.tag = 'S', .bytes = json_text(value)};
+    else if (json_is_integer(value))
+        given = (struct table_value){.tag = 'l', .integer = json_integer_value(value)};
+    return rule && rule->is_hint && !rule_check_policy(rule, &given);
+}
+
+/* Returns "" if RabbitMQ refuses the argument, "this value of " if it refuses only the value, and otherwise NULL. */
+static const char *refused_part(const struct side *rabbit, const json_t *queue, struct str key,
+                                const json_t *value)
+{
+    bool is_version_4 = side_is_at_least(rabbit, 4, 0);
+
+    if (!object_says(queue, "type", "classic") ||
+        (is_version_4 && str_equals(key, STR("x-queue-master-locator"))))
+        return NULL;
+    if (str_has_word(STR(ARGUMENTS_NOT_FOR_CLASSIC), key) ||
+        (!is_version_4 && str_equals(key, STR("x-queue-leader-locator"))))
+        return "";
+    return is_wrong_hint(key, value) ? "this value of " : NULL;
+}
+
+static void remove_refused_arguments(const struct side *rabbit, const json_t *queue)
+{
+    json_t *arguments = json_object_get(queue, "arguments");
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(arguments, next, key, value)
+    {
+        if (refused_part(rabbit, queue, str_from_c(key), value))
+            json_object_del(arguments, key);
+    }
+}
+
 /* RabbitMQ stores an argument that it does not know, so those stay. */
 static void check_queue(struct move *move, const json_t *queue)
 {
@@ -157,12 +199,13 @@ static void check_queue(struct move *move, const json_t *queue)
 
     json_object_foreach(json_object_get(queue, "arguments"), key, value)
     {
-        if (object_says(queue, "type", "classic") &&
-            str_has_word(STR(ARGUMENTS_NOT_FOR_CLASSIC), str_from_c(key)))
+        const char *part = refused_part(&move->target, queue, str_from_c(key), value);
+
+        if (part)
             report_warn(&move->report, PART_LACKING, queue,
-                        "RabbitMQ refuses %s for a classic queue. It is left out, and applications "
-                        "must not declare it",
-                        key);
+                        "RabbitMQ refuses %s%s for a classic queue. It is left out, and "
+                        "applications must not declare it",
+                        part, key);
         else if (rule_of_argument(str_from_c(key)) &&
                  !has_key(&move->target, str_from_c(key + strlen("x-")), false))
             report_warn(&move->report, PART_LACKING, queue,
@@ -252,11 +295,7 @@ void remove_what_rabbitmq_lacks(struct move *move)
                         "RabbitMQ ignores " STREAM_TRACKS_OFFSET
                         ", so the consumers of these streams must keep their offsets themselves");
     FOR_EACH_OBJECT (queue, move_defined(move, "queues"))
-        for (struct str keys = STR(ARGUMENTS_NOT_FOR_CLASSIC);
-             keys.len > 0 && object_says(queue, "type", "classic");) {
-            struct str key = text_cut(&keys, ' ');
-            json_object_deln(json_object_get(queue, "arguments"), key.data, key.len);
-        }
+        remove_refused_arguments(&move->target, queue);
     check_mqtt5_sessions(move);
     unbind_foreign_shards(move);
     objects_filter(move_defined(move, "exchanges"), keeps_exchange, move);
