@@ -53,6 +53,21 @@ def a_link_that_reads_an_exchange_moves_while_its_publishers_pause():
 
 
 @check
+def the_account_says_what_holds_messages_back():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("waits for the command's patience; set TOKKI_LONG_WAITS")
+    move = Move("export-to", ours, remote)
+    old, day = move.old, 86_400_000
+    old.fill(old.queue("paused"), numbers(3))
+    ctl(ours, "pause_queue", "-p", old.vhost, "paused")
+    old.fill(old.queue("slow", x_rate_limit=1, x_rate_period=day), numbers(3))
+    old.fill(old.queue("later"), numbers(3), headers={"x-opt-delivery-delay": day})
+    lines = move.run(code=69).splitlines()
+    for name, why in ("paused", "is paused"), ("slow", "its rate limit"), ("later", "delayed messages"):
+        assert any(line.startswith(f"Queue '{name}'") and why in line for line in lines), lines
+
+
+@check
 def all_stop_cleanly():
     eq(ours.stop() + remote.stop(), [])
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/escape.h"
 #include "base/mem.h"
+#include "broker/policy/queue_controls.h"
 #include "links/run/forwarding_names.h"
 #include "tools/ctl/move/survey.h"
 
@@ -50,6 +51,26 @@ void account_fini(struct account *account)
 
 /* ---- verification ---- */
 
+const char *account_why_held(const struct move *move, const json_t *queue)
+{
+    if (object_flag(queue, CONTROL_DELIVERY_PAUSED))
+        return "the queue is paused. Resume it, and run the command again";
+    if (side_is_tokkimq(&move->source) && survey_queue_rule(queue, "rate-limit"))
+        return "its rate limit holds them back. Remove it, and run the command again";
+    return NULL;
+}
+
+static const char *why_left(const struct move *move, const json_t *queue)
+{
+    const char *held = account_why_held(move, queue);
+
+    if (object_number(queue, "messages_unacknowledged") > 0)
+        return "clients of the old broker hold them unacknowledged";
+    if (object_number(queue, "messages_delayed") > 0)
+        return "it has delayed messages. Run the command again when they are due";
+    return held ? held : "the old broker still counts them, so a client may still publish there";
+}
+
 /* A new queue has no statistics yet, and its shovel may have failed before it could count. */
 static bool has_failed_uncounted(const struct queue_account *each)
 {
@@ -57,7 +78,8 @@ static bool has_failed_uncounted(const struct queue_account *each)
 }
 
 /* Takes what is left of the queues that are done from a listing. False: all are empty. */
-static bool count_what_is_left(struct account *account, const json_t *queues)
+static bool count_what_is_left(struct account *account, const struct move *move,
+                               const json_t *queues)
 {
     json_t *listed = objects_index(queues);
     bool has_any = false;
@@ -70,11 +92,7 @@ static bool count_what_is_left(struct account *account, const json_t *queues)
         if (each->outcome != OUTCOME_DONE)
             continue;
         each->left = object_number(row, "messages");
-        each->why = NULL;
-        if (object_number(row, "messages_unacknowledged") > 0)
-            each->why = "clients of the old broker hold them unacknowledged";
-        else if (each->left > 0)
-            each->why = "the old broker still counts them, so a client may still publish there";
+        each->why = each->left > 0 ? why_left(move, row) : NULL;
         has_any |= each->left > 0;
     }
     json_decref(listed);
@@ -102,8 +120,8 @@ int account_verify(struct account *account, struct move *move, bool *has_more)
 
     if (!is_ours) /* An old count of 0 proves nothing. */
         sleep(RABBITMQ_STATISTICS_MS / 1000);
-    while ((queues = survey_queues(move, &move->source)) && count_what_is_left(account, queues) &&
-           clock_mono_ms() < until_ms) {
+    while ((queues = survey_queues(move, &move->source)) &&
+           count_what_is_left(account, move, queues) && clock_mono_ms() < until_ms) {
         json_decref(queues);
         usleep(POLL_US);
     }

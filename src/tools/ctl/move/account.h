@@ -36,6 +36,8 @@ void account_add_survey(struct account *account, const struct move *move);
 /* Asks the source whether the queues that are done are empty, and opens the others again. It sets `has_more` if there are such
  * queues, or new ones. Returns the exit code; errors are printed. */
 MUST_CHECK int account_verify(struct account *account, struct move *move, bool *has_more);
+/* Says which setting keeps a listed queue of the source from delivering, or returns NULL. */
+const char *account_why_held(const struct move *move, const json_t *queue);
 void account_print_totals(const struct account *account, const struct move *move);
 /* Prints a line for each queue, and the totals. False: something has stayed behind that was not announced. */
 MUST_CHECK bool account_close(const struct account *account, const struct move *move);

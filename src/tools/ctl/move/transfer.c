@@ -217,11 +217,27 @@ static const char *trouble_of(const json_t *status)
     return json_string_value(json_object_get(status, "reason"));
 }
 
+/* The result is that of side_get. */
+static json_t *read_again(struct side *source, const json_t *queue, const char *columns)
+{
+    return side_get(source, side_path(source, "queues", json_string_in(queue, "vhost")),
+                    json_string_in(queue, "name"), columns);
+}
+
 static bool has_gone(struct side *source, const json_t *queue)
 {
-    json_decref(side_get(source, side_path(source, "queues", json_string_in(queue, "vhost")),
-                         json_string_in(queue, "name"), "name"));
+    json_decref(read_again(source, queue, "name"));
     return source->status == 404;
+}
+
+static const char *why_undelivered(struct move *move, const json_t *queue)
+{
+    json_t *current = read_again(&move->source, queue, NULL);
+    const char *held = account_why_held(move, current);
+
+    json_decref(current);
+    return held ? held
+                : "the old broker does not deliver them; it may have a single active consumer";
 }
 
 /* Shovels share their connections, so one without trouble may merely be waiting for the others. */
@@ -240,7 +256,7 @@ static void watch_for_trouble(struct transfer *transfer, struct watch *watch, co
         end(transfer, watch, OUTCOME_FAILED, trouble);
     else if (is_idle(status))
         end(transfer, watch, OUTCOME_FAILED,
-            "the old broker does not deliver them; it may have a single active consumer");
+            why_undelivered(transfer->move, watch->account->queue));
     else
         end(transfer, watch, OUTCOME_FAILED, "the remote broker does not answer its shovel");
 }
