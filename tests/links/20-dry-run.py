@@ -166,6 +166,19 @@ def values_that_rabbitmq_refuses_are_named_and_left_out():
 
 
 @check
+def only_plugins_in_use_have_their_differences_listed():
+    nodes = [{"enabled_plugins": [f"rabbitmq_{name}" for name in ("mqtt", "web_stomp", "stream", "auth_backend_ldap")]}]
+    for answers, wanted in (
+        ({}, []),
+        ({"queues": [{"vhost": "/", "name": "mqtt-subscription-aqos1"}]}, ["MQTT: "]),
+        ({"connections": [{"protocol": "Web STOMP 1.2"}]}, ["STOMP and", "silent WebSocket"]),
+    ):
+        said = ctl(no_node, *import_from_mock({"nodes": nodes, **answers}), "--dry-run")
+        rows = "LDAP: ", "MQTT: ", "STOMP and", "silent WebSocket", "Streams: "
+        eq([words for words in rows if words in said], ["LDAP: ", *wanted])
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)
@@ -187,7 +200,7 @@ def a_live_system_is_described():
     eq((report["verdict"], report["totals"]["messages"], report["totals"]["bytes"]), ("needs attention", 10, 10))
     eq((named(report, "moves", "classic"), named(report, "stays", "exclusive")), (["work"], ["own"]))
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
-    eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
+    eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), (None, None))
     eq(named(report, "clients", "refuses it"), ["work"])
     eq(named(report, "clients", "a subscriber leaves"), ["own", "work"])
     eq(named(report, "clients", "basic.get"), [])

@@ -47,8 +47,8 @@ static const struct {
     {"cluster", "several nodes"},
     {"MQTT", "mqtt"},
     {"STOMP", "stomp"},
-    {"WebSocket", "rabbitmq_web_mqtt"},
-    {"WebSocket", "rabbitmq_web_stomp"},
+    {"WebSocket", "Web MQTT"},
+    {"WebSocket", "Web STOMP"},
     {"AMQP 1.0", "amqp1_0"},
     {"AMQP 0-9-1", "AMQP 0-9-1"},
 };
@@ -67,6 +67,21 @@ static void add_signs_of(json_t *signs, const json_t *objects)
         if (object_flag(object, "exclusive"))
             add_sign(signs, "exclusive");
     }
+}
+
+/* No listing shows whether these plugins are used. All others show in objects or connections. */
+static bool is_used_unseen(struct str plugin)
+{
+    return str_starts_with(plugin, STR("rabbitmq_auth_backend_")) ||
+           str_equals(plugin, STR("rabbitmq_prometheus"));
+}
+
+/* The queue of a subscription shows a client that may be away. Other queues give "". */
+static const char *protocol_of_subscription(struct str queue)
+{
+    if (str_starts_with(queue, STR("mqtt-subscription-")))
+        return "mqtt";
+    return str_starts_with(queue, STR("stomp-subscription-")) ? "stomp" : "";
 }
 
 /* Returns an object whose keys are the types, arguments, policy keys, plugins and protocols in use. The caller owns it. */
@@ -89,7 +104,12 @@ static json_t *collect_signs(const struct move *move)
                  survey_is_amqp10(connection) ? "amqp1_0" : json_string_in(connection, "protocol"));
     FOR_EACH_OBJECT (plugin,
                      json_object_get(json_array_get(move->source.nodes, 0), "enabled_plugins"))
-        add_sign(signs, json_string_value(plugin));
+        if (!move->survey.connections || is_used_unseen(json_text(plugin)))
+            add_sign(signs, json_string_value(plugin));
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        add_sign(signs, protocol_of_subscription(json_text(json_object_get(queue, "name"))));
+    if (move->options.retained_file)
+        add_sign(signs, "mqtt");
     if (objects_first(move->survey.links, "component", "shovel"))
         add_sign(signs, "link shovel");
     if (objects_first(move->survey.bindings, "source", "amq.headers") ||
