@@ -179,6 +179,14 @@ def only_plugins_in_use_have_their_differences_listed():
 
 
 @check
+def the_crash_of_rabbitmq_4_at_a_uuid_is_announced():
+    connections = [{"name": protocol, "protocol": protocol} for protocol in ("AMQP 1-0", "AMQP 0-9-1")]
+    for version, wanted in ("3.13.7", None), ("4.2.5", ["AMQP 1-0"]):
+        words = import_from_mock({"overview": {"rabbitmq_version": version}, "connections": connections})
+        eq(named(report_of(no_node, *words), "changes", "UUID or char"), wanted)
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)

@@ -41,6 +41,20 @@ static void check_listener(struct move *move, const json_t *connection)
     }
 }
 
+static void check_unconvertible_properties(struct move *move, const json_t *connection)
+{
+    const struct side *remote = move_remote_side(move);
+    bool reads_there =
+        !move->options.is_export || move->options.follows || move->options.is_dry_run;
+
+    if (reads_there && survey_is_amqp10(connection) && !side_is_tokkimq(remote) &&
+        side_stores_amqp10(remote))
+        report_warn(&move->report, PART_CHANGES, connection,
+                    "If these clients send a property of the type UUID or char, RabbitMQ crashes "
+                    "the move's AMQP 0-9-1 connection once. The messages in flight, also of other "
+                    "queues, then come twice, which counts for their delivery limit");
+}
+
 static void check_connection(struct move *move, const json_t *connection)
 {
     const json_t *properties = json_object_get(connection, "client_properties");
@@ -56,6 +70,7 @@ static void check_connection(struct move *move, const json_t *connection)
                 platform[0] ? " on " : "", platform);
     if (move->target.nodes)
         check_listener(move, connection);
+    check_unconvertible_properties(move, connection);
     if (strstr(protocol, "MQTT 5") && (move->options.follows || move->options.is_dry_run))
         MOVE_ANNOUNCE(move, PART_CHANGES, connection,
                       "A message of MQTT 5 reaches the subscribers of the other broker without its "
