@@ -187,6 +187,15 @@ def the_crash_of_rabbitmq_4_at_a_uuid_is_announced():
 
 
 @check
+def a_broker_without_statistics_is_asked_for_its_standard_listeners():
+    overview = {"rabbitmq_version": "4.2.5", "disable_stats": True}
+    protocol, port = "health/checks/protocol-listener/mqtt", "health/checks/port-listener/1883"
+    for passing, wanted in ([protocol], None), ([port], None), ([protocol, port], []):
+        words = import_from_mock({"overview": overview} | {path: {"status": "ok"} for path in passing})
+        eq(named(report_of(no_node, *words), "steps", "--retained FILE"), wanted)
+
+
+@check
 def answers_of_any_shape_give_a_report():
     odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
     lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)

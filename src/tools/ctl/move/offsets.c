@@ -31,6 +31,8 @@ struct translation {
 
 const char *offsets_obstacle(const struct move *move)
 {
+    if (!side_is_tokkimq(&move->source) && side_hides_statistics(&move->source))
+        return "the old broker lists them only while its statistics are on";
     if (!side_is_tokkimq(&move->source) && !(side_has_plugin(&move->source, "stream_management") &&
                                              side_is_at_least(&move->source, 3, 13)))
         return "the old broker lists them only with rabbitmq_stream_management, from RabbitMQ 3.13 "

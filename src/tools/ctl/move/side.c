@@ -149,6 +149,35 @@ int side_complain(const struct side *side, const char *action)
 
 /* ---- what the broker is ---- */
 
+static bool passes_check(struct side *side, const char *check, const char *subject)
+{
+    json_t *answer = side_get(side, side_path(side, "health/checks", check), subject, NULL);
+    bool passes = object_says(answer, "status", "ok");
+
+    json_decref(answer);
+    return passes;
+}
+
+/* The health checks do not say which port has which protocol, so only a protocol's standard port is found. */
+static json_t *find_standard_listeners(struct side *side)
+{
+    static const struct {
+        const char *protocol;
+        int port;
+    } standard[] = {{"mqtt", 1883}, {"mqtt/ssl", 8883}, {"stream", 5552}, {"stream/ssl", 5551}};
+    const char *node = json_string_in(side->overview, "node");
+    json_t *listeners = json_array();
+
+    for (size_t i = 0; i < ARRAY_LEN(standard); i++)
+        if (passes_check(side, "protocol-listener", standard[i].protocol) &&
+            passes_check(side, "port-listener",
+                         arena_print(&side->arena, "%d", standard[i].port).data))
+            json_array_append_new(listeners,
+                                  json_pack("{s:s, s:s, s:i}", "node", node, "protocol",
+                                            standard[i].protocol, "port", standard[i].port));
+    return listeners;
+}
+
 bool side_describe(struct side *side)
 {
     side->overview = side_get(side, "overview", NULL, NULL);
@@ -156,6 +185,8 @@ bool side_describe(struct side *side)
         side->nodes = side_get(
             side, "nodes", NULL,
             "name,running,enabled_plugins,disk_free,disk_free_limit,mem_alarm,disk_free_alarm");
+    if (side_hides_statistics(side) && !json_object_get(side->overview, "listeners"))
+        json_object_set_new(side->overview, "listeners", find_standard_listeners(side));
     return side->overview != NULL;
 }
 

@@ -216,8 +216,9 @@ int survey_take(struct move *move)
     if (side_hides_statistics(move_remote_side(move)))
         report_warn(
             &move->report, PART_UNSEEN, NULL,
-            "RabbitMQ's statistics are off, so it shows no plugins, listeners or sizes. Retained "
-            "MQTT messages, stored offsets and compressed stream batches cannot move until you "
+            "RabbitMQ's statistics are off, so it shows no plugins, listeners or sizes. Its stored "
+            "offsets cannot be read. Retained MQTT messages, compressed stream batches and "
+            "exported offsets move only over its standard MQTT and stream ports. To move them all, "
             "unset management.disable_stats and management_agent.disable_metrics_collector");
     normalize_definitions(move);
     reconcile_queues(move);
