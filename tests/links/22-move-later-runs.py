@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # Moves that take several runs of the command: a stream that is stopped and resumed, and the old broker's links.
-from harness import check, eq, main, until
-from links import Site
+import os
+
+from harness import check, eq, main, skip, until
+from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins, streams
 
 ours, remote = start_with_plugins(), start_remote()
