@@ -117,13 +117,82 @@ def shards_that_rabbitmq_would_not_read_lose_their_bindings():
 def an_export_leaves_its_own_login_alone():
     source = start_with_plugins()
     move = Move("export-to", source, remote)
-    move.old.api.put("/users/mover", {"password": "here", "tags": "management"})
-    move.new.api.put("/users/mover", {"password": "there", "tags": "administrator,impersonator"})
-    before = move.new.api.get("/users/mover")
-    uri, url = f"amqp://mover:there@127.0.0.1:{remote.port}", f"http://127.0.0.1:{remote.http_port()}"
+    vhost, users, rights = move.old.vhost, ("mover", "manager"), ("configure", "write", "read")
+    for user in *users, "bystander":
+        move.old.api.put(f"/users/{user}", {"password": "here", "tags": "management"})
+        move.new.api.put(f"/users/{user}", {"password": "there", "tags": "administrator,impersonator"})
+        move.old.api.put(f"/permissions/{vhost}/{user}", dict.fromkeys(rights, "^own"))
+        move.new.api.put(f"/permissions/{vhost}/{user}", dict.fromkeys(rights, ".*"))
+        move.old.api.put(f"/topic-permissions/{vhost}/{user}", {"exchange": "amq.topic", "write": "a", "read": "a"})
+    move.old.api.put("/permissions/%2F/mover", dict.fromkeys(rights, "^own"))
+    paths = [f"/users/{user}{part}" for user in users for part in ("", "/topic-permissions")]
+    paths += [f"/permissions/{vhost}/{user}" for user in users]
+    before = [move.new.api.get(path) for path in paths]
+    uri, url = f"amqp://mover:there@127.0.0.1:{remote.port}", f"http://manager:there@127.0.0.1:{remote.http_port()}"
     said = ctl(source, "export-to", uri, "--management", url, "--no-messages")
-    eq((source.stop(), move.new.api.get("/users/mover")), ([], before))
+    eq((source.stop(), [move.new.api.get(path) for path in paths]), ([], before))
+    eq([move.new.api.get(f"/permissions/{each}")["read"] for each in (f"{vhost}/bystander", "%2F/mover")], ["^own"] * 2)
+    assert "Set them after the move" in said, said
     assert "keeps the password" in said, said
+
+
+@check
+def queues_that_can_expire_while_disconnected_are_named():
+    queues = [
+        {"vhost": "/", "name": "by-argument", "arguments": {"x-expires": 9}},
+        {"vhost": "/", "name": "by-policy", "effective_policy_definition": {"expires": 9}},
+        {"vhost": "/", "name": "lasting"},
+    ]
+    policies = [{"vhost": "/", "name": "idle", "pattern": "policy", "definition": {"expires": 9}}]
+    report = report_of(no_node, *import_from_mock({"queues": queues, "definitions": {"policies": policies}}))
+    eq(named(report, "clients", "can expire with its messages"), ["by-argument", "by-policy", "idle"])
+
+
+@check
+def values_that_rabbitmq_refuses_are_named_and_left_out():
+    move = Move("export-to", ours, remote)
+    move.old.queue("good", x_queue_mode="lazy", x_queue_version=2)
+    move.old.queue("mode", x_queue_mode="Lazy")
+    move.old.queue("version", x_queue_version="2")
+    move.old.queue("leader", x_queue_leader_locator="balanced")
+    move.old.queue("master", x_queue_master_locator="balanced")
+    for version, more in ("3.13.7", ["leader", "master"]), ("4.2.5", []):
+        words = import_from_mock({"overview": {"rabbitmq_version": version}})
+        report = report_of(ours, "export-to", *words[1:], "-p", move.old.vhost)
+        eq(named(report, "lacking", "RabbitMQ refuses"), [*more, "mode", "version"])
+    move.run("--no-messages")
+    for name, kept in ("good", {"x-queue-mode", "x-queue-version"}), ("mode", set()), ("version", set()):
+        eq(move.new.api.get(f"/queues/{move.new.vhost}/{name}")["arguments"].keys() - {"x-queue-type"}, kept)
+
+
+@check
+def only_plugins_in_use_have_their_differences_listed():
+    nodes = [{"enabled_plugins": [f"rabbitmq_{name}" for name in ("mqtt", "web_stomp", "stream", "auth_backend_ldap")]}]
+    for answers, wanted in (
+        ({}, []),
+        ({"queues": [{"vhost": "/", "name": "mqtt-subscription-aqos1"}]}, ["MQTT: "]),
+        ({"connections": [{"protocol": "Web STOMP 1.2"}]}, ["STOMP and", "silent WebSocket"]),
+    ):
+        said = ctl(no_node, *import_from_mock({"nodes": nodes, **answers}), "--dry-run")
+        rows = "LDAP: ", "MQTT: ", "STOMP and", "silent WebSocket", "Streams: "
+        eq([words for words in rows if words in said], ["LDAP: ", *wanted])
+
+
+@check
+def the_crash_of_rabbitmq_4_at_a_uuid_is_announced():
+    connections = [{"name": protocol, "protocol": protocol} for protocol in ("AMQP 1-0", "AMQP 0-9-1")]
+    for version, wanted in ("3.13.7", None), ("4.2.5", ["AMQP 1-0"]):
+        words = import_from_mock({"overview": {"rabbitmq_version": version}, "connections": connections})
+        eq(named(report_of(no_node, *words), "changes", "UUID or char"), wanted)
+
+
+@check
+def a_broker_without_statistics_is_asked_for_its_standard_listeners():
+    overview = {"rabbitmq_version": "4.2.5", "disable_stats": True}
+    protocol, port = "health/checks/protocol-listener/mqtt", "health/checks/port-listener/1883"
+    for passing, wanted in ([protocol], None), ([port], None), ([protocol, port], []):
+        words = import_from_mock({"overview": overview} | {path: {"status": "ok"} for path in passing})
+        eq(named(report_of(no_node, *words), "steps", "--retained FILE"), wanted)
 
 
 @check
@@ -148,7 +217,7 @@ def a_live_system_is_described():
     eq((report["verdict"], report["totals"]["messages"], report["totals"]["bytes"]), ("needs attention", 10, 10))
     eq((named(report, "moves", "classic"), named(report, "stays", "exclusive")), (["work"], ["own"]))
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
-    eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
+    eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), (None, None))
     eq(named(report, "clients", "refuses it"), ["work"])
     eq(named(report, "clients", "a subscriber leaves"), ["own", "work"])
     eq(named(report, "clients", "basic.get"), [])
@@ -173,6 +242,7 @@ def clients_that_will_notice_the_move_are_named():
     eq([named(move.report(), "clients", words) for words in ("nacks a forwarded", "stood still")], [["amq.topic"]] * 2)
     eq(sorted(named(move.report(), "clients", "Delete these queues")), ["expiring", "polled"])
     said = move.run("--follow")
+    assert "can expire with its messages" in said, said
     eq([words for words in ("'polled'", "'expiring'", "'amq.topic'", "if-unused") if words not in said], [], said)
     move.run("--stop")
 

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # Moves that take several runs of the command: a stream that is stopped and resumed, and the old broker's links.
-from harness import check, eq, main, until
-from links import Site
+import os
+
+from harness import check, eq, main, skip, until
+from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins, streams
 
 ours, remote = start_with_plugins(), start_remote()
@@ -50,6 +52,21 @@ def a_link_that_reads_an_exchange_moves_while_its_publishers_pause():
     new.fill("", ["after"], "amq.fanout")
     move.run("--no-definitions")
     eq(new.bodies("b", 2), ["before", "after"])
+
+
+@check
+def the_account_says_what_holds_messages_back():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("waits for the command's patience; set TOKKI_LONG_WAITS")
+    move = Move("export-to", ours, remote)
+    old, day = move.old, 86_400_000
+    old.fill(old.queue("paused"), numbers(3))
+    ctl(ours, "pause_queue", "-p", old.vhost, "paused")
+    old.fill(old.queue("slow", x_rate_limit=1, x_rate_period=day), numbers(3))
+    old.fill(old.queue("later"), numbers(3), headers={"x-opt-delivery-delay": day})
+    lines = move.run(code=69).splitlines()
+    for name, why in ("paused", "is paused"), ("slow", "its rate limit"), ("later", "delayed messages"):
+        assert any(line.startswith(f"Queue '{name}'") and why in line for line in lines), lines
 
 
 @check

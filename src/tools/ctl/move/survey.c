@@ -19,7 +19,7 @@
     "vhost,name,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,"   \
     "consumers,messages,messages_unacknowledged,message_bytes,delivery_paused,publishing_paused,"  \
     "max_publish_rate,former_arguments,message_stats.get,message_stats.get_no_ack,"                \
-    "message_stats.get_empty"
+    "message_stats.get_empty,messages_delayed"
 
 /* ---- what belongs to the move itself ---- */
 
@@ -216,8 +216,9 @@ int survey_take(struct move *move)
     if (side_hides_statistics(move_remote_side(move)))
         report_warn(
             &move->report, PART_UNSEEN, NULL,
-            "RabbitMQ's statistics are off, so it shows no plugins, listeners or sizes. Retained "
-            "MQTT messages, stored offsets and compressed stream batches cannot move until you "
+            "RabbitMQ's statistics are off, so it shows no plugins, listeners or sizes. Its stored "
+            "offsets cannot be read. Retained MQTT messages, compressed stream batches and "
+            "exported offsets move only over its standard MQTT and stream ports. To move them all, "
             "unset management.disable_stats and management_agent.disable_metrics_collector");
     normalize_definitions(move);
     reconcile_queues(move);
@@ -306,6 +307,15 @@ const json_t *survey_queue_rule(const json_t *queue, const char *key)
     if (object_argument(queue, argument))
         return object_argument(queue, argument);
     return json_object_get(json_object_get(queue, "effective_policy_definition"), key);
+}
+
+bool survey_grants_all(const json_t *permission)
+{
+    const struct str all = STR(".* ^.* ^.*$ .+");
+
+    return str_has_word(all, json_text(json_object_get(permission, "configure"))) &&
+           str_has_word(all, json_text(json_object_get(permission, "write"))) &&
+           str_has_word(all, json_text(json_object_get(permission, "read")));
 }
 
 bool survey_is_amqp10(const json_t *connection)
