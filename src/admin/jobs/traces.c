@@ -323,7 +323,7 @@ int traces_start(struct traces *traces, struct node *node, const struct caller *
     trace->order = json_deep_copy(order);
     mandate_init(&trace->mandate, node, caller, TAG_ADMINISTRATOR, text_of(trace, "vhost"));
     /* The name must differ from those of the other nodes of a cluster. */
-    snprintf(trace->queue, sizeof trace->queue, "amq.trace-%016llx-%llu",
+    snprintf(trace->queue, sizeof trace->queue, TRACE_QUEUE_PREFIX "%016llx-%llu",
              (unsigned long long)node->run, (unsigned long long)++traces->last_id);
     rc = check_file(trace);
     pthread_mutex_lock(&traces->switching);

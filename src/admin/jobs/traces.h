@@ -10,6 +10,8 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#define TRACE_QUEUE_PREFIX "amq.trace-"
+
 /* A trace has a queue, which gets copies from amq.rabbitmq.trace (broker/events/trace.h), and a thread, which writes them to
  * the file. When the disk is slow the queue drops its oldest ones, and the file says how many. A trace ends with its node or its mandate.
  *

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists the features that RabbitMQ has deprecated. They all stay in TokkiMQ, unless the configuration denies one. */
 #include "admin/api/routes.h"
+#include "admin/jobs/traces.h"
 #include "base/text.h"
 #include "broker/policy/policy.h"
 #include "core/table.h"
@@ -34,7 +35,8 @@ static bool uses_transient_queues(const struct vhost_view *view)
 
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter)))
-        if (!queue->durable && !queue->exclusive && !queue->is_hidden)
+        if (!queue->durable && !queue->exclusive && !queue->is_hidden &&
+            !str_starts_with(queue->name, STR(TRACE_QUEUE_PREFIX)))
             return true;
     return false;
 }
