@@ -23,15 +23,18 @@ KNOWN = [
     r"^POST /queues/\S+/(get|actions) status 404 against 400\b.*'(ackmode|action|count|truncate)' must be",
     r"^POST /queues/\S+/get status 404 against 400\b.*(key_missing|not_integer|Unsupported encoding)",
     r"^POST /exchanges/\S+/publish status 404 against 400\b.*exchange_not_found",
-    r"^(POST|DELETE) \S+/replicas/(add|delete) status 400 against 404\b.*Node is not a cluster member",
+    r"^(POST|DELETE) \S+/replicas/(add|delete) status 400 against 404\b.*(is not a cluster member|key_missing)",
     r"^PUT /user-limits/\S+ status 400 against 404 \|.*no_such_user",
     r"^DELETE /exchanges/\S+ status 401 against 404( as \w+)? without its vhost \|.*Access refused",
+    rf"^DELETE /exchanges/\S+ status 401 against 404{USER} of amq\.default \|.*Access refused",
+    rf"^GET /stream/connections/\S+/(consumers|publishers) status 401 against 404{USER} without its vhost",
     # It is a part of RabbitMQ's own UI.
     r" page /js/oidc-oauth/bootstrap\.js status 200 text/javascript against 404 ",
     # Only one of the brokers looks at the virtual host, the user or the queue.
     r"^GET /(\S+/bindings\S*|bindings/\S+|health/checks/quorum\S+|(stream|consumers|vhost-limits)/\S+)"
     rf" status 200 against (404{USER} without its vhost|401 as )",
     r"^GET /queues/\S+/bindings : other rows \| only RabbitMQ has \[.*, , (.+), queue, \1\]$",
+    r"^GET /shovels/:vhost status 200 against 401 as monitoring .*not authorised to access virtual host",
     r"^GET /user-limits\S* status (200|404) against 401 as ",
     r"^GET /stream/\S+ status 404 against 401 as .*not authorised to access virtual host",
     r"^GET /(vhosts/:vhost|operator-policies/\S+) status 401 against (200|404) as .*Not administrator user",
@@ -50,7 +53,7 @@ KNOWN = [
     rf"{EXPORT} \.\w+: other order",
     rf"{EXPORT} \.global_parameters: other rows \| only RabbitMQ has \[internal_cluster_id\]$",
     r"/protocol-listener/\S+ \.(missing: list against text|protocols: (missing|other order))",
-    r"\.value: list against object \|.* \[\] against \{\}$",
+    r"\.(value|limits): list against object \|.* \[\] against \{\}$",
     r"^(GET|DELETE) /parameters/\S+ status 404 against 20[04] of vhost-limits ",
     r"^PUT /stream/super-streams/\S+ status 400 against 204\b.*already",
     r"\.properties_key: other value \|.* '(\S*)~[\w-]+' against '\1~[0-9a-f]{8}'$",
@@ -67,6 +70,7 @@ KNOWN = [
     # Traces: their queues have other names and fewer members, and RabbitMQ lists those of all virtual hosts.
     r"^GET /traces\S* \S*\.queue\.\w+: missing",
     r"^GET /(traces/(node/:node/)?:vhost|trace-files\S*) : other rows \| only RabbitMQ",
+    r"^GET /traces(/node/:node)? : other order",
     r"^PUT /traces/\S+ status (201 against 400 .*invalid trace name|400 against 204 .*trying to start the trace)",
     r"^GET /queues\S* \[\]\.(exclusive|arguments): other value \| in \[.*\bTRACE\b",
     r"^GET /(top|process)/\S+ status (200|401) against 404\b",
