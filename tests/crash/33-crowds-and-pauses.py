@@ -6,14 +6,13 @@ import signal
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import stomp_client
 import streams
 from broker import TokkiMQ
 from durable import PERSISTENT
 from harness import PATIENCE, SANITIZED, TOKKI, check, codec, connect, eq, main, skip, until
-from mount import Mount
+from mount import Mount, await_reserve
 
 if not TOKKI:
     skip("pauses a TokkiMQ, and gives it little memory and disk")
@@ -119,8 +118,7 @@ def a_crowd_of_small_writes_does_not_stop_the_store():
 @check
 def a_sparse_reserve_gets_its_room_back():
     with TokkiMQ() as broker:
-        reserve = Path(broker.data, "reserve-3")
-        until(lambda: reserve.exists() and reserve.stat().st_size > 0, "the reserve")
+        reserve = await_reserve(broker.data)
         eq(broker.halt(), [])
         size = reserve.stat().st_size
         os.truncate(reserve, 0)

@@ -8,7 +8,7 @@ from broker import TokkiMQ
 from damage import flip, overwrite, remove_seal
 from durable import PERSISTENT, Node, bodies
 from harness import TOKKI, check, eq, main, skip
-from mount import Mount
+from mount import Mount, await_reserve
 
 if not TOKKI:
     skip("damages TokkiMQ's own files")
@@ -99,6 +99,7 @@ def a_full_disk_does_not_prevent_the_rescue():
         broker.data = f"{mount.outside}/data"
         broker.start()
         with Node(own=broker) as node:
+            await_reserve(broker.data)
             segment, _, sector = cut_power_after(node, [("", "audit", "whole")])
             overwrite(segment, sector, bytes(SECTOR))
             mount.fill(leave=0)

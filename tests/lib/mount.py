@@ -4,8 +4,16 @@ import errno
 import os
 import subprocess
 import tempfile
+from pathlib import Path
 
-from harness import lacks
+from harness import lacks, until
+
+
+def await_reserve(data):
+    """A new node makes its reserve files in the background. Waits for the second one for writes, and returns it."""
+    file = Path(data, "reserve-4")
+    until(lambda: file.exists() and file.stat().st_size > 0, "the reserve files")
+    return file
 
 
 class Mount:
