@@ -191,6 +191,7 @@ uint32_t death_write_headers(struct writer *w, struct str headers, const struct 
     struct table_iter iter;
     struct str name;
     bool is_first = !table_find(headers, STR("x-death"), &deaths) ||
+                    (deaths.tag != 'A' && !table_find(headers, first_names[1], &value)) ||
                     (death->forgets_others && death->own_deaths == 0);
     bool has_deaths = !is_first && deaths.tag == 'A'; /* clients may turn them into a text */
     uint32_t own = write_deaths(w, headers, has_deaths ? deaths.bytes : (struct str){0}, death);

@@ -177,6 +177,9 @@ def a_history_that_is_none(ch):
     eq([death["count"] for death in headers["x-death"]], [1])
     first = by_target((queue, True), by_level(("q", False), (queue, True)))
     eq((headers["x-first-death-queue"], "x-first-death-reason" in headers), first)
+    ch.publish("", queue, "x", {"headers": {"x-death": "[...]"}})
+    ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=False)
+    eq(wait_for(ch, dead).props["headers"].get("x-first-death-queue"), queue)
 
 
 @check
