@@ -107,6 +107,19 @@ def _excuse(players, step, events, lengths):
         raise NothingToCompare("RabbitMQ gives messages of a connection that ends to its other consumers")
 
 
+def _is_race_of_queues(done, difference):
+    """When a channel's shared prefetch has room again, RabbitMQ wakes all its queues, and the fastest one delivers."""
+    sides = difference.rabbitmq, difference.tokkimq
+    limited = {(step.connection, step.channel) for step in done if getattr(step, "args", {}).get("global_")}
+    if difference.signature() != ("replies", {"basic.deliver"}, {"basic.deliver"}):
+        return False
+    counts = [{channel: len(entries) for channel, entries in side.items()} for side in sides]
+    if counts[0] != counts[1] or not counts[0].keys() <= limited:
+        return False
+    queues = [sorted(args["routing_key"] for entries in side.values() for _, args, *_ in entries) for side in sides]
+    return queues[0] != queues[1]
+
+
 def play(players, steps, report=lambda step, events: None):
     """Plays the steps until they end or make a difference. Returns the steps done and the difference, None without one."""
     suffix = f"-{(next(_runs) * 7919 + os.getpid() * 104729) & 0xFFFFF:05x}"
@@ -123,7 +136,7 @@ def play(players, steps, report=lambda step, events: None):
             difference, events = _compare(players, step)
             report(step, events)
             if difference:
-                return done, difference
+                return done, None if _is_race_of_queues(done, difference) else difference
     except NothingToCompare:
         return done, None
     except (TimeoutError, AssertionError) as error:

@@ -17,9 +17,17 @@ FIRST_LOOK = 40  # channels from this number on are the tester's own: each looks
 SETTLING = ("basic.ack", "basic.nack", "basic.reject")
 
 
+def decoded(raw_props):
+    """RabbitMQ writes the number of an expiration anew."""
+    props = codec.decode_properties(raw_props, typed=True)
+    if "expiration" in props:
+        props["expiration"] = int(props["expiration"])
+    return props
+
+
 def without_chance(raw_props):
     """The properties of a dead letter without times, and without the order of headers and earlier deaths."""
-    props = codec.decode_properties(raw_props, typed=True)
+    props = decoded(raw_props)
     headers = props.pop("headers")
     deaths = headers.get("x-death")
     if deaths and deaths.tag == "A":
@@ -36,9 +44,7 @@ def is_level_4_2():
 
 def without_encoding(raw_props):
     """RabbitMQ encodes the properties of a message anew, with sorted headers and a plain number as the expiration."""
-    props = codec.decode_properties(raw_props, typed=True)
-    if "expiration" in props:
-        props["expiration"] = int(props["expiration"])
+    props = decoded(raw_props)
     return sorted(props.pop("headers", {}).items()), sorted(props.items())
 
 

@@ -93,6 +93,12 @@ KNOWN = [
     r"\.ets_tables_memory\.",
     # RabbitMQ's totals lose the counts of a deleted vhost.
     r"^GET /overview \.message_stats\.confirm: other value",
+    # RabbitMQ keeps counters by name, so a new object may show those of the last program's. It also counts a confirm
+    # for a publish over HTTP. The programs with a client compare the counters.
+    r"^GET /(vhosts|queues|exchanges)\S* \S*\.message_stats(: missing|\.confirm: other value) \|",
+    # A trace has a channel and a consumer in RabbitMQ. Without a client there are no others.
+    r"^GET /(consumers\S*|(vhosts/:vhost/)?channels) : other rows \| only RabbitMQ has",
+    r"^GET /overview \.object_totals\.channels: other value \| \d+ against 0$",
 ]
 # Faults that no pattern may hide.
 FAULTS = [
