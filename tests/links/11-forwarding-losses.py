@@ -14,7 +14,7 @@ from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 OUTBOUND = FORWARDING + ".out"
-UNPROVEN = FORWARDING + ".unproven"
+UNPROVEN = "amq.migration.unproven"
 # RabbitMQ's process of the queue dies when its next message arrives, and is restarted at once.
 CRASH_ON_MESSAGE = """
     Crash = fun(_, {in, {'$gen_cast', {deliver, _, _}}}, _) -> exit(self(), kill); (State, _, _) -> State end,
@@ -291,6 +291,8 @@ def what_is_unbound_while_the_forwarding_is_down_gets_its_message_or_a_copy_is_k
     there.ch.bind(there.queue("far"), "amq.direct", "k")
     start(here, there)
     interrupt(here, there)
+    for kind, key in ("policies", "message-ttl"), ("operator-policies", "max-length"):
+        here.api.put(f"/{kind}/{here.vhost}/drops", {"pattern": "migration", "definition": {key: 0}})
     here.ch.bind(here.queue("unbound"), "amq.direct", "k")
     for name in "deleted", "auto-deleted":
         here.ch.bind(here.queue(name), here.ch.exchange(name, "fanout", auto_delete=name == "auto-deleted"))

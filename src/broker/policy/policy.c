@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include "broker/policy/queue_controls.h"
+#include "core/routing/migration_names.h"
 #include "core/mqtt_names.h"
 
 struct policy {
@@ -269,6 +270,8 @@ static const struct policy *find_policy(struct policy_cache *cache, const struct
     if (draft && draft->kind != kind)
         draft = NULL;
     if (LIKELY(settings->entries.count == 0 && !draft) || queue_name_is_hidden(name))
+        return NULL;
+    if (migration_names_queue(name))
         return NULL;
     /* A policy for all queues must not expire rescued messages. Operator policies do apply, or a client could avoid
      * them by its choice of a name. */

@@ -5,6 +5,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/policy/arguments.h"
 #include "broker/session/outbox.h"
+#include "core/routing/migration_names.h"
 #include "broker/state/names.h"
 #include "links/endpoint/end_local.h"
 #include "proto/amqp091/conn.h"
@@ -73,7 +74,7 @@ static void declare_queue(struct local_end *self, const struct amqp_queue_declar
     };
 
     if (args->passive || !str_starts_with(args->queue, STR("amq.")) ||
-        (str_equals(args->queue, STR(OUTBOX_QUEUE)) &&
+        (migration_names_queue(args->queue) &&
          outbox_parameter(catalog_view(request.vhost)).len > 0)) {
         queue_declare_start(self->session.broker, &request);
         return;

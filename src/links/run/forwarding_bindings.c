@@ -16,7 +16,7 @@ static const struct vhost_view *view_of(const struct forwarding *self)
 
 static bool is_own_object(struct str name)
 {
-    return str_starts_with(name, STR(MIGRATION_NAME)) || str_equals(name, STR(OUTBOX_QUEUE));
+    return str_starts_with(name, STR(MIGRATION_NAME)) || migration_names_queue(name);
 }
 
 bool forwarding_is_common_queue(const struct forwarding *self, struct str name)

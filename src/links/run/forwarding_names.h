@@ -4,12 +4,11 @@
 #define TOKKI_LINKS_RUN_FORWARDING_NAMES_H
 
 #include "broker/session/outbox.h"
+#include "core/routing/migration_names.h"
 
 /* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
 #define FORWARDING_TAP MIGRATION_NAME ".tap"
 #define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
-/* This queue of this broker keeps the messages that may have missed a queue. Only an operator deletes it. */
-#define FORWARDING_UNPROVEN MIGRATION_NAME ".unproven"
 /* This argument marks an exchange of either broker (exchange_copies.h). */
 #define FORWARDING_COPY_MARK MIGRATION_NAME ".copy"
 

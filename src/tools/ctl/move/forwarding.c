@@ -37,7 +37,7 @@ struct watch {
 bool forwarding_owns(const char *name)
 {
     return str_starts_with(str_from_c(name), STR(MIGRATION_NAME)) ||
-           strcmp(name, OUTBOX_QUEUE) == 0;
+           migration_names_queue(str_from_c(name));
 }
 
 static void watch_init(struct watch *watch, const struct invocation *invocation, const char *vhost)
