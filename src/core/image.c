@@ -15,6 +15,7 @@
 #define DEAD_LETTER_MARK 0xDE
 #define MOVED_MARK 0xDD
 #define FORWARDED_MARK 0xDC
+#define MIGRATED_MARK 0xDB
 /* A longer body is chained, in parts of this size. */
 #define BODY_PART_BYTES IMAGE_AROUND_BODY_MAX
 
@@ -103,7 +104,7 @@ uint32_t image_own_deaths(const struct message *message)
 {
     const uint8_t *tail = message_image(message) + message->names_len;
 
-    if (tail[1] != DEAD_LETTER_MARK && tail[1] != MOVED_MARK)
+    if (tail[1] != DEAD_LETTER_MARK && !image_is_moved(message))
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
 }
@@ -126,7 +127,21 @@ void image_mark_moved(struct message *message)
 
 bool image_is_moved(const struct message *message)
 {
-    return message_image(message)[message->names_len + 1] == MOVED_MARK;
+    return message_image(message)[message->names_len + 1] == MOVED_MARK ||
+           image_is_migrated(message);
+}
+
+void image_mark_migrated(struct message *message)
+{
+    uint8_t *tail = (uint8_t *)(uintptr_t)message_image(message) + message->names_len;
+
+    image_mark_moved(message);
+    tail[1] = MIGRATED_MARK;
+}
+
+bool image_is_migrated(const struct message *message)
+{
+    return message_image(message)[message->names_len + 1] == MIGRATED_MARK;
 }
 
 void image_mark_forwarded(struct message *message)

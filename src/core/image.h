@@ -30,6 +30,10 @@ void image_set_own_deaths(struct message *message, uint32_t count);
  * cannot set the mark. Nobody else may use the image yet, and image_set_own_deaths must not follow. */
 void image_mark_moved(struct message *message);
 bool image_is_moved(const struct message *message);
+/* A message with this mark counts as moved. Its queue has accepted it at another broker, so it also passes
+ * x-message-deduplication. */
+void image_mark_migrated(struct message *message);
+bool image_is_migrated(const struct message *message);
 /* This weaker mark is for a message that a link has taken out of another queue. It is never a duplicate, but may be
  * the newest value of its key. A moved message or a dead letter keeps its own mark. */
 void image_mark_forwarded(struct message *message);

@@ -290,6 +290,51 @@ def a_message_that_rabbitmq_cannot_convert_moves_with_its_neighbours():
 
 
 @check
+def a_crash_at_another_message_drops_none_that_has_no_delivery_left():
+    if TARGET != "rabbitmq4":
+        skip("only RabbitMQ 4 fails to convert a UUID")
+    move = Move("import-from", ours, remote)
+    old, connection = move.old, amqp10(move.old)
+    queues = [old.queue(name, x_queue_type="quorum", x_delivery_limit=2) for name in ("mixed", "plain", "all-worn")]
+    connection.create_sender("/queues/mixed").send(Message(b"0", inferred=True, properties={"id": uuid.UUID(int=7)}))
+    holder = connection.create_receiver("/queues/mixed", credit=0)
+    holder.receive()
+    for queue in queues:
+        old.fill(queue, numbers(40 if queue == "all-worn" else 50))
+    for is_last in False, True:
+        tags = [old.ch.get(queue, no_ack=False).delivery_tag for queue in queues for _ in range(40)]
+        if is_last:  # The message with the UUID goes back first.
+            connection.close()
+            until(lambda: old.ch.count("mixed") == 11)
+        old.ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=True)
+        until(lambda total=140 + is_last: sum(map(old.ch.count, queues)) == total)
+    move.run()
+    eq([len(set(move.new.ch.drain(queue))) for queue in queues], [50, 50, 40])
+    old.fill(old.queue("once", x_queue_type="quorum", x_delivery_limit=0), ["stays"])
+    assert "with delivery-limit 0" in move.run(code=69)
+    eq(old.ch.count("once"), 1)
+
+
+@check
+def keys_that_the_old_broker_ignored_drop_nothing_of_a_backlog():
+    move, headers = Move("import-from", ours, remote), {"x-deduplication-header": "same"}
+    rules = {"x_message_deduplication": True, "x_deduplication_window": 10**8, "x_last_value_key": next(iter(headers))}
+    for name, value in rules.items():
+        move.old.fill(move.old.queue(name), numbers(3), headers=headers)
+        move.new.queue(name, **{name: value})
+    move.run()
+    move.new.fill("x_message_deduplication", ["a new duplicate"], headers=headers)
+    eq([move.new.ch.drain(name) for name in rules], [numbers(3)] * 3)
+
+
+@check
+def a_policy_that_limits_the_tap_is_named():
+    move = Move("import-from", ours, remote)
+    move.old.api.put(f"/policies/{move.old.vhost}/all", {"pattern": ".*", "definition": {"max-length": 5}})
+    eq(named(move.report(), "limits", "A policy's max-length"), ["tokkimq.migration.tap"])
+
+
+@check
 def a_hand_made_death_can_be_read_after_the_way_back():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

@@ -39,6 +39,7 @@ struct parcel {
     bool is_fence;     /* run/unbindings.h */
     bool keeps_deaths; /* A local destination continues the counts in x-death. */
     bool is_moved;     /* It is no new publish for a local destination (image_mark_moved). */
+    bool is_backlog;   /* It comes from the same queue of another broker (image_mark_migrated). */
     bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
     bool is_exotic;    /* amqp10_fields_are_exotic */
     bool is_raw_entry; /* Its body is a whole entry of a stream (core/stream/raw_entry.h). */

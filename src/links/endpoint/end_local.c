@@ -244,7 +244,11 @@ static void local_publish(struct end *end, const struct parcel *parcel)
         if (parcel->keeps_deaths &&
             table_find(intake.publication.props.headers, STR("x-death"), &(struct table_value){0}))
             image_set_own_deaths(&message, UINT32_MAX);
-        if (parcel->is_moved)
+        if (parcel->is_backlog &&
+            table_find(intake.publication.props.headers, STR("x-deduplication-header"),
+                       &(struct table_value){0}))
+            image_mark_migrated(&message);
+        else if (parcel->is_moved)
             image_mark_moved(&message);
         (void)intake_publish(session, &intake, &message);
     }

@@ -370,7 +370,7 @@ static struct end *open_address(const struct bridge *bridge, const struct end_ow
     const char *shared_title = plan->kind->shared_title;
     struct str title = shared_title ? str_from_c(shared_title) : title_of(bridge, text);
 
-    if (shared_title)
+    if (shared_title && !(is_source && bridge->reads_alone))
         address->sharing_key = sharing_key(bridge, address, is_source);
     if (bridge->amqp10_definition.len > 0 && !address_is_local(address)) {
         address_add_defaults(address, &owner->site->settings->amqp091_tls);

@@ -118,7 +118,8 @@ struct bridge {
     bool is_reversed;             /* The definition's source is the destination. */
     struct str amqp10_definition; /* If the kind sets this, a remote end is opened with AMQP 1.0. */
     uint16_t
-        stream_port; /* If the kind sets this, a remote source is read over the stream protocol. */
+        stream_port;  /* If the kind sets this, a remote source is read over the stream protocol. */
+    bool reads_alone; /* If the kind sets this, the source has a connection of its own. */
     bool owns_source_queue; /* its messages go when the source is closed */
     uint64_t since_s;       /* in this state; since 1970 */
     uint64_t since_ms;      /* the same by the shard's clock */

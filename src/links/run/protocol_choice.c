@@ -176,7 +176,7 @@ static bool accepts_from_queue(struct protocol_choice *choice, const struct parc
 static bool can_afford_search(const struct protocol_choice *choice, const struct parcel *head)
 {
     return choice->is_classic ||
-           (choice->may_switch && choice->crashes <= SEARCHES_MAX &&
+           (choice->may_switch && !choice->forbids_search && choice->crashes <= SEARCHES_MAX &&
             (uint64_t)head->failed_deliveries + SEARCH_RETURNS <= choice->delivery_limit);
 }
 

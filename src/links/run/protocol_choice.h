@@ -46,6 +46,7 @@ struct protocol_choice {
     uint64_t delivery_limit;
 
     enum conversion_state conversion;
+    bool forbids_search; /* Messages behind the head may have no delivery left. */
     unsigned crashes;
     unsigned searched; /* messages of this turn, with CONVERSION_DOUBTED */
 

@@ -51,7 +51,10 @@ struct queue_move {
     bool is_followed;
     bool is_consuming;
     bool awaits_turn;
-    bool has_reserved_turn; /* It counts in `amqp10_moves` while its ends drain. */
+    bool has_reserved_turn;  /* It counts in `amqp10_moves` without speaking AMQP 1.0. */
+    bool may_crash;          /* The source is RabbitMQ 4. */
+    bool has_passed_returns; /* The source has no returned messages at its head. */
+    bool must_share;         /* A connection of its own has failed to open. */
     enum course course;
     const char *stricter_limit; /* The shovel rests while the destination has one. */
     uint64_t compared_version;  /* of the vhost, when the limits were compared */
@@ -155,7 +158,7 @@ static bool is_turn_over(const struct queue_move *self)
 static void end_turn(struct queue_move *self)
 {
     self->bridge.host->amqp10_moves -= has_turn(self) || self->has_reserved_turn;
-    self->has_reserved_turn = false;
+    self->has_reserved_turn = self->bridge.reads_alone = false;
     self->bridge.amqp10_definition = STR("");
 }
 
@@ -196,6 +199,8 @@ static void prepare_choice(struct queue_move *self)
     bool stores_amqp10 = remote_end(&self->bridge.mover)->stores_amqp10;
 
     choice->is_source_local = self->bridge.mover.source->is_local;
+    self->may_crash =
+        !choice->is_source_local && stores_amqp10 && !self->bridge.mover.source->is_tokkimq;
     choice->samples_backlog = definition_flag(self->bridge.plan.definition, "detect-amqp10");
     choice->checks_each = !choice->is_source_local &&
                           definition_flag(self->bridge.plan.definition, "mixed-protocols");
@@ -203,6 +208,8 @@ static void prepare_choice(struct queue_move *self)
     if (choice->delivery_limit == UINT64_MAX && !choice->is_source_local)
         choice->delivery_limit = REMOTE_DELIVERY_LIMIT;
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
+    if (choice->is_source_local && effective.delivery_limit != UINT64_MAX)
+        choice->is_classic = false; /* It counts returns, as a quorum queue does. */
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
                            (stores_amqp10 || choice->is_stream);
@@ -217,6 +224,49 @@ static void prepare_choice(struct queue_move *self)
                               effective.ttl_ms > 0 &&
                               !str_starts_with(self->queue, STR("mqtt-subscription-"));
     choice->wants_amqp10 &= choice->may_switch || choice->conversion != CONVERSION_TRUSTED;
+}
+
+/* ---- returned messages ---- */
+
+/* A quorum queue delivers its returned messages first, and they may have no delivery left. Another message must not
+ * crash their connection (protocol_choice.h). So the shovel takes a turn in which it reads them one at a time, on a
+ * connection of its own. */
+static bool guards_returns(const struct queue_move *self)
+{
+    const struct protocol_choice *choice = &self->choice;
+
+    return !self->has_passed_returns && self->may_crash && !choice->is_classic &&
+           !choice->is_stream;
+}
+
+static bool needs_turn(const struct queue_move *self)
+{
+    return self->choice.wants_amqp10 ||
+           (guards_returns(self) && !self->bridge.reads_alone && !self->must_share);
+}
+
+/* The cancel must precede the ack of the last message. Then no other is delivered, and none goes back. */
+static void end_guard(struct queue_move *self)
+{
+    struct bridge *bridge = &self->bridge;
+
+    if (bridge->state != BRIDGE_RUNNING || bridge->mover.source->is_asking)
+        return;
+    self->has_passed_returns = true;
+    end_ask(bridge->mover.source, AMQP_BASIC_CANCEL,
+            &(struct amqp_basic_cancel){.consumer_tag = STR(MIGRATION_NAME)}, NULL);
+    bridge_stop(bridge, BRIDGE_SWITCHES);
+}
+
+/* A slow or full destination must not keep the other queues waiting. The shovel keeps its connection. */
+static void yield_long_turn(struct queue_move *self)
+{
+    struct bridge *bridge = &self->bridge;
+
+    if (bridge->reads_alone && now_ms(self) > bridge->since_ms + AMQP10_TURN_MS) {
+        bridge->host->amqp10_moves -= self->has_reserved_turn;
+        self->has_reserved_turn = false;
+    }
 }
 
 /* ---- messages ---- */
@@ -252,6 +302,7 @@ static void pass_on(struct queue_move *self, struct parcel *parcel, uint64_t tag
     if (self->is_followed && !self->choice.is_source_local)
         requests_set_gate(&self->bridge, &self->backlog, parcel);
     set_address(self, parcel);
+    parcel->is_backlog = true;
     /* A destination of AMQP 1.0 cannot be counted. */
     self->bridge.mover.needs_credit =
         self->room_limit > 0 && !(has_turn(self) && self->choice.is_source_local);
@@ -287,13 +338,17 @@ static void forward_message(struct queue_move *self, struct parcel *parcel, uint
 {
     const struct stream_mark previous = self->offset.delivered;
     bool was_probed = self->choice.has_returned_head && !self->choice.is_classic;
+    bool ends_guard = guards_returns(self) && !has_turn(self) && !parcel->is_redelivered;
 
     if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
         return;
     if (!(self->is_followed && requests_must_stay(&self->bridge)) &&
         protocol_choice_accepts(&self->choice, parcel)) {
         pass_on(self, parcel, tag, was_probed);
+        if (ends_guard)
+            end_guard(self);
     } else {
+        self->has_passed_returns |= ends_guard && self->choice.may_switch;
         self->offset.delivered = previous;
         bridge_stop(&self->bridge, BRIDGE_SWITCHES);
     }
@@ -344,12 +399,16 @@ static void consume(struct queue_move *self, end_replied *then)
     uint8_t priority[32];
     struct writer w = writer_of(priority, sizeof priority);
     struct amqp_basic_consume request = {.queue = self->queue, .consumer_tag = STR(MIGRATION_NAME)};
+    bool is_careful =
+        protocol_choice_begin(&self->choice) || (guards_returns(self) && !has_turn(self));
 
+    if (bridge->reads_alone)
+        self->active_ms = now_ms(self);
     table_put_i32(&w, STR("x-priority"), FOLLOWING_PRIORITY);
     request.arguments =
         self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
     self->is_consuming = true;
-    bridge_set_prefetch(bridge, protocol_choice_begin(&self->choice) ? 1 : BRIDGE_PREFETCH, NULL);
+    bridge_set_prefetch(bridge, is_careful ? 1 : BRIDGE_PREFETCH, NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
 }
 
@@ -404,11 +463,16 @@ static void steer(struct queue_move *self)
         return;
     compare_limits(self);
     rests |= self->stricter_limit != NULL;
-    self->awaits_turn =
-        !rests && self->choice.wants_amqp10 && (self->length > 0 || self->choice.is_stream);
-    if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
+    if (self->course == COURSE_REST && self->source_consumers > 0)
+        self->has_passed_returns = false;
+    else if (!rests && !self->is_consuming && self->length == 0)
+        self->has_passed_returns = true;
+    rests |= bridge->reads_alone && (!guards_returns(self) || is_idle(self));
+    self->awaits_turn = !rests && needs_turn(self) && (self->length > 0 || self->choice.is_stream);
+    if ((self->course == COURSE_BACK) != bridge->is_reversed ||
+        (rests && (self->is_consuming || bridge->reads_alone)))
         bridge_stop(bridge, BRIDGE_SWITCHES);
-    else if (!rests && !self->is_consuming && !self->choice.wants_amqp10)
+    else if (!rests && !self->is_consuming && !needs_turn(self))
         consume(self, is_starting ? bridge_run : NULL);
     else if (is_starting)
         bridge_run(bridge, NULL);
@@ -462,6 +526,7 @@ static void tick(struct bridge *bridge)
                                : MAX(COUNT_MS, spread_ms));
     stream_offset_update(&self->offset, bridge);
     bridge->mover.credit = 0; /* Other publishers may have taken the room. */
+    yield_long_turn(self);
     if (has_turn(self)) {
         if (is_turn_over(self))
             bridge_stop(bridge, BRIDGE_SWITCHES);
@@ -543,6 +608,7 @@ static void reverse(struct queue_move *self)
     self->bridge.mover.forwarded = self->forwarded_other_way;
     self->forwarded_other_way = forwarded;
     self->linger_ends_ms = 0;
+    self->has_passed_returns = self->must_share = false;
     self->choice = (struct protocol_choice){.may_probe = self->choice.may_probe,
                                             .converted = self->choice.converted,
                                             .unchecked = self->choice.unchecked,
@@ -559,6 +625,8 @@ static void on_stopping(struct bridge *bridge)
         self->is_consuming && bridge->stop == BRIDGE_SWITCHES && !self->choice.is_stream
             ? now_ms(self) + LINGER_MS
             : 0;
+    if (self->choice.conversion == CONVERSION_AVOIDED)
+        self->has_passed_returns = false;
     if (has_turn(self))
         protocol_choice_end_turn(&self->choice);
     end_turn(self);
@@ -566,7 +634,10 @@ static void on_stopping(struct bridge *bridge)
         reverse(self);
     } else if (bridge->stop == BRIDGE_SWITCHES && self->awaits_turn &&
                bridge->host->amqp10_moves < AMQP10_MOVES_MAX) {
-        bridge->amqp10_definition = write_amqp10_definition(self);
+        if (self->choice.wants_amqp10)
+            bridge->amqp10_definition = write_amqp10_definition(self);
+        else
+            bridge->reads_alone = self->has_reserved_turn = true;
         bridge->host->amqp10_moves++;
     }
 }
@@ -587,10 +658,14 @@ static void on_failed(struct bridge *bridge)
         forwarding_doubt_queue(bridge, self->queue);
     if (bridge->mover.has_source)
         return;
+    self->must_share |= bridge->reads_alone && !self->is_consuming;
+    self->choice.forbids_search = guards_returns(self);
     if (has_turn(self))
         protocol_choice_fail_turn(&self->choice);
     else if (self->is_consuming && has_source_crashed(bridge))
         protocol_choice_note_crash(&self->choice);
+    else if (self->is_consuming && self->choice.conversion == CONVERSION_TRUSTED)
+        self->has_passed_returns = false;
     end_turn(self);
 }
 

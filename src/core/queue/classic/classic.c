@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/content.h"
+#include "core/image.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/index/header_key.h"
 #include "core/queue/lane/arrivals.h"
@@ -515,7 +516,7 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
     bool has_key =
         classic->queue.settings.effective.deduplicates && message_key_read(message, &key);
 
-    if (has_key && classic_has_duplicate(classic, &key))
+    if (has_key && !image_is_migrated(message) && classic_has_duplicate(classic, &key))
         return drop_duplicate(lane, message);
     if (UNLIKELY(message->flags & MESSAGE_DELAYED))
         return enqueue_delayed(classic, message, has_key ? &key : NULL);

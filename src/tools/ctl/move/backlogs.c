@@ -2,6 +2,7 @@
 /* A queue confirms a message that its limit drops, so the limits of both brokers are compared beforehand. */
 #include "tools/ctl/move/backlogs.h"
 
+#include "links/run/forwarding_names.h"
 #include "tools/ctl/move/survey.h"
 
 #include <limits.h>
@@ -29,6 +30,8 @@ struct queue_limits {
     bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
     bool asks_to_drop;
     bool dead_letters_refusals;
+    bool has_delivery_limit;
+    bool delivers_once;
     const json_t *max_age; /* of a stream; borrowed, or NULL */
 };
 
@@ -116,6 +119,8 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
 {
     const char *overflow = json_string_in(table, is_arguments ? "x-overflow" : "overflow");
     const json_t *max_age = json_object_get(table, is_arguments ? "x-max-age" : "max-age");
+    const json_t *returns =
+        json_object_get(table, is_arguments ? "x-delivery-limit" : "delivery-limit");
     bool refuses =
         strcmp(overflow, "reject-publish") == 0 ||
         (strcmp(overflow, "reject-publish-dlx") == 0 && !object_says(queue, "type", "quorum"));
@@ -127,6 +132,8 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
     }
     if (max_age)
         limits->max_age = max_age;
+    limits->has_delivery_limit |= json_is_integer(returns) && json_integer_value(returns) >= 0;
+    limits->delivers_once |= json_is_integer(returns) && json_integer_value(returns) == 0;
     limits->asks_to_refuse |= refuses;
     limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
     limits->asks_to_drop |= overflow[0] && !refuses;
@@ -188,7 +195,19 @@ static json_t *describe_for_shovel(const struct queue_limits *remote)
 /* ---- backlogs that the target would drop ---- */
 
 /* They are in the order of their weight. */
-enum backlog_risk { RISK_NONE, RISK_FITS, RISK_LOOSER, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
+enum backlog_risk {
+    RISK_NONE,
+    RISK_FITS,
+    RISK_LOOSER,
+    RISK_STRICTER,
+    RISK_REFUSED,
+    RISK_DROPPED,
+    RISK_UNREADABLE
+};
+
+#define UNREADABLE_REASON                                                                          \
+    "with delivery-limit 0, RabbitMQ 4 drops a message that it fails to deliver. Raise that "      \
+    "limit, or drain and delete the queue there"
 
 struct backlog_verdict {
     enum backlog_risk risk;
@@ -253,6 +272,10 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
         if (risk > worst.risk)
             worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
     }
+    /* The listed length does not count, because it lags behind. */
+    if (before.delivers_once && object_says(queue, "type", "quorum") &&
+        !side_is_tokkimq(&move->source) && side_stores_amqp10(&move->source))
+        worst.risk = RISK_UNREADABLE;
     return worst;
 }
 
@@ -273,6 +296,39 @@ static void check_retention(const struct backlog_check *check, const json_t *str
                     "keep fewer messages");
 }
 
+/* The tap holds the messages of all subscribers, so it reaches a limit sooner than their own queues do. */
+static void check_tap(struct move *move, const struct policy_indexes *policies, const char *vhost)
+{
+    json_t *tap =
+        json_pack("{s:s, s:s, s:s}", "vhost", vhost, "name", FORWARDING_TAP, "type", "quorum");
+    struct queue_limits limits = limits_of(tap, policies, false);
+    const char *key = limits.has_delivery_limit ? "delivery-limit" : NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (drop_limit(&limits, i) != UNLIMITED)
+            key = rules[i].key;
+    if (key)
+        report_warn(&move->report, PART_LIMITS, tap,
+                    "A policy's %s could drop the messages that --follow forwards through this "
+                    "queue. Exclude it from the policy's pattern first",
+                    key);
+    json_decref(tap);
+}
+
+static void check_taps(struct move *move, const struct policy_indexes *policies)
+{
+    json_t *vhosts = json_copy(policies->of_users);
+    const char *vhost;
+    json_t *rows;
+
+    json_object_update(vhosts, policies->of_operators);
+    json_object_foreach(vhosts, vhost, rows)
+    {
+        check_tap(move, policies, vhost);
+    }
+    json_decref(vhosts);
+}
+
 void backlogs_check(struct move *move)
 {
     struct backlog_check check = {move, read_policies(move, &move->source),
@@ -280,12 +336,17 @@ void backlogs_check(struct move *move)
 
     if (move->options.with_definitions)
         add_imported_policies(move, &check.of_target);
+    if (move->options.follows || move->options.is_dry_run)
+        check_taps(move, move->options.is_export ? &check.of_target : &check.of_source);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         struct backlog_verdict verdict =
             judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
                           !move->options.with_definitions);
         if (object_says(queue, "type", "stream"))
             check_retention(&check, queue);
+        else if (verdict.risk == RISK_UNREADABLE)
+            report_warn(&move->report, PART_STAYS, queue,
+                        "The messages of these queues stay: " UNREADABLE_REASON);
         else if (verdict.risk == RISK_DROPPED)
             report_warn(
                 &move->report, PART_LIMITS, queue,
@@ -351,6 +412,8 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
                       judge_backlog(check, queue, present, false).risk != RISK_NONE;
         json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
         json_object_del(queue, "why");
+        if (verdict.risk == RISK_UNREADABLE)
+            json_object_set_new(queue, "why", json_string(UNREADABLE_REASON));
         if (verdict.risk == RISK_DROPPED)
             json_object_set_new(
                 queue, "why",

@@ -48,9 +48,7 @@ static void check_arguments(struct move *move, const json_t *object, bool is_que
                         is_queue ? "queue" : "exchange", key);
         if (is_queue && !json_is_false(value) && is_ignored_by(&move->source, name))
             report_warn(&move->report, PART_CHANGES, object,
-                        "The old broker ignores the queue argument %s. TokkiMQ obeys it, also for "
-                        "the messages that move",
-                        key);
+                        "The old broker ignores the queue argument %s. TokkiMQ obeys it", key);
     }
 }
 
