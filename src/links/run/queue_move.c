@@ -230,13 +230,13 @@ static void prepare_choice(struct queue_move *self)
 
 /* A quorum queue delivers its returned messages first, and they may have no delivery left. Another message must not
  * crash their connection (protocol_choice.h). So the shovel takes a turn in which it reads them one at a time, on a
- * connection of its own. */
+ * connection of its own. With a delivery limit of 0, that holds for all messages. */
 static bool guards_returns(const struct queue_move *self)
 {
     const struct protocol_choice *choice = &self->choice;
 
-    return !self->has_passed_returns && self->may_crash && !choice->is_classic &&
-           !choice->is_stream;
+    return (!self->has_passed_returns || choice->delivery_limit == 0) && self->may_crash &&
+           !choice->is_classic && !choice->is_stream;
 }
 
 static bool needs_turn(const struct queue_move *self)
@@ -338,7 +338,8 @@ static void forward_message(struct queue_move *self, struct parcel *parcel, uint
 {
     const struct stream_mark previous = self->offset.delivered;
     bool was_probed = self->choice.has_returned_head && !self->choice.is_classic;
-    bool ends_guard = guards_returns(self) && !has_turn(self) && !parcel->is_redelivered;
+    bool ends_guard = guards_returns(self) && !has_turn(self) && !parcel->is_redelivered &&
+                      self->choice.delivery_limit > 0;
 
     if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
         return;

@@ -3,6 +3,7 @@
 #include "tools/ctl/move/backlogs.h"
 
 #include "links/run/forwarding_names.h"
+#include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
 
 #include <limits.h>
@@ -206,8 +207,8 @@ enum backlog_risk {
 };
 
 #define UNREADABLE_REASON                                                                          \
-    "with delivery-limit 0, RabbitMQ 4 drops a message that it fails to deliver. Raise that "      \
-    "limit, or drain and delete the queue there"
+    "with delivery-limit 0, RabbitMQ 4 drops an AMQP 1.0 message that it fails to convert. Raise " \
+    "that limit, or drain and delete the queue there"
 
 struct backlog_verdict {
     enum backlog_risk risk;
@@ -273,8 +274,10 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
             worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
     }
     /* The listed length does not count, because it lags behind. */
-    if (before.delivers_once && object_says(queue, "type", "quorum") &&
-        !side_is_tokkimq(&move->source) && side_stores_amqp10(&move->source))
+    if (before.delivers_once &&
+        (move->survey.has_amqp10_client || shovels_check_each_message(move, queue)) &&
+        object_says(queue, "type", "quorum") && !side_is_tokkimq(&move->source) &&
+        side_stores_amqp10(&move->source))
         worst.risk = RISK_UNREADABLE;
     return worst;
 }
