@@ -46,6 +46,7 @@ sources += files(
   'run/host.c',
   'run/migrated_message.c',
   'run/mover.c',
+  'run/own_policies.c',
   'run/plans.c',
   'run/queue_link.c',
   'run/protocol_choice.c',

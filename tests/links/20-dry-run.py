@@ -149,6 +149,27 @@ def queues_that_can_expire_while_disconnected_are_named():
 
 
 @check
+def queues_that_can_drop_a_last_delivery_are_named():
+    def queue(name, **members):
+        return {"vhost": "/", "name": name, "type": "quorum", "messages": 1, **members}
+
+    limit = {"x-delivery-limit": 3}
+    queues = [
+        queue("default"),
+        queue("unlimited", arguments={"x-delivery-limit": -1}),
+        queue("empty", arguments=limit, messages=0),
+        queue("safe", arguments=limit, effective_policy_definition={"dead-letter-exchange": ""}),
+    ]
+    words = import_from_mock({"overview": {"rabbitmq_version": "4.2.5"}, "queues": queues})
+    assert "Verdict: ready" in ctl(no_node, *words, "--dry-run")
+    queues.append(queue("by-argument", arguments=limit))
+    queues.append(queue("by-policy", effective_policy_definition={"delivery-limit": 3}))
+    report = report_of(no_node, *words)
+    eq(named(report, "limits", "have a delivery limit"), ["by-argument", "by-policy"])
+    eq(named(report, "limits", "default delivery limit"), ["default"])
+
+
+@check
 def values_that_rabbitmq_refuses_are_named_and_left_out():
     move = Move("export-to", ours, remote)
     move.old.queue("good", x_queue_mode="lazy", x_queue_version=2)

@@ -328,13 +328,6 @@ def keys_that_the_old_broker_ignored_drop_nothing_of_a_backlog():
 
 
 @check
-def a_policy_that_limits_the_tap_is_named():
-    move = Move("import-from", ours, remote)
-    move.old.api.put(f"/policies/{move.old.vhost}/all", {"pattern": ".*", "definition": {"max-length": 5}})
-    eq(named(move.report(), "limits", "A policy's max-length"), ["tokkimq.migration.tap"])
-
-
-@check
 def a_hand_made_death_can_be_read_after_the_way_back():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

@@ -2,8 +2,11 @@
 # timeout: 180
 # Moves that take several runs of the command: a stream that is stopped and resumed, and the old broker's links.
 import os
+import re
+import shlex
 
-from harness import check, eq, main, skip, until
+from forwarding import FORWARDING, TAP, await_binding, forward
+from harness import TARGET, check, eq, main, skip, until
 from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins, streams
 
@@ -52,6 +55,69 @@ def a_link_that_reads_an_exchange_moves_while_its_publishers_pause():
     new.fill("", ["after"], "amq.fanout")
     move.run("--no-definitions")
     eq(new.bodies("b", 2), ["before", "after"])
+
+
+def policies_of(site):
+    return [site.names(kind) for kind in ("policies", "operator-policies")]
+
+
+def set_catch_all(site, kind, definition, priority=0):
+    site.api.put(f"/{kind}/{site.vhost}/all", {"pattern": "^(?!kept)", "priority": priority, "definition": definition})
+
+
+@check
+def policies_for_all_queues_drop_nothing_of_the_tap():
+    for command, last_step in ("import-from", "--stop"), ("export-to", "--no-definitions"):
+        move = Move(command, ours, remote)
+        here, there = (move.new, move.old) if command == "import-from" else (move.old, move.new)
+        set_catch_all(move.old, "policies", {"max-length": 1, "delivery-limit": 1}, 2**31)
+        set_catch_all(move.old, "operator-policies", {"message-ttl": 1})
+        said = str(move.report())
+        eq((policies_of(move.old), policies_of(move.new)), ([["all"]] * 2, [[]] * 2))
+        said += move.run("--follow") + move.run("--follow")
+        here.ch.bind(here.ch.queue("kept", exclusive=True), "amq.direct", "k")
+        await_binding(there, TAP, "k")
+        holder = there.channel()
+        holder.consume(TAP, arguments={"x-priority": 1})
+        there.fill("k", numbers(3), "amq.direct")
+        for _ in range(25):  # RabbitMQ 4 has a default delivery limit of 20.
+            holder.send("basic.nack", delivery_tag=holder.deliveries(3)[-1].delivery_tag, multiple=True, requeue=True)
+        holder.c.end()
+        said += move.run(last_step)
+        eq(sorted(here.ch.drain("kept")), numbers(3))
+        eq([policies_of(here), policies_of(there)], [[["all"]] * 2] * 2)
+        assert FORWARDING not in said, said
+
+
+@check
+def a_later_policy_is_outranked_and_the_end_needs_no_command():
+    here, there = Site(ours), Site(remote)
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    eq(policies_of(there), [[], []])
+    mirrors = {} if TARGET == "rabbitmq4" else {"ha-mode": "all"}
+    set_catch_all(there, "policies", {"expires": 10**6, **mirrors})
+    until(lambda: len(there.names("policies")) == 3)
+    eq(there.api.get(f"/policies/{there.vhost}/{FORWARDING}.reply")["definition"], {"message-ttl": 0, **mirrors})
+    forward(here, there, "forwarding-end")
+    until(lambda: not here.names("parameters/shovel"))
+    eq(policies_of(there), [["all"], []])
+
+
+@check
+def a_policy_that_may_not_be_set_is_left_to_an_administrator():
+    strict = start_with_plugins("management.restrictions.operator_policy_changes.disabled = true")
+    move = Move("import-from", ours, strict)
+    ctl(strict, "set_operator_policy", "-p", move.old.vhost, "all", ".*", '{"max-length": 1}')
+    said = move.run("--dry-run", code=1)
+    forward(move.new, move.old)
+    move.new.status(FORWARDING, reason="may drop forwarded messages")
+    for words in re.findall("`rabbitmqctl (set_.*?)`", said):
+        ctl(strict, *shlex.split(words))
+    assert FORWARDING not in move.run("--follow") + move.run("--stop")
+    for words in re.findall("`rabbitmqctl (clear_.*?)`", said):
+        ctl(strict, *shlex.split(words))
+    eq((policies_of(move.old), strict.stop()), ([[], ["all"]], []))
 
 
 @check

@@ -7,6 +7,7 @@
 #include "broker/session/deliver.h"
 #include "links/run/forwarding_requests.h"
 #include "links/run/host.h"
+#include "links/run/own_policies.h"
 #include "links/run/tap_sieve.h"
 #include "links/run/topology_fetch.h"
 
@@ -23,8 +24,6 @@
 /* A backlog of old requests may name a million reply queues that are long gone. */
 #define NEW_CALLERS_MAX 1000U
 #define PROXY_EXPIRES_MS (30 * 60 * 1000)
-/* RabbitMQ 3 has no value that means "unlimited". */
-#define DELIVERY_LIMIT 1000000000
 /* A message may wait long for a full queue, and a redelivery would repeat it in the others. */
 #define ACK_TIMEOUT_MS INT32_MAX
 #define ARGUMENTS_BYTES 256U
@@ -160,7 +159,7 @@ static void declare_own_queue(struct end *end, struct str name, bool is_proxy)
         table_put_longstr(&w, STR("x-dead-letter-exchange"), STR(""));
         table_put_longstr(&w, STR("x-dead-letter-routing-key"), STR(FORWARDING_TAP));
     } else {
-        table_put_i32(&w, STR("x-delivery-limit"), DELIVERY_LIMIT);
+        table_put_i32(&w, STR("x-delivery-limit"), FORWARDING_DELIVERY_LIMIT);
         table_put_i32(&w, STR("x-consumer-timeout"), ACK_TIMEOUT_MS);
     }
     declare.arguments = writer_text(&w);
@@ -205,16 +204,32 @@ static void on_all_deleted(void *bridge, const struct end_reply *reply)
     bridge_stop(bridge, BRIDGE_FINISHES);
 }
 
-static void on_tap_deleted(void *context, const struct end_reply *reply)
+/* After an error, the whole end is repeated. A broker that refuses would refuse again. */
+static void on_policies_deleted(void *context, const struct topology *topology, const char *error)
 {
-    struct end *here = forwarding_of(context)->bridge.mover.destination;
+    struct forwarding *self = context;
+    struct end *here = self->bridge.mover.destination;
 
-    (void)reply;
+    (void)topology;
+    if (error) {
+        end_fail(self->bridge.mover.source, "cannot delete the migration's policies: %s", error);
+        return;
+    }
+    if (topology_fetch_refusal(self->fetch))
+        log_warn("the other broker keeps policies of the migration; delete them there",
+                 "vhost='%.*s' error='%s'", STR_ARG(self->bridge.plan.vhost->name),
+                 topology_fetch_refusal(self->fetch));
     for (size_t i = 0; i < ARRAY_LEN(name_lists); i++)
         end_ask(here, AMQP_EXCHANGE_DELETE,
                 &(struct amqp_exchange_delete){.exchange = str_from_c(name_lists[i])}, NULL);
     end_ask(here, AMQP_QUEUE_DELETE, &(struct amqp_queue_delete){.queue = STR(OUTBOX_QUEUE)},
             on_all_deleted);
+}
+
+static void on_tap_deleted(void *context, const struct end_reply *reply)
+{
+    (void)reply;
+    topology_fetch_delete_policies(forwarding_of(context)->fetch, on_policies_deleted);
 }
 
 static const struct bridge *find_carrier(const struct forwarding *self, struct str name)
@@ -363,6 +378,11 @@ static void on_fetched(void *context, const struct topology *topology, const cha
         bridge_tick_in(bridge, ROUND_MS);
         return;
     }
+    if (topology_fetch_refusal(self->fetch) && !ends)
+        set_trouble(
+            self,
+            "the other broker may drop forwarded messages, because a policy cannot be set there",
+            str_from_c(topology_fetch_refusal(self->fetch)));
     add_snapshot(self, topology);
     self->rest_ms = (uint32_t)MIN(REST_FACTOR * took_ms, (uint64_t)REST_MAX_MS);
     self->rest_ms = MAX(self->rest_ms, ROUND_MS);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads a vhost's topology from the management API of another broker, on a worker thread. */
+/* Reads a vhost's topology from the management API of another broker, on a worker thread.
+ * Each reading also sets the policies that the forwarding's queues need there (own_policies.h). */
 #ifndef TOKKI_LINKS_RUN_TOPOLOGY_FETCH_H
 #define TOKKI_LINKS_RUN_TOPOLOGY_FETCH_H
 
@@ -17,6 +18,10 @@ MUST_CHECK struct topology_fetch *topology_fetch_new(struct end_site *site, stru
                                                      topology_fetched *fetched, void *context);
 /* Starts one reading. The one before must have ended. */
 void topology_fetch_start(struct topology_fetch *fetch);
+/* Instead of a reading, this deletes those policies. `done` gets an empty topology. No reading may follow. */
+void topology_fetch_delete_policies(struct topology_fetch *fetch, topology_fetched *done);
+/* Within the callback, this names a policy that could not be set or deleted, and why, or returns NULL. */
+const char *topology_fetch_refusal(const struct topology_fetch *fetch);
 /* The owner gets no further call. `fetch` may be NULL. */
 void topology_fetch_close(struct topology_fetch *fetch);
 

@@ -30,6 +30,7 @@ ctl_sources += files(
   'move/checks_differences.c',
   'move/checks_limits.c',
   'move/checks_messages.c',
+  'move/checks_own_policies.c',
   'move/checks_steps.c',
   'move/default_type.c',
   'move/lacking_in_rabbitmq.c',

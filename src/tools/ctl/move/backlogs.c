@@ -2,7 +2,8 @@
 /* A queue confirms a message that its limit drops, so the limits of both brokers are compared beforehand. */
 #include "tools/ctl/move/backlogs.h"
 
-#include "links/run/forwarding_names.h"
+#include "links/run/own_policies.h"
+#include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/survey.h"
 
 #include <limits.h>
@@ -31,7 +32,9 @@ struct queue_limits {
     bool asks_to_drop;
     bool dead_letters_refusals;
     bool has_delivery_limit;
+    bool lifts_delivery_limit;
     bool delivers_once;
+    bool dead_letters;
     const json_t *max_age; /* of a stream; borrowed, or NULL */
 };
 
@@ -70,31 +73,10 @@ static void policies_fini(struct policy_indexes *policies)
 
 static bool applies_to(const json_t *policy, const json_t *queue)
 {
-    struct str source = str_from_c(json_string_in(policy, "pattern"));
-    struct str name = str_from_c(json_string_in(queue, "name"));
-    struct str kinds = str_from_c(json_string_in(policy, "apply-to"));
     struct str type = str_from_c(json_string_in(queue, "type"));
-    struct pattern_prefix prefix = pattern_prefix_of(source);
-    struct pattern pattern;
-    char why[128];
-    bool matches;
 
-    if (kinds.len > 0 && !str_has_word(STR("all queues"), kinds) &&
-        !str_starts_with(kinds, type.len > 0 ? type : STR("classic")))
-        return false;
-    if (source.len == 0)
-        return true;
-    if (!str_starts_with(name, str_of(prefix.bytes, prefix.len)))
-        return false;
-    matches =
-        pattern_init(&pattern, source, why, sizeof why) == 0 && pattern_matches(&pattern, name);
-    pattern_fini(&pattern);
-    return matches;
-}
-
-static double priority_of(const json_t *policy)
-{
-    return json_number_value(json_object_get(policy, "priority"));
+    return listed_policy_covers(policy, str_from_c(json_string_in(queue, "name")),
+                                type.len > 0 ? type : STR("classic"));
 }
 
 /* Returns the definition of the policy that the queue is expected to get, or NULL. */
@@ -108,7 +90,8 @@ static const json_t *choose_policy(const json_t *index, const json_t *queue)
     json_object_foreach(of_vhost, name, row)
     {
         const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
-        if ((!best || priority_of(policy) > priority_of(best)) && applies_to(policy, queue))
+        if ((!best || listed_policy_priority(policy) > listed_policy_priority(best)) &&
+            applies_to(policy, queue))
             best = policy;
     }
     return json_object_get(best, "definition");
@@ -133,6 +116,9 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
     if (max_age)
         limits->max_age = max_age;
     limits->has_delivery_limit |= json_is_integer(returns) && json_integer_value(returns) >= 0;
+    limits->lifts_delivery_limit |= json_integer_value(returns) < 0;
+    limits->dead_letters |= json_is_string(
+        json_object_get(table, is_arguments ? "x-dead-letter-exchange" : "dead-letter-exchange"));
     limits->delivers_once |= json_is_integer(returns) && json_integer_value(returns) == 0;
     limits->asks_to_refuse |= refuses;
     limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
@@ -296,37 +282,27 @@ static void check_retention(const struct backlog_check *check, const json_t *str
                     "keep fewer messages");
 }
 
-/* The tap holds the messages of all subscribers, so it reaches a limit sooner than their own queues do. */
-static void check_tap(struct move *move, const struct policy_indexes *policies, const char *vhost)
+#define LAST_DELIVERY_RISK                                                                         \
+    "no dead-letter exchange. The old broker drops a message that has no delivery left if the "    \
+    "move is interrupted, or its shovel stops or switches, while the message is in flight. A "     \
+    "dead-letter policy prevents that loss"
+
+/* A followed queue may get its messages later. */
+static void check_last_deliveries(const struct backlog_check *check, const json_t *queue)
 {
-    json_t *tap =
-        json_pack("{s:s, s:s, s:s}", "vhost", vhost, "name", FORWARDING_TAP, "type", "quorum");
-    struct queue_limits limits = limits_of(tap, policies, false);
-    const char *key = limits.has_delivery_limit ? "delivery-limit" : NULL;
+    struct move *move = check->move;
+    struct queue_limits limits = limits_of(queue, &check->of_source, true);
+    bool is_quorum = object_says(queue, "type", "quorum");
 
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-        if (drop_limit(&limits, i) != UNLIMITED)
-            key = rules[i].key;
-    if (key)
-        report_warn(&move->report, PART_LIMITS, tap,
-                    "A policy's %s could drop the messages that --follow forwards through this "
-                    "queue. Exclude it from the policy's pattern first",
-                    key);
-    json_decref(tap);
-}
-
-static void check_taps(struct move *move, const struct policy_indexes *policies)
-{
-    json_t *vhosts = json_copy(policies->of_users);
-    const char *vhost;
-    json_t *rows;
-
-    json_object_update(vhosts, policies->of_operators);
-    json_object_foreach(vhosts, vhost, rows)
-    {
-        check_tap(move, policies, vhost);
-    }
-    json_decref(vhosts);
+    if (limits.dead_letters || !move->options.with_messages || survey_why_it_stays(move, queue) ||
+        !(move->options.follows || exceeds(queue, NULL, "messages", UNLIMITED, 0)))
+        return;
+    if (limits.has_delivery_limit && (is_quorum || side_is_tokkimq(&move->source)))
+        report_warn(&move->report, PART_LIMITS, queue,
+                    "These queues have a delivery limit and " LAST_DELIVERY_RISK);
+    else if (is_quorum && !limits.lifts_delivery_limit && side_is_at_least(&move->source, 4, 0))
+        MOVE_ANNOUNCE(move, PART_LIMITS, queue,
+                      "These queues have the default delivery limit of 20 and " LAST_DELIVERY_RISK);
 }
 
 void backlogs_check(struct move *move)
@@ -337,11 +313,14 @@ void backlogs_check(struct move *move)
     if (move->options.with_definitions)
         add_imported_policies(move, &check.of_target);
     if (move->options.follows || move->options.is_dry_run)
-        check_taps(move, move->options.is_export ? &check.of_target : &check.of_source);
+        move_check_own_policies(
+            move, (move->options.is_export ? check.of_target : check.of_source).of_operators);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         struct backlog_verdict verdict =
             judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
                           !move->options.with_definitions);
+        if (!object_says(queue, "type", "stream") && verdict.risk != RISK_UNREADABLE)
+            check_last_deliveries(&check, queue);
         if (object_says(queue, "type", "stream"))
             check_retention(&check, queue);
         else if (verdict.risk == RISK_UNREADABLE)

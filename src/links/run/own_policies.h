@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The policies that keep the other broker's limits away from a forwarding's queues there. The tools need them too. */
+#ifndef TOKKI_LINKS_RUN_OWN_POLICIES_H
+#define TOKKI_LINKS_RUN_OWN_POLICIES_H
+
+#include "base/str.h"
+#include "links/run/forwarding_names.h"
+
+#include <jansson.h>
+
+/* RabbitMQ 3 has no value that means "unlimited", and RabbitMQ 4 has a default of 20. */
+#define FORWARDING_DELIVERY_LIMIT 1000000000
+/* This name stands for the proxies that are not declared yet. */
+#define FORWARDING_TYPICAL_PROXY FORWARDING_PROXY_PREFIX "amq.gen-0"
+
+/* Do the pattern and the "apply-to" of a policy, as a management API lists it, cover this queue? */
+bool listed_policy_covers(const json_t *policy, struct str queue, struct str type);
+double listed_policy_priority(const json_t *policy);
+bool listed_policy_is_own(const json_t *policy);
+
+/* `policies` lists either the policies or the operator policies of a vhost. If `queue` is the tap or a proxy, and one
+ * of them could drop its messages, this returns a harmless policy that outranks them. The caller owns the result,
+ * which has a "name". Otherwise it returns NULL. */
+json_t *own_policy_needed(const json_t *policies, struct str queue);
+
+#endif
