@@ -64,6 +64,7 @@ sources += files(
   'run/topology_route.c',
   'run/unbindings.c',
   'run/vouchers.c',
+  'run/wind_down.c',
   'run/witnesses.c',
 )
 

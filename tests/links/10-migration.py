@@ -531,6 +531,31 @@ def a_probe_does_not_use_up_the_last_delivery():
 
 
 @check
+def a_shovel_that_stops_returns_no_last_delivery():
+    here, there = sites()
+
+    def stop_midway(old, new, limit):
+        queue, bodies = str(uuid.uuid4()), numbers(2000)
+        for site in old, new:
+            site.queue(queue, x_queue_type="quorum", x_delivery_limit=limit)
+        old.fill(queue, bodies)
+        if limit:
+            holder = old.channel()
+            holder.consume(queue)
+            holder.deliveries(len(bodies))
+            holder.c.end()
+            until(lambda: old.ch.count(queue) == len(bodies))
+        move(old, new, queue)
+        until(lambda: new.ch.count(queue))
+        here.delete_shovel(queue)
+        until(lambda: old.ch.count(queue) + new.ch.count(queue) == len(bodies), f"all messages, with limit {limit}")
+
+    stop_midway(there, here, 0)
+    stop_midway(there, here, 1)
+    stop_midway(here, there, 0)
+
+
+@check
 def a_shovel_that_is_deleted_over_amqp10_leaves_nothing():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

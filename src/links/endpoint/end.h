@@ -85,6 +85,8 @@ struct end_ops {
     void (*settle)(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
     /* Asks for something that the server answers only after it has read all acks. May be NULL. */
     void (*flush_acks)(struct end *end);
+    /* Ends the deliveries of a source that has no basic.cancel, and sets `owes_deliveries`. May be NULL. */
+    void (*drain)(struct end *end);
     /* `is_paused` has changed. Deliveries that were read already may still come. */
     void (*pause)(struct end *end);
     /* Leave in good order and free the end, but not before this turn ends. */
@@ -122,6 +124,7 @@ struct end {
     bool is_closed; /* the owner hears nothing more */
     bool is_paused;
     bool is_stuck;
+    bool owes_deliveries; /* More may come, even after a cancel or a drain. */
     bool reports_returns; /* The owner of a remote AMQP 0-9-1 end may set this. */
     bool is_full;         /* publish no more than is at hand */
     bool is_blocked;      /* by a resource alarm */

@@ -164,6 +164,7 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
         .publish = amqp10_end_publish,
         .settle = amqp10_end_settle,
         .flush_acks = flush_acks,
+        .drain = amqp10_end_drain,
         .pause = pause_source,
         .close = close_end,
     };

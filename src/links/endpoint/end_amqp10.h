@@ -36,6 +36,7 @@ static inline struct amqp10_end *amqp10_end_of(struct end *end)
 /* end_amqp10_source.c */
 void amqp10_end_receive(struct amqp10_end *self);
 void amqp10_end_give_credit(struct amqp10_end *self);
+void amqp10_end_drain(struct end *end);
 void amqp10_end_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
 
 /* end_amqp10_destination.c */

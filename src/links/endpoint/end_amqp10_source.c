@@ -61,11 +61,25 @@ void amqp10_end_give_credit(struct amqp10_end *self)
     int credit = pn_link_credit(self->link);
     int64_t more = (int64_t)self->prefetch - self->unsettled.count - credit;
 
+    self->end.owes_deliveries &= credit > 0;
     if (credit < 0 || more <= 0 || more < credit ||
         !(pn_link_state(self->link) & PN_REMOTE_ACTIVE) ||
         self->client.socket.stream.out_bytes > END_BUFFER_BYTES)
         return;
     pn_link_flow(self->link, (int)more);
+    amqp10_client_wake(&self->client);
+}
+
+/* The server uses up the credit, or gives it back. */
+void amqp10_end_drain(struct end *end)
+{
+    struct amqp10_end *self = amqp10_end_of(end);
+
+    self->prefetch = 0;
+    end->owes_deliveries = pn_link_credit(self->link) > 0;
+    if (!end->owes_deliveries)
+        return;
+    pn_link_drain(self->link, 0);
     amqp10_client_wake(&self->client);
 }
 

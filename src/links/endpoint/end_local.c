@@ -74,6 +74,7 @@ static void on_deliver(struct subscription *subscription, struct message *messag
     *RING_PUSH(&self->arrived, struct arrived) =
         (struct arrived){message_reference(end_shard(&self->end), message), tag};
     self->arrived_bytes += bytes_of(message);
+    self->end.owes_deliveries = true;
     if (self->arrived_bytes > END_BUFFER_BYTES)
         session_set_gate(&self->session, GATE_OUTPUT_FULL, true);
     local_end_wake(self);
@@ -129,6 +130,7 @@ static void take_arrived(struct local_end *self)
             hand_over(self, &first.message, first.tag);
         release(self, &first.message);
     }
+    self->end.owes_deliveries = self->arrived.count > 0;
     connection_note_traffic(self->session.broker, self->connection);
     session_set_gate(&self->session, GATE_OUTPUT_FULL, self->end.is_paused || self->end.is_closed);
 }

@@ -91,6 +91,7 @@ static void finish_stop(struct bridge *bridge)
     bool reopens =
         why == BRIDGE_IS_DELETED && bridge->amqp10_definition.len > 0 && !bridge->host->is_stopping;
 
+    wind_down_end(bridge);
     if (bridge->plan.kind->stopping)
         bridge->plan.kind->stopping(bridge);
     mover_close(&bridge->mover);
@@ -157,8 +158,9 @@ static bool awaits_held_messages(const struct bridge *bridge)
 void bridge_stop_if_drained(struct bridge *bridge)
 {
     if (bridge->state != BRIDGE_DRAINING || bridge->has_drained || awaits_answers(bridge) ||
-        awaits_held_messages(bridge))
+        awaits_held_messages(bridge) || wind_down_is_busy(bridge))
         return;
+    wind_down_end(bridge);
     bridge->has_drained = true;
     if (bridge->plan.kind->drains_patiently) {
         mover_finish(&bridge->mover);
@@ -171,6 +173,9 @@ void bridge_stop_if_drained(struct bridge *bridge)
 void bridge_stop(struct bridge *bridge, enum bridge_stop why)
 {
     bridge->stop = MAX(bridge->stop, why);
+    if (bridge->state == BRIDGE_STARTING && bridge->wind_down.stage == WIND_DOWN_ARMED &&
+        !bridge->host->is_stopping)
+        return; /* Deliveries may be on their way, so bridge_run stops it. */
     if (bridge->state < BRIDGE_RUNNING) {
         /* In the middle of a switch, a deleted bridge waits for its ends, so that it can clean up. */
         if (why != BRIDGE_IS_DELETED || !bridge->has_switched)
@@ -179,6 +184,7 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
         set_state(bridge, BRIDGE_DRAINING);
         bridge->has_drained = false;
         start_timer(bridge, DRAIN_MS);
+        wind_down_begin(bridge);
     }
     bridge_stop_if_drained(bridge);
 }
@@ -234,7 +240,7 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
 {
     uint64_t pause_ms;
 
-    if (bridge->state == BRIDGE_DRAINING || bridge->stop == BRIDGE_IS_DELETED) {
+    if (bridge->state == BRIDGE_DRAINING || bridge->stop != BRIDGE_STAYS) {
         finish_stop(bridge);
         return;
     }
@@ -276,7 +282,8 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
 
     if (bridge->state == BRIDGE_STARTING)
         fail(bridge, true, "a message came before the consumer had started");
-    else if (bridge->state != BRIDGE_DRAINING || bridge->mover.mode == ACK_NEVER)
+    else if (bridge->state != BRIDGE_DRAINING || bridge->mover.mode == ACK_NEVER ||
+             wind_down_is_busy(bridge))
         bridge->plan.kind->forward(bridge, parcel, tag);
 }
 
@@ -325,6 +332,7 @@ static void on_failed(void *context, struct end *end, const char *reason)
 static void on_stuck(void *bridge, const char *reason)
 {
     set_error(bridge, true, reason, false);
+    wind_down_end(bridge);
     bridge_stop(bridge, BRIDGE_GIVES_UP);
 }
 
@@ -448,6 +456,7 @@ static void open_source(struct bridge *bridge)
     struct end *source;
 
     set_state(bridge, BRIDGE_STARTING);
+    wind_down_end(bridge);
     if (!(source = open_end(bridge, true, why))) {
         fail(bridge, true, why);
         return;
@@ -517,8 +526,8 @@ void bridge_run(void *context, const struct end_reply *reply)
     tell(bridge, bridge->has_switched ? LOG_DEBUG : LOG_INFO, "is running, source ",
          bridge->source_uri);
     mover_start(&bridge->mover);
-    if (bridge->stop == BRIDGE_IS_DELETED)
-        bridge_stop(bridge, BRIDGE_IS_DELETED);
+    if (bridge->stop != BRIDGE_STAYS)
+        bridge_stop(bridge, bridge->stop);
     else if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
 }

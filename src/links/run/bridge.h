@@ -8,6 +8,7 @@
 #include "links/endpoint/definition.h"
 #include "links/endpoint/rewrite.h"
 #include "links/run/mover.h"
+#include "links/run/wind_down.h"
 
 #define BRIDGE_PREFETCH 1000
 #define BRIDGE_TITLE_MAX 900U
@@ -106,6 +107,7 @@ struct bridge {
     enum bridge_state state;
     enum bridge_stop stop;
     struct mover mover;
+    struct wind_down wind_down;
     struct rewrite rewrite;
     struct timer timer; /* the next attempt, the kind's tick, or a timeout */
     struct deferred end;

@@ -252,10 +252,12 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     mover->forwarded += mover->has_source && how == QUEUE_SETTLE_ACK;
     if (mover->has_source && transfer->tag != MOVER_PART_TAG && !pass_tag_back(mover, number)) {
         if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0 &&
-            !mover->acks_singly)
+            !mover->acks_singly) {
             *last_ack = transfer->tag;
-        else
+            mover->withheld += mover->withholds_acks;
+        } else {
             mover->source->ops->settle(mover->source, transfer->tag, false, how);
+        }
     }
     forget_finished(mover);
 }
@@ -284,8 +286,20 @@ static void answer_publishes(struct mover *mover, uint64_t from, uint64_t to,
         else
             finish_transfer(mover, number, how, &last_ack);
     }
-    if (last_ack != 0)
+    if (last_ack != 0 && mover->withholds_acks)
+        mover->withheld_tag = last_ack;
+    else if (last_ack != 0)
         mover->source->ops->settle(mover->source, last_ack, true, QUEUE_SETTLE_ACK);
+}
+
+void mover_release_acks(struct mover *mover)
+{
+    uint64_t tag = mover->withheld_tag;
+
+    mover->withholds_acks = false;
+    mover->withheld = mover->withheld_tag = 0;
+    if (tag != 0 && mover->source->is_open)
+        mover->source->ops->settle(mover->source, tag, true, QUEUE_SETTLE_ACK);
 }
 
 void mover_confirmed(struct mover *mover, uint64_t number, bool multiple, enum queue_settle_how how)
@@ -394,6 +408,7 @@ void mover_close_destination(struct mover *mover)
 
 void mover_close_ends(struct mover *mover)
 {
+    mover_release_acks(mover);
     if (mover->has_source)
         end_close(mover->source);
     mover->has_source = false;

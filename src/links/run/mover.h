@@ -29,6 +29,10 @@ struct mover {
     enum ack_mode mode;
     uint64_t forwarded; /* over all connections */
 
+    bool withholds_acks;   /* Its owner sets this to let the source run out of prefetch. */
+    uint64_t withheld;     /* confirmed deliveries that wait for mover_release_acks */
+    uint64_t withheld_tag; /* of the last one */
+
     struct ring transfers; /* deliveries, from the oldest unconfirmed one on */
     uint64_t finished;     /* transfers before these */
     uint64_t pending;      /* transfers with a copy */
@@ -73,6 +77,8 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
 void mover_open_gate(struct mover *mover, uint64_t gate);
 /* The message is not for the destination: the source may forget it. */
 void mover_discard(struct mover *mover, uint64_t tag);
+/* Sends the withheld acks, and withholds no more. */
+void mover_release_acks(struct mover *mover);
 /* Settles a delivery that take_answer got. */
 void mover_ack_handed_over(struct mover *mover, const struct message_draft *message, uint64_t tag);
 

@@ -61,6 +61,7 @@ struct queue_move {
     int64_t length;             /* of the source queue; -1: not known */
     uint32_t source_consumers;  /* without this shovel */
     uint64_t room_limit;        /* destination_room.h */
+    uint64_t quota;             /* The consumer ends after so many more messages; 0: it goes on. */
     uint64_t grace_ends_ms;
     uint64_t old_consumers_ms; /* since when only the old broker has consumers, or 0 */
     uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
@@ -130,7 +131,8 @@ static void ask_for_room(struct queue_move *self)
 {
     struct mover *mover = &self->bridge.mover;
 
-    if (self->bridge.state == BRIDGE_RUNNING && destination_room_begin_count(mover))
+    if ((self->bridge.state == BRIDGE_RUNNING || wind_down_is_busy(&self->bridge)) &&
+        destination_room_begin_count(mover))
         end_count(mover->destination, self->queue, on_room_counted);
 }
 
@@ -208,7 +210,8 @@ static void prepare_choice(struct queue_move *self)
     if (choice->delivery_limit == UINT64_MAX && !choice->is_source_local)
         choice->delivery_limit = REMOTE_DELIVERY_LIMIT;
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
-    if (choice->is_source_local && effective.delivery_limit != UINT64_MAX)
+    if ((choice->is_source_local || self->bridge.mover.source->is_tokkimq) &&
+        effective.delivery_limit != UINT64_MAX)
         choice->is_classic = false; /* It counts returns, as a quorum queue does. */
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
@@ -228,6 +231,25 @@ static void prepare_choice(struct queue_move *self)
 
 /* ---- returned messages ---- */
 
+static bool counts_returns(const struct queue_move *self)
+{
+    return !self->choice.is_classic && !self->choice.is_stream &&
+           self->choice.delivery_limit != UINT64_MAX;
+}
+
+/* With a limit of 0, even a new message must not cross a cancel. So the consumer never waits at an empty queue: it
+ * takes the messages that were counted, one at a time, and ends before the last ack. */
+static bool needs_quota(const struct queue_move *self)
+{
+    return counts_returns(self) && self->choice.delivery_limit == 0 &&
+           wind_down_is_cancel_risky(self->bridge.mover.source);
+}
+
+static bool may_be_last_delivery(const struct queue_move *self, const struct parcel *parcel)
+{
+    return counts_returns(self) && (parcel->is_redelivered || self->choice.delivery_limit == 0);
+}
+
 /* A quorum queue delivers its returned messages first, and they may have no delivery left. Another message must not
  * crash their connection (protocol_choice.h). So the shovel takes a turn in which it reads them one at a time, on a
  * connection of its own. With a delivery limit of 0, that holds for all messages. */
@@ -245,16 +267,14 @@ static bool needs_turn(const struct queue_move *self)
            (guards_returns(self) && !self->bridge.reads_alone && !self->must_share);
 }
 
-/* The cancel must precede the ack of the last message. Then no other is delivered, and none goes back. */
+/* The prefetch of 1 is used up, so no other message is delivered, and none goes back (wind_down.h). */
 static void end_guard(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
 
-    if (bridge->state != BRIDGE_RUNNING || bridge->mover.source->is_asking)
+    if (bridge->state != BRIDGE_RUNNING)
         return;
     self->has_passed_returns = true;
-    end_ask(bridge->mover.source, AMQP_BASIC_CANCEL,
-            &(struct amqp_basic_cancel){.consumer_tag = STR(MIGRATION_NAME)}, NULL);
     bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
@@ -343,14 +363,18 @@ static void forward_message(struct queue_move *self, struct parcel *parcel, uint
 
     if (!stream_offset_note(&self->offset, &self->bridge, parcel, tag))
         return;
-    if (!(self->is_followed && requests_must_stay(&self->bridge)) &&
+    if (!(self->is_followed && requests_must_stay(&self->bridge) &&
+          !may_be_last_delivery(self, parcel)) &&
         protocol_choice_accepts(&self->choice, parcel)) {
+        if (self->quota > 0 && --self->quota == 0)
+            self->bridge.mover.withholds_acks = true;
         pass_on(self, parcel, tag, was_probed);
         if (ends_guard)
             end_guard(self);
     } else {
         self->has_passed_returns |= ends_guard && self->choice.may_switch;
         self->offset.delivered = previous;
+        wind_down_end(&self->bridge);
         bridge_stop(&self->bridge, BRIDGE_SWITCHES);
     }
 }
@@ -364,14 +388,16 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 
     self->length = self->length == 0 ? -1 : self->length;
     if (sample != SAMPLE_NONE) {
+        wind_down_end(bridge);
         self->active_ms = now_ms(self);
-        if (sample == SAMPLE_LAST)
+        if (sample == SAMPLE_LAST || bridge->state == BRIDGE_DRAINING)
             bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
     }
     if (self->compared_version != catalog_view(bridge->plan.vhost)->version)
         compare_limits(self);
     if (self->stricter_limit) {
+        wind_down_end(bridge);
         bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
     }
@@ -392,6 +418,8 @@ static void on_confirmed(struct bridge *bridge)
     self->active_ms = now_ms(self);
     stream_offset_update(&self->offset, bridge);
     ask_for_room(self);
+    if (bridge->mover.withheld > 0) /* The last message of the quota is safe. */
+        bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
 static void consume(struct queue_move *self, end_replied *then)
@@ -402,6 +430,7 @@ static void consume(struct queue_move *self, end_replied *then)
     struct amqp_basic_consume request = {.queue = self->queue, .consumer_tag = STR(MIGRATION_NAME)};
     bool is_careful =
         protocol_choice_begin(&self->choice) || (guards_returns(self) && !has_turn(self));
+    uint16_t prefetch = is_careful || needs_quota(self) ? 1 : BRIDGE_PREFETCH;
 
     if (bridge->reads_alone)
         self->active_ms = now_ms(self);
@@ -409,7 +438,10 @@ static void consume(struct queue_move *self, end_replied *then)
     request.arguments =
         self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
     self->is_consuming = true;
-    bridge_set_prefetch(bridge, is_careful ? 1 : BRIDGE_PREFETCH, NULL);
+    self->quota = needs_quota(self) ? (uint64_t)self->length : 0;
+    if (counts_returns(self))
+        wind_down_arm(bridge, &request, prefetch);
+    bridge_set_prefetch(bridge, prefetch, NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
 }
 
@@ -464,6 +496,7 @@ static void steer(struct queue_move *self)
         return;
     compare_limits(self);
     rests |= self->stricter_limit != NULL;
+    rests |= needs_quota(self) && !self->is_consuming && self->length <= 0;
     if (self->course == COURSE_REST && self->source_consumers > 0)
         self->has_passed_returns = false;
     else if (!rests && !self->is_consuming && self->length == 0)
@@ -522,6 +555,11 @@ static void tick(struct bridge *bridge)
     uint32_t spread_ms = self->is_followed ? COUNT_MS_PER_QUEUE * bridge->host->count : 0;
     bool will_steer = !has_turn(self) && !bridge->mover.source->is_asking;
 
+    if (bridge->state == BRIDGE_DRAINING) { /* Its last messages may wait for a gate or for room. */
+        requests_note_count(bridge, &self->backlog, 0);
+        ask_for_room(self);
+        return;
+    }
     bridge_tick_in(bridge, self->awaits_turn || self->linger_ends_ms != 0
                                ? HURRY_MS
                                : MAX(COUNT_MS, spread_ms));

@@ -286,8 +286,9 @@ static void check_retention(const struct backlog_check *check, const json_t *str
 }
 
 #define LAST_DELIVERY_RISK                                                                         \
-    "no dead-letter exchange. The old broker drops a message that has no delivery left if the "    \
-    "move is interrupted, or its shovel stops or switches, while the message is in flight. A "     \
+    "no dead-letter exchange. The old broker drops a message that has no delivery left if it is "  \
+    "in flight when a node stops or a connection fails, or when its shovel stops while the "       \
+    "destination takes no messages or a client of RabbitMQ consumes from the queue. A "            \
     "dead-letter policy prevents that loss"
 
 /* A followed queue may get its messages later. */

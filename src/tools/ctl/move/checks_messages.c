@@ -181,7 +181,8 @@ static const char *converted_messages(const struct move *move, const json_t *que
         return "in the queue of an MQTT session";
     if (shovels_check_each_message(move, queue))
         return NULL;
-    if (object_says(queue, "type", "classic") && move->survey.samples_backlogs)
+    if (object_says(queue, "type", "classic") && move->survey.samples_backlogs &&
+        !(limit && side_is_tokkimq(&move->source)))
         return "in a classic queue whose backlog has none of them, or if the nodes cannot connect "
                "over AMQP 1.0, unless --mixed names it";
     return "in a queue that also has messages without them, or if the nodes cannot connect over "
