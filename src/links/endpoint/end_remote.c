@@ -324,7 +324,7 @@ static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum que
 {
     struct remote_channel *channel = channel_of(end);
 
-    if (end->is_closed)
+    if (end->is_closed || channel->client->state != CLIENT_OPEN)
         return;
     if (how == QUEUE_SETTLE_ACK && multiple && remote_of(channel)->ack_batch > 0)
         gather_acks(remote_of(channel), tag);
