@@ -556,6 +556,18 @@ def a_shovel_that_stops_returns_no_last_delivery():
 
 
 @check
+def an_export_that_stops_at_a_full_queue_uses_up_no_delivery():
+    here, there = sites()
+    there.queue("q", x_max_length=5, x_overflow="reject-publish")
+    here.fill(here.queue("q", x_queue_type="quorum", x_delivery_limit=0), numbers(100))
+    move(here, there, "q")
+    here.status("q", forwarded=5, blocked_status="flow")
+    here.delete_shovel("q")
+    until(lambda: here.ch.count("q") == 95, "the messages that have not moved")
+    eq(there.ch.drain("q") + here.ch.drain("q"), numbers(100))
+
+
+@check
 def a_shovel_that_is_deleted_over_amqp10_leaves_nothing():
     if TARGET == "rabbitmq3":
         skip("needs the addresses of RabbitMQ 4")

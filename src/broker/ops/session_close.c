@@ -17,8 +17,9 @@
 struct closing {
     struct session *session;
     struct deferred next_turn;
-    uint32_t waiting; /* operations under way */
-    bool stays_open;  /* session_stop_consuming */
+    uint32_t waiting;  /* operations under way */
+    bool stays_open;   /* session_stop_consuming */
+    bool is_uncounted; /* session_close_uncounted */
     void (*done)(struct broker_shard *, void *context);
     void *context;
 };
@@ -36,10 +37,10 @@ static void on_barrier(struct operation *operation, struct broker_shard *here)
 static void requeue_and_wait(struct closing *closing)
 {
     struct barrier barrier = {.session = closing->session};
+    enum queue_settle_how how = closing->is_uncounted ? QUEUE_SETTLE_RETURN : QUEUE_SETTLE_FAILED;
 
-    session_recover(closing->session, closing->session->gate & GATE_RELAYING
-                                          ? QUEUE_SETTLE_UNREACHABLE
-                                          : QUEUE_SETTLE_FAILED);
+    session_recover(closing->session,
+                    closing->session->gate & GATE_RELAYING ? QUEUE_SETTLE_UNREACHABLE : how);
     offset_tracking_flush(closing->session);
     barrier.operation.done = on_barrier;
     barrier.operation.context = closing;
@@ -95,6 +96,15 @@ void session_close(struct session *session, void (*done)(struct broker_shard *, 
     BUG_ON(session->is_closing, "session closed twice");
     session->is_closing = true;
     begin(&(struct closing){.session = session, .done = done, .context = context});
+}
+
+void session_close_uncounted(struct session *session,
+                             void (*done)(struct broker_shard *, void *context), void *context)
+{
+    BUG_ON(session->is_closing, "session closed twice");
+    session->is_closing = true;
+    begin(&(struct closing){
+        .session = session, .is_uncounted = true, .done = done, .context = context});
 }
 
 void session_stop_consuming(struct session *session,

@@ -317,7 +317,11 @@ static void on_work(struct deferred *work, struct shard *shard)
     shard_poke(shard); /* the next turn sends what this writes */
     take_arrived(self);
     self->has_work = false;
-    if (self->end.is_closed && !self->has_operation)
+    if (!self->end.is_closed || self->has_operation)
+        return;
+    if (self->end.is_uncounted)
+        session_close_uncounted(&self->session, on_session_closed, self);
+    else
         session_close(&self->session, on_session_closed, self);
 }
 

@@ -237,12 +237,18 @@ static bool counts_returns(const struct queue_move *self)
            self->choice.delivery_limit != UINT64_MAX;
 }
 
+/* A local source takes its messages back without counting. */
+static bool drops_every_return(const struct queue_move *self)
+{
+    return counts_returns(self) && self->choice.delivery_limit == 0 &&
+           !self->choice.is_source_local;
+}
+
 /* With a limit of 0, even a new message must not cross a cancel. So the consumer never waits at an empty queue: it
  * takes the messages that were counted, one at a time, and ends before the last ack. */
 static bool needs_quota(const struct queue_move *self)
 {
-    return counts_returns(self) && self->choice.delivery_limit == 0 &&
-           wind_down_is_cancel_risky(self->bridge.mover.source);
+    return drops_every_return(self) && wind_down_is_cancel_risky(self->bridge.mover.source);
 }
 
 static bool may_be_last_delivery(const struct queue_move *self, const struct parcel *parcel)
@@ -430,7 +436,7 @@ static void consume(struct queue_move *self, end_replied *then)
     struct amqp_basic_consume request = {.queue = self->queue, .consumer_tag = STR(MIGRATION_NAME)};
     bool is_careful =
         protocol_choice_begin(&self->choice) || (guards_returns(self) && !has_turn(self));
-    uint16_t prefetch = is_careful || needs_quota(self) ? 1 : BRIDGE_PREFETCH;
+    uint16_t prefetch = is_careful || drops_every_return(self) ? 1 : BRIDGE_PREFETCH;
 
     if (bridge->reads_alone)
         self->active_ms = now_ms(self);
@@ -439,6 +445,7 @@ static void consume(struct queue_move *self, end_replied *then)
         self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
     self->is_consuming = true;
     self->quota = needs_quota(self) ? (uint64_t)self->length : 0;
+    bridge->mover.source->is_uncounted = counts_returns(self);
     if (counts_returns(self))
         wind_down_arm(bridge, &request, prefetch);
     bridge_set_prefetch(bridge, prefetch, NULL);
