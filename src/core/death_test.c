@@ -106,7 +106,7 @@ static void a_header_that_is_no_array_is_replaced(void **state)
     struct str headers = die(STR("\7x-deathI\0\0\0\1"), &death);
 
     assert_count(entry_of(headers, 0), 1);
-    assert_int_equal(table_count(headers), 4);
+    assert_int_equal(table_count(headers), 7);
 }
 
 static void a_count_that_cannot_grow_stays(void **state)
