@@ -99,7 +99,7 @@ static void the_same_death_is_counted_and_comes_first(void **state)
     assert_int_equal(table_count(headers), 7);
 }
 
-/* A client may send anything by this name. That it was there shows that this is not the first death. */
+/* A client may send anything by this name. Without x-first-death-queue, this is the first death. */
 static void a_header_that_is_no_array_is_replaced(void **state)
 {
     struct death death = death_in("q", "maxlen");
