@@ -591,6 +591,14 @@ const char *bridge_trouble(const struct bridge *bridge)
     return bridge->error[0] ? bridge->error : NULL;
 }
 
+/* RabbitMQ adds a reason to the internal errors that it expects, such as a vhost that is down. */
+bool bridge_has_remote_crashed(const struct bridge *bridge)
+{
+    const char *reason = strrchr(bridge->error, ':');
+
+    return reason && strcmp(reason, ": INTERNAL_ERROR") == 0;
+}
+
 static const char *flow_name(const struct bridge *bridge)
 {
     const struct mover *mover = &bridge->mover;

@@ -144,6 +144,8 @@ void bridge_describe(const struct bridge *bridge, struct writer *row);
 struct broker_shard *bridge_broker(const struct bridge *bridge);
 /* Why it does not move messages; NULL: it does, or is starting for the first time. */
 const char *bridge_trouble(const struct bridge *bridge);
+/* Returns whether the last failure was a crash of RabbitMQ's connection, as after a failed conversion. */
+bool bridge_has_remote_crashed(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);
 /* An end_replied: all is set up. */
 void bridge_run(void *bridge, const struct end_reply *reply);

@@ -688,14 +688,6 @@ static void on_stopping(struct bridge *bridge)
     }
 }
 
-/* RabbitMQ adds a reason to the internal errors that it expects, such as a vhost that is down. */
-static bool has_source_crashed(const struct bridge *bridge)
-{
-    const char *reason = strrchr(bridge->error, ':');
-
-    return reason && strcmp(reason, ": INTERNAL_ERROR") == 0;
-}
-
 static void on_failed(struct bridge *bridge)
 {
     struct queue_move *self = move_of(bridge);
@@ -708,7 +700,7 @@ static void on_failed(struct bridge *bridge)
     self->choice.forbids_search = guards_returns(self);
     if (has_turn(self))
         protocol_choice_fail_turn(&self->choice);
-    else if (self->is_consuming && has_source_crashed(bridge))
+    else if (self->is_consuming && bridge_has_remote_crashed(bridge))
         protocol_choice_note_crash(&self->choice);
     else if (self->is_consuming && self->choice.conversion == CONVERSION_TRUSTED)
         self->has_passed_returns = false;

@@ -52,7 +52,7 @@ void tap_sieve_note_failure(struct tap_sieve *self, struct bridge *bridge)
     const struct forwarding *forwarding = forwarding_find(bridge->host, bridge->plan.vhost);
     struct writer w = writer_of(self->definition, sizeof self->definition);
 
-    if (!tap_sieve_is_on(bridge) && strstr(bridge->error, "INTERNAL_ERROR") && forwarding &&
+    if (!tap_sieve_is_on(bridge) && bridge_has_remote_crashed(bridge) && forwarding &&
         forwarding->bridge.mover.source->stores_amqp10) {
         table_put_longstr(&w, STR("src-address"), STR("/queues/" FORWARDING_TAP));
         self->careful_reads = 2 * BRIDGE_PREFETCH;
