@@ -210,7 +210,8 @@ void broker_block(struct broker_shard *broker, struct connection *connection)
                     broker->shard->now_ms + BLOCK_LOOK_MS);
 }
 
-/* Half of the memory above the watermark is left for the copy that the store makes of a finished message. */
+/* Returns how far memory may exceed the watermark while a blocked connection finishes its message: 25 to 100 % of the
+ * watermark. Within that range it is half of the remaining memory, because the store copies the finished message. */
 static uint64_t pass_excess_bytes(const struct limits *limits)
 {
     uint64_t watermark = limits->memory_bytes;

@@ -8,7 +8,8 @@
 
 #include <jansson.h>
 
-/* RabbitMQ 3 has no value that means "unlimited", and RabbitMQ 4 has a default of 20. */
+/* A forwarding's quorum queues must never drop a redelivered message. Without a delivery limit, RabbitMQ 4 uses 20,
+ * and RabbitMQ 3 has no value that means "unlimited", so they get one that is never reached. */
 #define FORWARDING_DELIVERY_LIMIT 1000000000
 /* This name stands for the proxies that are not declared yet. */
 #define FORWARDING_TYPICAL_PROXY FORWARDING_PROXY_PREFIX "amq.gen-0"

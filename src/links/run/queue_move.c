@@ -237,7 +237,8 @@ static bool counts_returns(const struct queue_move *self)
            self->choice.delivery_limit != UINT64_MAX;
 }
 
-/* A local source takes its messages back without counting. */
+/* With a delivery limit of 0, the other broker drops each message that the shovel leaves unacknowledged. A queue of
+ * this broker does not, because the shovel's session ends with session_close_uncounted. */
 static bool drops_every_return(const struct queue_move *self)
 {
     return counts_returns(self) && self->choice.delivery_limit == 0 &&
@@ -284,7 +285,8 @@ static void end_guard(struct queue_move *self)
     bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
-/* A slow or full destination must not keep the other queues waiting. The shovel keeps its connection. */
+/* Only AMQP10_MOVES_MAX shovels of a shard may open a connection of their own. One that has had it for AMQP10_TURN_MS
+ * keeps it, but no longer counts, so that a slow destination does not hold up the other queues. */
 static void yield_long_turn(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;

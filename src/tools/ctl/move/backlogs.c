@@ -286,10 +286,9 @@ static void check_retention(const struct backlog_check *check, const json_t *str
 }
 
 #define LAST_DELIVERY_RISK                                                                         \
-    "no dead-letter exchange. The old broker drops a message that has no delivery left if it is "  \
-    "in flight when a node stops or a connection fails, or when its shovel stops while the "       \
-    "destination takes no messages or a client of RabbitMQ consumes from the queue. A "            \
-    "dead-letter policy prevents that loss"
+    "no dead-letter exchange. If the move has to requeue a message, as after a lost connection "   \
+    "or at a full destination, that can count as a delivery, and the old broker drops a message "  \
+    "that exceeds the limit. Set a dead-letter exchange by policy first"
 
 /* A followed queue may get its messages later. */
 static void check_last_deliveries(const struct backlog_check *check, const json_t *queue)

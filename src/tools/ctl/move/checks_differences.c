@@ -69,7 +69,8 @@ static void add_signs_of(json_t *signs, const json_t *objects)
     }
 }
 
-/* No listing shows whether these plugins are used. All others show in objects or connections. */
+/* The management API does not show whether an authentication backend or Prometheus is in use, so these plugins count
+ * as used when they are enabled. The use of other plugins shows in queues, exchanges or connections. */
 static bool is_used_unseen(struct str plugin)
 {
     return str_starts_with(plugin, STR("rabbitmq_auth_backend_")) ||
