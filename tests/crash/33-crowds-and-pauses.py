@@ -11,6 +11,7 @@ import stomp_client
 import streams
 from broker import TokkiMQ
 from durable import PERSISTENT
+from frozen import freeze_process
 from harness import PATIENCE, SANITIZED, TOKKI, check, codec, connect, eq, main, skip, until
 from mount import Mount, await_reserve
 
@@ -22,7 +23,7 @@ MIB = 1 << 20
 
 @contextlib.contextmanager
 def paused(broker: TokkiMQ) -> Iterator[None]:
-    os.kill(broker.pid, signal.SIGSTOP)
+    freeze_process(broker.pid)
     try:
         yield
     finally:

@@ -84,6 +84,14 @@ def deprecated_features_and_their_use():
 
 
 @check
+def a_trace_uses_no_deprecated_feature():
+    with Configured("tokkimq.compatibility = 4.2", plugins="[rabbitmq_management,rabbitmq_tracing].") as tracing:
+        own = Api(tracing.http_port())
+        own.put("/traces/%2F/all", {"format": "json", "pattern": "#"})
+        eq(own.get("/deprecated-features/used"), [])
+
+
+@check
 def a_login_gives_an_encrypted_token():
     def status(token):
         return nobody.send("GET", "/whoami", headers={"Authorization": f"Bearer {token}"})[0]
