@@ -167,6 +167,7 @@ struct consumer_standing peer_standing_read(struct cursor *in)
 
     standing.seniority = cursor_u32(in);
     flags = cursor_u8(in);
+    in->failed |= flags > 3;
     standing.is_active = (flags & 1) != 0;
     standing.is_kept = (flags & 2) != 0;
     return standing;

@@ -13,7 +13,8 @@ static void check_rewritten(const struct stomp_frame *frame)
     struct writer w = writer_of(bytes, sizeof bytes);
     struct stomp_frame again;
 
-    writer_str(&w, STR("SEND\n"));
+    /* Only a SEND obeys its content-length. */
+    writer_str(&w, str_equals(frame->command, STR("SEND")) ? STR("SEND\n") : STR("ACK\n"));
     for (uint32_t i = 0; i < frame->header_count; i++)
         stomp_put_header(&w, frame->headers[i].name, frame->headers[i].value);
     writer_u8(&w, '\n');
