@@ -14,6 +14,7 @@
 #include "broker/remote/replicas.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
+#include "broker/session/outbox.h"
 #include "broker/session/places.h"
 #include "core/catalog/replicated.h"
 #include "core/queue/model/consumer.h"
@@ -50,6 +51,11 @@ static struct consumer_settings settings_for(const struct consume *consume, bool
                 .subscription_id = consume->subscription->id,
             },
     };
+}
+
+static bool is_uncounted(const struct consume *consume)
+{
+    return str_equals(consume->tag, STR(MIGRATION_UNCOUNTED_TAG));
 }
 
 static void consume_add(struct operation *operation, struct broker_shard *here);
@@ -204,6 +210,7 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
                "queue '%.*s' in vhost '%.*s' in exclusive use", STR_ARG(consume->queue_name),
                STR_ARG(vhost->name));
     } else {
+        queue->is_migrated |= is_uncounted(consume);
         consume->consumer = consumer->ref;
         consume->standing = (struct consumer_standing){.epoch = claims_epoch_of(queue),
                                                        .seniority = consumer->seniority,
@@ -287,6 +294,7 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);
     session->touched |= 1ULL << consume->queue.shard;
+    session->is_uncounted |= is_uncounted(consume);
     if (offset_tracking_is_wanted(consume))
         offset_tracking_find_start(consume, go_to_queue);
     else

@@ -17,9 +17,8 @@
 struct closing {
     struct session *session;
     struct deferred next_turn;
-    uint32_t waiting;  /* operations under way */
-    bool stays_open;   /* session_stop_consuming */
-    bool is_uncounted; /* session_close_uncounted */
+    uint32_t waiting; /* operations under way */
+    bool stays_open;  /* session_stop_consuming */
     void (*done)(struct broker_shard *, void *context);
     void *context;
 };
@@ -37,7 +36,8 @@ static void on_barrier(struct operation *operation, struct broker_shard *here)
 static void requeue_and_wait(struct closing *closing)
 {
     struct barrier barrier = {.session = closing->session};
-    enum queue_settle_how how = closing->is_uncounted ? QUEUE_SETTLE_RETURN : QUEUE_SETTLE_FAILED;
+    enum queue_settle_how how =
+        closing->session->is_uncounted ? QUEUE_SETTLE_RETURN : QUEUE_SETTLE_FAILED;
 
     session_recover(closing->session,
                     closing->session->gate & GATE_RELAYING ? QUEUE_SETTLE_UNREACHABLE : how);
@@ -96,15 +96,6 @@ void session_close(struct session *session, void (*done)(struct broker_shard *, 
     BUG_ON(session->is_closing, "session closed twice");
     session->is_closing = true;
     begin(&(struct closing){.session = session, .done = done, .context = context});
-}
-
-void session_close_uncounted(struct session *session,
-                             void (*done)(struct broker_shard *, void *context), void *context)
-{
-    BUG_ON(session->is_closing, "session closed twice");
-    session->is_closing = true;
-    begin(&(struct closing){
-        .session = session, .is_uncounted = true, .done = done, .context = context});
 }
 
 void session_stop_consuming(struct session *session,

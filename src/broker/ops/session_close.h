@@ -10,10 +10,6 @@
 void session_close(struct session *session, void (*done)(struct broker_shard *, void *context),
                    void *context);
 
-/* The same for a session that no application reads, so that its deliveries do not count for a delivery limit. */
-void session_close_uncounted(struct session *session,
-                             void (*done)(struct broker_shard *, void *context), void *context);
-
 /* The same as session_close, except that the session stays open for publishing. It gets no delivery any more, and
  * it must not be closed before `done`. */
 void session_stop_consuming(struct session *session,

@@ -11,6 +11,8 @@ struct publication;
 /* A vhost's forwarding (links/run/forwarding.h) is the shovel parameter of this name. It binds
  * OUTBOX_QUEUE as the other broker's subscribers are bound, and sends that queue's messages over. */
 #define MIGRATION_NAME "tokkimq.migration"
+/* A consumer with this tag only carries messages to another broker, so its end uses up none of their deliveries. */
+#define MIGRATION_UNCOUNTED_TAG MIGRATION_NAME ".uncounted"
 /* The binding keys of these two direct exchanges are lists of names, which all nodes need. */
 #define OUTBOX_REMOTE_QUEUES MIGRATION_NAME ".queues"       /* Only the other broker has them. */
 #define OUTBOX_COMMON_EXCHANGES MIGRATION_NAME ".exchanges" /* Both brokers route them alike. */

@@ -126,10 +126,9 @@ struct end {
     bool is_stuck;
     bool owes_deliveries; /* More may come, even after a cancel or a drain. */
     bool reports_returns; /* The owner of a remote AMQP 0-9-1 end may set this. */
-    bool is_uncounted; /* If its owner sets this, a local source counts no failure at the close. */
-    bool is_full;      /* publish no more than is at hand */
-    bool is_blocked;   /* by a resource alarm */
-    const char *trouble; /* what it retries by itself; NULL: nothing */
+    bool is_full;         /* publish no more than is at hand */
+    bool is_blocked;      /* by a resource alarm */
+    const char *trouble;  /* what it retries by itself; NULL: nothing */
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];

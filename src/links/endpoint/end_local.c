@@ -319,10 +319,7 @@ static void on_work(struct deferred *work, struct shard *shard)
     self->has_work = false;
     if (!self->end.is_closed || self->has_operation)
         return;
-    if (self->end.is_uncounted)
-        session_close_uncounted(&self->session, on_session_closed, self);
-    else
-        session_close(&self->session, on_session_closed, self);
+    session_close(&self->session, on_session_closed, self);
 }
 
 void local_end_wake(struct local_end *self)

@@ -238,7 +238,7 @@ static bool counts_returns(const struct queue_move *self)
 }
 
 /* With a delivery limit of 0, the other broker drops each message that the shovel leaves unacknowledged. A queue of
- * this broker does not, because the shovel's session ends with session_close_uncounted. */
+ * this broker does not, because of MIGRATION_UNCOUNTED_TAG. */
 static bool drops_every_return(const struct queue_move *self)
 {
     return counts_returns(self) && self->choice.delivery_limit == 0 &&
@@ -447,9 +447,10 @@ static void consume(struct queue_move *self, end_replied *then)
         self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
     self->is_consuming = true;
     self->quota = needs_quota(self) ? (uint64_t)self->length : 0;
-    bridge->mover.source->is_uncounted = counts_returns(self);
-    if (counts_returns(self))
+    if (counts_returns(self)) {
+        request.consumer_tag = STR(MIGRATION_UNCOUNTED_TAG);
         wind_down_arm(bridge, &request, prefetch);
+    }
     bridge_set_prefetch(bridge, prefetch, NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
 }

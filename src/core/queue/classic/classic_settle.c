@@ -96,6 +96,7 @@ static void plan_return(const struct lane *lane, struct settling *settling,
     settling->counts_returns =
         settling->retries_later || how == QUEUE_SETTLE_FAILED_COUNTED ||
         (tells_returns(queue) && (settling->how != QUEUE_SETTLE_RELEASE || rules->counts_releases));
+    settling->counts_returns &= !(how == QUEUE_SETTLE_UNREACHABLE && queue->is_migrated);
     settling->retries_later |= settling->until_ms != 0;
     /* A negative limit is none. A counted failure keeps its place, and so does a value that may be outdated. */
     settling->goes_last = !is_failure && how >= QUEUE_SETTLE_REQUEUE_LAST &&

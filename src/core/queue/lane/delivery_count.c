@@ -133,11 +133,14 @@ uint32_t lane_mark_of_dead(const struct lane *lane, uint64_t position, uint32_t 
     return mark_if_allowed(lane, mark, lane_failures_of_dead(lane, position));
 }
 
-/* Returns the number to store while a consumer holds the message. */
+/* Returns the number to store while a consumer holds the message. An entry does not know its consumer, so a migrated
+ * queue spares all last deliveries. The crash also ends `is_migrated`, so a poison message gains only one. */
 static uint32_t returns_in_advance(const struct lane *lane, uint64_t position)
 {
     uint32_t returns = lane_returns_after(lane, position, QUEUE_SETTLE_FAILED);
 
+    if (returns == RETURNS_TOO_MANY && lane->queue->is_migrated)
+        return return_counts_get(lane->entries.returns, position);
     if (returns != RETURNS_TOO_MANY || !letters_tell_failures(lane) ||
         !lane->queue->settings.effective.dead_letter_exchange.data)
         return returns;

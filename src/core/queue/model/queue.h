@@ -234,14 +234,15 @@ struct queue {
     struct lane *delayed; /* one more: messages that wait for their time; NULL: there were none */
     bool
         is_plain; /* no time to live, length limit, priorities, keys, delays: enqueueing only appends */
-    bool is_hidden;            /* an exchange owns it, and routes what is ready (DEATH_DUE) ... */
-    bool is_memory;            /* ... or keeps its memory there (features/memory_queue.h) */
-    bool is_outbox;            /* of a migration (broker/session/outbox_confirms.h) */
-    bool is_retained;          /* its messages outlive its deletion, and can still be paged out */
-    bool sends_last_letters;   /* they are dead-lettered then (features/last_letters.h) */
-    bool has_expired;          /* x-expires is the cause of its deletion */
-    bool tells_consumers;      /* how many it has is in queue_table.consumers, too */
-    bool is_urgent;            /* a message must go now or never, so no consumer is awaited */
+    bool is_hidden;          /* an exchange owns it, and routes what is ready (DEATH_DUE) ... */
+    bool is_memory;          /* ... or keeps its memory there (features/memory_queue.h) */
+    bool is_outbox;          /* of a migration (broker/session/outbox_confirms.h) */
+    bool is_migrated;        /* A migration has read it, so the loss of a node drops no message. */
+    bool is_retained;        /* its messages outlive its deletion, and can still be paged out */
+    bool sends_last_letters; /* they are dead-lettered then (features/last_letters.h) */
+    bool has_expired;        /* x-expires is the cause of its deletion */
+    bool tells_consumers;    /* how many it has is in queue_table.consumers, too */
+    bool is_urgent;          /* a message must go now or never, so no consumer is awaited */
     bool forgets_acknowledged; /* nothing of a message has to outlive its acknowledgement */
     bool has_taken_over;       /* as the leader, since its last sample (broker/stats/sampler.c) */
     bool groups_records;       /* All records of a new message must be in one part of the log. */
