@@ -157,16 +157,18 @@ def queues_that_can_drop_a_last_delivery_are_named():
     queues = [
         queue("default"),
         queue("unlimited", arguments={"x-delivery-limit": -1}),
-        queue("empty", arguments=limit, messages=0),
+        queue("by-argument", arguments=limit, messages=0),
+        queue("by-policy", effective_policy_definition={"delivery-limit": 3}),
         queue("safe", arguments=limit, effective_policy_definition={"dead-letter-exchange": ""}),
     ]
-    words = import_from_mock({"overview": {"rabbitmq_version": "4.2.5"}, "queues": queues})
-    assert "Verdict: ready" in ctl(no_node, *words, "--dry-run")
-    queues.append(queue("by-argument", arguments=limit))
-    queues.append(queue("by-policy", effective_policy_definition={"delivery-limit": 3}))
-    report = report_of(no_node, *words)
-    eq(named(report, "limits", "have a delivery limit"), ["by-argument", "by-policy"])
-    eq(named(report, "limits", "default delivery limit"), ["default"])
+    overview, wanted = {"rabbitmq_version": "4.2.5"}, ["by-argument", "by-policy", "default"]
+    policies = [{"vhost": "/", "name": key, "pattern": "safe", "definition": {key: 1}} for key in ("ha-mode", "a")]
+    words = import_from_mock({"overview": overview, "queues": queues, "policies": policies})
+    eq(named(json.loads(ctl(no_node, *words, "--dry-run", "--formatter", "json")), "changes", "give them one"), wanted)
+    policies[0]["definition"] = {"max-length": 1}
+    eq(named(report_of(no_node, *words), "limits", "two policies of one priority match queue 'safe'"), wanted)
+    overview["rabbitmq_version"] = "3.12.1"
+    eq(named(report_of(no_node, *words), "limits", "needs RabbitMQ 3.13"), wanted[:2])
 
 
 @check

@@ -311,8 +311,6 @@ def a_crash_at_another_message_drops_none_that_has_no_delivery_left():
     move.run()
     eq([len(set(move.new.ch.drain(queue))) for queue in queues], [50, 50, 40])
     old.fill(old.queue("once", x_queue_type="quorum", x_delivery_limit=0), numbers(300))
-    assert "with delivery-limit 0" in move.run("--mixed", "once", code=69)
-    eq(old.ch.count("once"), 300)
     move.run()
     eq(move.new.ch.drain("once"), numbers(300))
 

@@ -29,9 +29,11 @@ static const struct own_policy {
     {MIGRATION_NAME ".reply", FORWARDING_PROXY_PREFIX, "^tokkimq[.]migration[.]reply[.]", "classic",
      "message-ttl", 0,
      "ha-mode ha-params ha-sync-mode ha-promote-on-shutdown ha-promote-on-failure"},
+    {MIGRATION_DROPPED, MIGRATION_DROPPED, "^tokkimq[.]migration[.]dropped$", "quorum",
+     "delivery-limit", FORWARDING_DELIVERY_LIMIT, "target-group-size member-placement-tag"},
 };
 
-static struct str member(const json_t *policy, const char *key)
+struct str listed_policy_text(const json_t *policy, const char *key)
 {
     const char *text = json_string_value(json_object_get(policy, key));
 
@@ -40,8 +42,8 @@ static struct str member(const json_t *policy, const char *key)
 
 bool listed_policy_covers(const json_t *policy, struct str queue, struct str type)
 {
-    struct str source = member(policy, "pattern");
-    struct str kinds = member(policy, "apply-to");
+    struct str source = listed_policy_text(policy, "pattern");
+    struct str kinds = listed_policy_text(policy, "apply-to");
     struct pattern_prefix prefix = pattern_prefix_of(source);
     struct pattern pattern;
     char why[128];
@@ -66,8 +68,10 @@ double listed_policy_priority(const json_t *policy)
 
 bool listed_policy_is_own(const json_t *policy)
 {
+    if (str_equals(listed_policy_text(policy, "name"), STR(MIGRATION_DROPPED)))
+        return false; /* Its queue outlives the forwarding, so the command deletes it. */
     for (size_t i = 0; i < ARRAY_LEN(own_policies); i++)
-        if (str_equals(member(policy, "name"), str_from_c(own_policies[i].name)))
+        if (str_equals(listed_policy_text(policy, "name"), str_from_c(own_policies[i].name)))
             return true;
     return false;
 }
@@ -88,9 +92,9 @@ static json_t *pick_keys(const json_t *policy, const char *keys)
     return picked;
 }
 
-static bool is_harmful(const json_t *policy)
+bool listed_policy_has_any(const json_t *policy, const char *names)
 {
-    json_t *keys = pick_keys(policy, HARMFUL_KEYS);
+    json_t *keys = pick_keys(policy, names);
     bool has_any = json_object_size(keys) > 0;
 
     json_decref(keys);
@@ -123,11 +127,13 @@ static json_t *plan_policy(const struct own_policy *own, const json_t *policies,
     for (size_t i = 0; i < json_array_size(policies); i++) {
         const json_t *policy = json_array_get(policies, i);
 
-        if (str_equals(member(policy, "name"), str_from_c(own->name))) {
+        if (str_equals(listed_policy_text(policy, "name"), str_from_c(own->name))) {
             present = policy;
         } else if (listed_policy_covers(policy, queue, str_from_c(own->type))) {
             highest = outranks(policy, highest) ? policy : highest;
-            harmful = outranks(policy, harmful) && is_harmful(policy) ? policy : harmful;
+            harmful = outranks(policy, harmful) && listed_policy_has_any(policy, HARMFUL_KEYS)
+                          ? policy
+                          : harmful;
         }
     }
     return harmful && !outranks(present, harmful) ? write_policy(own, highest) : NULL;

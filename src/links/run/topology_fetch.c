@@ -7,6 +7,7 @@
 #include "base/percent.h"
 #include "io/http_client.h"
 #include "links/client/address.h"
+#include "links/run/dead_letter_policies.h"
 #include "links/run/own_policies.h"
 
 #include <stdio.h>
@@ -135,14 +136,15 @@ static bool get_all(struct topology_fetch *self, json_t **policies)
                topology_read_exchanges);
 }
 
-/* Sets or deletes a policy. Returns false if the broker has neither done nor refused that. */
-static bool change_policy(struct topology_fetch *self, const char *kind, const json_t *policy)
+/* Sets or deletes a policy. Returns the HTTP status, or 0 without an answer. */
+static long send_policy(struct topology_fetch *self, const char *kind, const json_t *policy,
+                        bool deletes)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *name = json_string_value(json_object_get(policy, "name"));
-    char *body = self->deletes_policies ? NULL : json_dumps(policy, JSON_COMPACT);
+    char *body = deletes ? NULL : json_dumps(policy, JSON_COMPACT);
     const struct http_request request = {.url = url_of(self, kind, "/", name),
-                                         .method = self->deletes_policies ? "DELETE" : "PUT",
+                                         .method = deletes ? "DELETE" : "PUT",
                                          .post = str_from_c(body),
                                          .headers = headers};
     struct http_reply reply = {.most = LISTING_BYTES_MAX};
@@ -156,7 +158,20 @@ static bool change_policy(struct topology_fetch *self, const char *kind, const j
         snprintf(self->refusal, sizeof self->refusal, "%s/%s: %s", kind, name, self->error);
     http_reply_fini(&reply);
     free(body);
+    return status;
+}
+
+/* Returns false if the broker has neither made nor refused the change. */
+static bool change_policy(struct topology_fetch *self, const char *kind, const json_t *policy)
+{
+    long status = send_policy(self, kind, policy, self->deletes_policies);
+
     return status != 0 && status < 500;
+}
+
+static bool write_copy(void *context, const json_t *policy, bool deletes)
+{
+    return send_policy(context, policy_kinds[0], policy, deletes) / 100 == 2;
 }
 
 /* Returns true if the queue needed a policy. A failure must not fail the reading, or the tap would fill up. */
@@ -183,6 +198,16 @@ static void set_policies(struct topology_fetch *self, const char *kind, const js
     (void)protect_queue(self, kind, policies, STR(FORWARDING_TAP));
 }
 
+/* An outdated copy would hide the operator's change. After a failure, the next snapshot tries again. */
+static void follow_policy_changes(struct topology_fetch *self, json_t *const *policies)
+{
+    if (!dead_letter_policies_are_set(policies[0]))
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(policy_kinds); i++)
+        (void)protect_queue(self, policy_kinds[i], policies[i], STR(MIGRATION_DROPPED));
+    (void)dead_letter_policies_set(policies[0], write_copy, self);
+}
+
 static void delete_policies(struct topology_fetch *self, const char *kind, const json_t *policies)
 {
     for (size_t i = 0; i < json_array_size(policies) && self->has_worked; i++)
@@ -200,6 +225,8 @@ static void fetch_all(struct work *work)
     self->has_worked =
         (self->client || http_client_new(&self->settings, &self->client, self->error) == 0) &&
         (self->deletes_policies ? get_policies(self, policies) : get_all(self, policies));
+    if (self->has_worked && !self->deletes_policies)
+        follow_policy_changes(self, policies);
     for (size_t i = 0; i < ARRAY_LEN(policy_kinds); i++) {
         if (self->deletes_policies)
             delete_policies(self, policy_kinds[i], policies[i]);

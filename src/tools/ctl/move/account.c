@@ -169,7 +169,7 @@ void account_print_totals(const struct account *account, const struct move *move
                left);
 }
 
-static void print_queue(const struct queue_account *each, const struct move *move)
+void account_print_queue(const struct queue_account *each, const struct move *move)
 {
     bool is_stream = object_says(each->queue, "type", "stream");
     const char *why = each->why;
@@ -228,7 +228,7 @@ bool account_close(const struct account *account, const struct move *move)
 
     for (size_t i = 0; i < account->count; i++) {
         if (!move->options.follows || is_unfinished(&account->queues[i]))
-            print_queue(&account->queues[i], move);
+            account_print_queue(&account->queues[i], move);
         is_whole &= !is_unfinished(&account->queues[i]);
         unchecked += account->queues[i].unchecked;
     }

@@ -38,6 +38,7 @@ void account_add_survey(struct account *account, const struct move *move);
 MUST_CHECK int account_verify(struct account *account, struct move *move, bool *has_more);
 /* Says which setting keeps a listed queue of the source from delivering, or returns NULL. */
 const char *account_why_held(const struct move *move, const json_t *queue);
+void account_print_queue(const struct queue_account *each, const struct move *move);
 void account_print_totals(const struct account *account, const struct move *move);
 /* Prints a line for each queue, and the totals. False: something has stayed behind that was not announced. */
 MUST_CHECK bool account_close(const struct account *account, const struct move *move);

@@ -4,7 +4,6 @@
 
 #include "links/run/own_policies.h"
 #include "tools/ctl/move/checks.h"
-#include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
 
 #include <limits.h>
@@ -34,7 +33,6 @@ struct queue_limits {
     bool dead_letters_refusals;
     bool has_delivery_limit;
     bool lifts_delivery_limit;
-    bool delivers_once;
     bool dead_letters;
     const json_t *max_age; /* of a stream; borrowed, or NULL */
 };
@@ -48,7 +46,7 @@ struct policy_indexes {
 static struct policy_indexes read_policies(const struct move *move, struct side *side)
 {
     const char *vhost = move->options.vhost;
-    json_t *users = side->overview ? side_get(side, "policies", vhost, NULL) : NULL;
+    json_t *users = side->overview ? survey_policies(move, side) : NULL;
     json_t *operators = side->overview ? side_get(side, "operator-policies", vhost, NULL) : NULL;
     struct policy_indexes policies = {objects_index(users), objects_index(operators)};
 
@@ -120,7 +118,6 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
     limits->lifts_delivery_limit |= json_integer_value(returns) < 0;
     limits->dead_letters |= json_is_string(
         json_object_get(table, is_arguments ? "x-dead-letter-exchange" : "dead-letter-exchange"));
-    limits->delivers_once |= json_is_integer(returns) && json_integer_value(returns) == 0;
     limits->asks_to_refuse |= refuses;
     limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
     limits->asks_to_drop |= overflow[0] && !refuses;
@@ -182,19 +179,7 @@ static json_t *describe_for_shovel(const struct queue_limits *remote)
 /* ---- backlogs that the target would drop ---- */
 
 /* They are in the order of their weight. */
-enum backlog_risk {
-    RISK_NONE,
-    RISK_FITS,
-    RISK_LOOSER,
-    RISK_STRICTER,
-    RISK_REFUSED,
-    RISK_DROPPED,
-    RISK_UNREADABLE
-};
-
-#define UNREADABLE_REASON                                                                          \
-    "with delivery-limit 0, RabbitMQ 4 drops an AMQP 1.0 message that it fails to convert. Raise " \
-    "that limit, or drain and delete the queue there"
+enum backlog_risk { RISK_NONE, RISK_FITS, RISK_LOOSER, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
 
 struct backlog_verdict {
     enum backlog_risk risk;
@@ -259,12 +244,6 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
         if (risk > worst.risk)
             worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
     }
-    /* The listed length does not count, because it lags behind. */
-    if (before.delivers_once &&
-        (move->survey.has_amqp10_client || shovels_check_each_message(move, queue)) &&
-        object_says(queue, "type", "quorum") && !side_is_tokkimq(&move->source) &&
-        side_stores_amqp10(&move->source))
-        worst.risk = RISK_UNREADABLE;
     return worst;
 }
 
@@ -285,50 +264,42 @@ static void check_retention(const struct backlog_check *check, const json_t *str
                     "keep fewer messages");
 }
 
-#define LAST_DELIVERY_RISK                                                                         \
-    "no dead-letter exchange. If the move has to requeue a message, as after a lost connection "   \
-    "or at a full destination, that can count as a delivery, and the old broker drops a message "  \
-    "that exceeds the limit. Set a dead-letter exchange by policy first"
-
-/* A followed queue may get its messages later. */
-static void check_last_deliveries(const struct backlog_check *check, const json_t *queue)
+/* Returns true if the remote broker could drop a message that a shovel has to requeue. An export reads there only
+ * with --follow. */
+static bool drops_last_deliveries(struct move *move, const json_t *queue,
+                                  const struct queue_limits *remote)
 {
-    struct move *move = check->move;
-    struct queue_limits limits = limits_of(queue, &check->of_source, true);
-    bool is_quorum = object_says(queue, "type", "quorum");
+    const struct move_options *options = &move->options;
 
-    if (limits.dead_letters || !move->options.with_messages || survey_why_it_stays(move, queue) ||
-        !(move->options.follows || exceeds(queue, NULL, "messages", UNLIMITED, 0)))
-        return;
-    if (limits.has_delivery_limit && (is_quorum || side_is_tokkimq(&move->source)))
-        report_warn(&move->report, PART_LIMITS, queue,
-                    "These queues have a delivery limit and " LAST_DELIVERY_RISK);
-    else if (is_quorum && !limits.lifts_delivery_limit && side_is_at_least(&move->source, 4, 0))
-        MOVE_ANNOUNCE(move, PART_LIMITS, queue,
-                      "These queues have the default delivery limit of 20 and " LAST_DELIVERY_RISK);
+    if (!options->with_messages ||
+        (options->is_export && !options->follows && !options->is_dry_run) ||
+        !object_says(queue, "type", "quorum") || remote->dead_letters ||
+        survey_why_it_stays(move, queue))
+        return false;
+    return remote->has_delivery_limit ||
+           (!remote->lifts_delivery_limit && side_is_at_least(move_remote_side(move), 4, 0));
 }
 
 void backlogs_check(struct move *move)
 {
     struct backlog_check check = {move, read_policies(move, &move->source),
                                   read_policies(move, &move->target)};
+    const struct policy_indexes *remote =
+        move->options.is_export ? &check.of_target : &check.of_source;
+    json_t *dropping = json_object();
 
     if (move->options.with_definitions)
         add_imported_policies(move, &check.of_target);
     if (move->options.follows || move->options.is_dry_run)
-        move_check_own_policies(
-            move, (move->options.is_export ? check.of_target : check.of_source).of_operators);
+        move_check_own_policies(move, remote->of_operators);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         struct backlog_verdict verdict =
             judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
                           !move->options.with_definitions);
-        if (!object_says(queue, "type", "stream") && verdict.risk != RISK_UNREADABLE)
-            check_last_deliveries(&check, queue);
+        if (drops_last_deliveries(move, queue, &verdict.remote))
+            objects_put(dropping, queue);
         if (object_says(queue, "type", "stream"))
             check_retention(&check, queue);
-        else if (verdict.risk == RISK_UNREADABLE)
-            report_warn(&move->report, PART_STAYS, queue,
-                        "The messages of these queues stay: " UNREADABLE_REASON);
         else if (verdict.risk == RISK_DROPPED)
             report_warn(
                 &move->report, PART_LIMITS, queue,
@@ -350,6 +321,8 @@ void backlogs_check(struct move *move)
                         "backlog back to it. Move their consumers first",
                         verdict.key);
     }
+    move_check_dropped(move, dropping, remote->of_users);
+    json_decref(dropping);
     policies_fini(&check.of_source);
     policies_fini(&check.of_target);
 }
@@ -394,8 +367,6 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
                       judge_backlog(check, queue, present, false).risk != RISK_NONE;
         json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
         json_object_del(queue, "why");
-        if (verdict.risk == RISK_UNREADABLE)
-            json_object_set_new(queue, "why", json_string(UNREADABLE_REASON));
         if (verdict.risk == RISK_DROPPED)
             json_object_set_new(
                 queue, "why",

@@ -53,6 +53,7 @@ struct move {
     struct survey survey;
     struct move_record record;
     struct move_report report;
+    json_t *dropping_vhosts; /* Its keys are the vhosts that get a dead-letter queue (dropped.h). */
 };
 
 static inline struct side *move_own_side(struct move *move)

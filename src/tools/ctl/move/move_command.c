@@ -6,6 +6,7 @@
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/default_type.h"
+#include "tools/ctl/move/dropped.h"
 #include "tools/ctl/move/late_changes.h"
 #include "tools/ctl/move/link_handover.h"
 #include "tools/ctl/move/offsets.h"
@@ -245,7 +246,11 @@ static int move_messages(struct move *move, struct invocation *invocation)
 
     account_add_survey(&account, move);
     if (code == EXIT_SUCCESS)
+        code = dropped_begin(move);
+    if (code == EXIT_SUCCESS)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
+    if (code == EXIT_SUCCESS && forwarding == EXIT_SUCCESS && !follows)
+        code = dropped_end(move);
     if (code == EXIT_SUCCESS)
         code = move_offsets(move, &account);
     if (!follows && forwarding == EXIT_SUCCESS &&
@@ -310,6 +315,8 @@ static int stop(struct move *move, struct invocation *invocation)
     move->survey.shovels = shovels_find(move, move->options.command);
     code = first_error(code, shovels_delete_others(move, NULL, &deleted));
     printf("%zu shovels deleted\n", deleted);
+    if (code == EXIT_SUCCESS)
+        dropped_stop(move);
     return code == EXIT_SUCCESS ? account_name_unproven(move) : code;
 }
 
@@ -324,6 +331,7 @@ int move_command(struct invocation *invocation, const struct command *command)
     if (code == EXIT_SUCCESS)
         code = invocation_option(invocation, "stop") ? stop(&move, invocation)
                                                      : run(&move, invocation);
+    json_decref(move.dropping_vhosts);
     pattern_fini(&move.mixed);
     move_report_fini(&move.report);
     record_fini(&move.record);

@@ -33,6 +33,12 @@ json_t *shovels_find(struct move *move, const char *command)
                       json_string_in(value, FILTER_PROPERTIES));
         json_object_set(queue, STREAM_PORT, json_object_get(value, STREAM_PORT));
         json_object_set(queue, MIXED_PROTOCOLS, json_object_get(value, MIXED_PROTOCOLS));
+        json_object_set(queue, "management",
+                        json_object_get(json_object_get(value, "management"), "uri"));
+        json_object_set(queue, "uri",
+                        json_object_get(value, object_says(value, "src-protocol", "local")
+                                                   ? "dest-uri"
+                                                   : "src-uri"));
         if (is_of_command(parameter, command))
             objects_put(found, queue);
         json_decref(queue);
@@ -119,11 +125,14 @@ static void add_stream_keys(const struct move *move, const json_t *stream, json_
         json_object_set_new(shovel, FILTER_PROPERTIES, json_string(names));
 }
 
-static void add_queue_keys(const struct move *move, const json_t *queue, json_t *shovel)
+static void add_queue_keys(struct move *move, const json_t *queue, json_t *shovel)
 {
     bool checks_each = shovels_check_each_message(move, queue);
 
     json_object_set(shovel, REMOTE_LIMITS, json_object_get(queue, REMOTE_LIMITS));
+    if (json_object_get(move->dropping_vhosts, json_string_in(queue, "vhost")))
+        json_object_set_new(shovel, "management",
+                            json_pack("{s:s}", "uri", move_remote_side(move)->management));
     if (checks_each)
         json_object_set_new(shovel, MIXED_PROTOCOLS, json_true());
     if (checks_each || move->survey.samples_backlogs)
@@ -181,6 +190,28 @@ int shovels_delete_others(struct move *move, const json_t *kept, size_t *deleted
         }
     }
     return EXIT_SUCCESS;
+}
+
+/* A deleted shovel has a status until it has closed its ends. */
+bool shovels_read_queues(struct move *move, const char *vhost)
+{
+    struct side *node = move_own_side(move);
+    json_t *parameters = side_get(node, "parameters/shovel", vhost, NULL);
+    json_t *statuses = side_get(node, "shovels", vhost, NULL);
+    json_t *index = objects_index(parameters);
+    bool has_any = !statuses && node->status != 404;
+
+    json_array_extend(statuses, parameters);
+    FOR_EACH_OBJECT (shovel, statuses) {
+        const json_t *value = json_object_get(objects_find(index, shovel, "name"), "value");
+
+        has_any |= is_of_command(shovel, move->options.command) &&
+                   !json_object_get(value, "src-consumer-args");
+    }
+    json_decref(index);
+    json_decref(statuses);
+    json_decref(parameters);
+    return has_any;
 }
 
 /* ---- forwarding ---- */

@@ -6,7 +6,8 @@
 
 #include "tools/ctl/move/move.h"
 
-/* Returns an index (objects.h) of the queues that have a shovel of this command. Each has "is_followed" and "filter-properties". The caller owns it. */
+/* Returns an index (objects.h) of the queues that have a shovel of this command. Each has "is_followed", "filter-properties",
+ * the remote broker's "uri", and its "management" if that broker has a dead-letter queue (dropped.h). The caller owns it. */
 json_t *shovels_find(struct move *move, const char *command);
 /* Returns the names of --filter-by, or else those that the stream's shovel has, or "". */
 const char *shovels_filter_properties(const struct move *move, const json_t *stream);
@@ -18,6 +19,8 @@ MUST_CHECK int shovels_start(struct move *move, const json_t *queue);
 MUST_CHECK int shovels_delete(struct move *move, const json_t *queue);
 /* Deletes the shovels in the survey, except those whose queues are in the index `kept`. It counts them in `deleted`. */
 MUST_CHECK int shovels_delete_others(struct move *move, const json_t *kept, size_t *deleted);
+/* Returns true while a shovel of this command may hold messages of a queue. Streams do not count. */
+bool shovels_read_queues(struct move *move, const char *vhost);
 
 /* These two start and end the forwarding for subscribers and replies, in each vhost of the move. */
 MUST_CHECK int shovels_start_forwarding(struct move *move, struct invocation *invocation);

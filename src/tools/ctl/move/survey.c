@@ -54,7 +54,21 @@ json_t *survey_queues(const struct move *move, struct side *side)
         side_hides_statistics(side) ? QUEUE_COLUMNS "&enable_queue_totals=true" : QUEUE_COLUMNS);
 
     objects_filter(queues, is_not_of_the_move, NULL);
+    FOR_EACH_OBJECT (queue, queues) {
+        json_t *keys = json_object_get(queue, "effective_policy_definition");
+
+        if (forwarding_owns(json_string_in(keys, "dead-letter-exchange")))
+            json_object_del(keys, "dead-letter-exchange");
+    }
     return queues;
+}
+
+json_t *survey_policies(const struct move *move, struct side *side)
+{
+    json_t *policies = side_get(side, "policies", move->options.vhost, NULL);
+
+    objects_filter(policies, is_not_of_the_move, NULL);
+    return policies;
 }
 
 /* Reads a list of the source that the move can do without. */

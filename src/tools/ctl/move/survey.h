@@ -17,6 +17,8 @@ MUST_CHECK int survey_take(struct move *move);
 void survey_fini(struct survey *survey);
 /* Lists the queues of one side. The caller owns the result, which is NULL after an error (side_call). */
 json_t *survey_queues(const struct move *move, struct side *side);
+/* Lists its policies in the same way. */
+json_t *survey_policies(const struct move *move, struct side *side);
 
 /* Is the member `key` a name that only a broker gives? */
 bool survey_is_reserved(const json_t *object, const char *key);

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# An interrupted move loses no message that is on its last delivery.
+import uuid
+
+from harness import TARGET, TOKKI, check, eq, main, skip, until
+from links import numbers
+from moving import Move, amqp10, start_remote, start_with_plugins
+from proton import Message
+
+DROPPED = "tokkimq.migration.dropped"
+ours, remote = start_with_plugins(), start_remote()
+
+
+def leftovers(site):
+    kinds = "queues", "exchanges", "policies", "operator-policies"
+    return [name for kind in kinds for name in site.names(kind) if "migration" in name]
+
+
+def set_policy(site, name, pattern, priority, definition, kind="policies"):
+    policy = {"pattern": pattern, "priority": priority, "definition": definition, "apply-to": "queues"}
+    site.api.put(f"/{kind}/{site.vhost}/{name}", policy)
+
+
+def await_policy(site, queue, keys):
+    path = f"/queues/{site.vhost}/{queue}"
+    until(lambda: site.api.get(path).get("effective_policy_definition") == keys, f"{keys} for {queue}")
+
+
+def crash_with_last_deliveries(command):
+    move = Move(command, ours, remote)
+    old, new = move.old, move.new
+    old.fill(old.queue("q", x_queue_type="quorum", x_delivery_limit=1), numbers(20))
+    holder = old.channel()
+    holder.consume("q")
+    holder.deliveries(20)
+    holder.c.end()
+    until(lambda: old.ch.count("q") == 20)
+    # A quorum queue of RabbitMQ takes a whole burst before it refuses.
+    new.queue("q", **({"x_queue_type": "quorum", "x_delivery_limit": 1} if command == "import-from" else {}))
+    set_policy(new, "full", "^q$", 0, {"max-length": 3, "overflow": "reject-publish"})
+    move.run("--follow")
+    here = new if command == "import-from" else old
+    here.status(f"{command} q", blocked_status="flow")
+    here.fill(here.queue("synced"), ["The store has all earlier records."])
+    ours.kill()
+    ours.start()
+    here.ch = here.channel()
+    new.api.delete(f"/policies/{new.vhost}/full")
+    return move, move.run()
+
+
+@check
+def a_crash_during_an_import_drops_nothing():
+    move, said = crash_with_last_deliveries("import-from")
+    eq(DROPPED in said, not TOKKI, said)
+    kept = [] if TOKKI else move.new.ch.drain(DROPPED)
+    eq((set(move.new.ch.drain("q") + kept), leftovers(move.old)), (set(numbers(20)), []))
+
+
+@check
+def a_crash_during_an_export_drops_nothing():
+    move, _ = crash_with_last_deliveries("export-to")
+    eq((set(move.new.ch.drain("q")), leftovers(move.new)), (set(numbers(20)), []))
+
+
+@check
+def only_what_exceeds_the_limit_is_kept():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    set_policy(old, "short", "^(?!q$)", 0, {"message-ttl": 0})
+    set_policy(old, "short", "^(?!q$)", 0, {"message-ttl": 0}, "operator-policies")
+    worker = old.channel()
+    worker.consume(old.queue("q", x_queue_type="quorum", x_delivery_limit=0))
+    move.run("--follow")
+    old.fill("q", ["rejected", "poison"])
+    worker.send("basic.reject", delivery_tag=worker.deliveries(2)[0].delivery_tag, requeue=False)
+    worker.c.end()
+    until(lambda: old.ch.count(DROPPED))
+    assert f"Queue '{DROPPED}' in vhost '{old.vhost}' of this node keeps messages" in move.run()
+    eq((new.ch.drain(DROPPED), new.ch.count("q"), leftovers(old)), (["poison"], 0, []))
+    assert DROPPED not in move.run("--no-definitions")
+    eq(leftovers(new), [])
+
+
+@check
+def queues_keep_their_policies_and_follow_changes():
+    move = Move("import-from", ours, remote)
+    old, added = move.old, {"dead-letter-exchange": DROPPED}
+
+    def await_policies(**wanted):
+        for queue, keys in wanted.items():
+            await_policy(old, queue, keys)
+
+    for name in "alone", "low", "lower":
+        old.queue(name, x_queue_type="quorum", x_delivery_limit=5)
+    old.queue("long")
+    set_policy(old, "wide", "^lo", 1, {"max-length": 7})
+    set_policy(old, "narrow", "^lower", 2, {"dead-letter-exchange": "amq.fanout"})
+    await_policies(low={"max-length": 7})
+    move.run("--follow")
+    await_policies(alone=added, low={"max-length": 7, **added}, long={"max-length": 7})
+    await_policies(lower={"dead-letter-exchange": "amq.fanout"})
+    set_policy(old, "wide", "^lo", 1, {"max-length": 9})
+    old.api.delete(f"/policies/{old.vhost}/narrow")
+    await_policies(lower={"max-length": 9, **added})
+    move.run("--stop")
+    eq((leftovers(old), old.names("policies"), move.new.names("policies")), ([], ["wide"], ["narrow", "wide"]))
+
+
+@check
+def a_message_that_rabbitmq_cannot_convert_survives_a_limit_of_0():
+    if TARGET != "rabbitmq4":
+        skip("only RabbitMQ 4 fails to convert a UUID")
+    move = Move("import-from", ours, remote)
+    move.old.fill(move.old.queue("once", x_queue_type="quorum", x_delivery_limit=0), numbers(10))
+    connection = amqp10(move.old)
+    connection.create_sender("/queues/once").send(Message(b"10", inferred=True, properties={"id": uuid.UUID(int=7)}))
+    connection.close()
+    move.old.fill("once", numbers(10, 11))
+    move.run("--mixed", "once")
+    eq((set(move.new.ch.drain("once") + move.new.ch.drain(DROPPED)), leftovers(move.old)), (set(numbers(21)), []))
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + remote.stop(), [])
+
+
+main()
