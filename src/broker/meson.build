@@ -187,6 +187,7 @@ sources += files(
   'state/hidden_queue.c',
   'state/limits.c',
   'state/memory_use.c',
+  'state/moved_queue.c',
   'state/names.c',
   'state/node.c',
   'state/peer_versions.c',

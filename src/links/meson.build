@@ -60,6 +60,7 @@ sources += files(
   'run/stream_offset.c',
   'run/stricter_limit.c',
   'run/tap_sieve.c',
+  'run/tap_strays.c',
   'run/topology.c',
   'run/topology_fetch.c',
   'run/topology_route.c',

@@ -94,11 +94,13 @@ def a_later_policy_is_outranked_and_the_end_needs_no_command():
     here, there = Site(ours), Site(remote)
     forward(here, there)
     here.status(FORWARDING, ready=True)
-    eq(policies_of(there), [[], []])
+    eq(policies_of(there), [[FORWARDING + ".reply", TAP]] * 2)
     mirrors = {} if TARGET == "rabbitmq4" else {"ha-mode": "all"}
     set_catch_all(there, "policies", {"expires": 10**6, **mirrors})
-    until(lambda: len(there.names("policies")) == 3)
-    eq(there.api.get(f"/policies/{there.vhost}/{FORWARDING}.reply")["definition"], {"message-ttl": 0, **mirrors})
+    path = f"/policies/{there.vhost}/{FORWARDING}.reply"
+    until(lambda: there.api.get(path)["definition"] == {"message-ttl": 0, **mirrors})
+    set_catch_all(there, "policies", {"expires": 10**6}, 2**31)
+    until(lambda: there.api.get(path)["priority"] > 2**31)
     forward(here, there, "forwarding-end")
     until(lambda: not here.names("parameters/shovel"))
     eq(policies_of(there), [["all"], []])

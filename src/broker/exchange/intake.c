@@ -11,6 +11,7 @@
 #include "broker/limits/disk_budget.h"
 #include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
+#include "broker/session/outbox.h"
 #include "broker/state/connection.h"
 #include "core/image.h"
 #include "core/image_limits.h"
@@ -169,6 +170,10 @@ enum intake_verdict intake_check(struct session *session, struct intake *intake,
         delivery_delay_apply(session->broker, &intake->publication, message);
     if (UNLIKELY(interceptors_are_on(session->broker->node)) && rules->is_new)
         interceptors_apply(session->broker, &intake->publication, message);
+    if (UNLIKELY(intake->origin != ORIGIN_CLIENT) && !intake->only_queue.data &&
+        publication->props.hidden.len > 0 &&
+        broker_view(session->broker, session->vhost)->has_outbox)
+        outbox_drop_old_bcc(session->broker, &intake->publication, message);
     if (UNLIKELY(rules->publisher != NULL))
         trace_follow_as(session, rules->publisher);
     rc = UNLIKELY(intake->only_queue.data != NULL)

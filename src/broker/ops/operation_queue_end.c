@@ -20,6 +20,7 @@
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/hidden_queue.h"
+#include "broker/state/moved_queue.h"
 #include "broker/state/peers.h"
 #include "broker/metadata/propose.h"
 #include "broker/metadata/slots.h"
@@ -399,6 +400,7 @@ void queue_delete_idle(struct queue *queue)
 {
     struct broker_shard *here = broker_of(queue->host->shard);
     struct queue_delete request = {.operation.by.name = deleter_name(queue), .name = queue->name};
+    bool is_ending;
 
     if (queue->is_hidden && has_exchange(here, queue)) {
         queue_touch(queue);
@@ -408,10 +410,18 @@ void queue_delete_idle(struct queue *queue)
     if (!request.vhost || queue->state == QUEUE_DELETING)
         return;
     /* A leader comes here again when its replicas have agreed on the end, whoever asked for it. */
-    if (!queue->copy || !replica_of(queue)->group.is_ending || !replica_of(queue)->leader) {
+    is_ending = queue->copy && replica_of(queue)->group.is_ending;
+    if (!is_ending || !replica_of(queue)->leader) {
+        bool has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
+                           !(queue->settings.auto_delete && queue->abandoned_ms != 0);
+
+        if (has_expired && !is_ending &&
+            moved_queue_find_shovel(broker_view(here, request.vhost), queue->name)) {
+            queue_touch(queue);
+            return;
+        }
         audit_unused_queue(here, queue);
-        queue->has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
-                             !(queue->settings.auto_delete && queue->abandoned_ms != 0);
+        queue->has_expired = has_expired;
     }
     if (!ends_by_group(queue))
         delete_decided(delete_new(here, &request), here, queue);

@@ -2,7 +2,10 @@
 /* These rules run only in a vhost that has an outbox. */
 #include "broker/session/outbox.h"
 
+#include "base/mem.h"
 #include "broker/session/deliver.h"
+#include "broker/state/hidden_headers.h"
+#include "core/image.h"
 #include "core/table.h"
 
 struct str outbox_parameter(const struct vhost_view *view)
@@ -35,32 +38,52 @@ static bool is_listed(const struct vhost_view *view, struct str list, struct str
            hamt_find(&exchange->state.keys, view_hash(view, name), name);
 }
 
-/* A queued message has lost its BCC header, so the other broker would miss those queues. */
-static bool other_broker_can_route(const struct vhost_view *view, const struct exchange *exchange,
-                                   const struct route_input *input)
+static bool may_forward(const struct node *node, const struct vhost_view *view,
+                        const struct exchange *exchange, const struct route_result *route,
+                        bool has_bcc)
 {
-    return is_listed(view, STR(OUTBOX_COMMON_EXCHANGES), exchange->name) &&
-           !table_find(input->headers, STR("BCC"), &(struct table_value){0});
+    if (!outbox_is_forwarding(view) ||
+        !is_listed(view, STR(OUTBOX_COMMON_EXCHANGES), exchange->name))
+        return false;
+    /* An exchange that remembers routes the message again, which could lead to the outbox twice. */
+    return !has_bcc || (route->memories == 0 && hidden_headers_allow(node));
 }
 
-void outbox_divert(const struct vhost_view *view, const struct exchange *exchange,
-                   const struct route_input *input, struct route_result *route)
+void outbox_divert(const struct node *node, const struct vhost_view *view,
+                   const struct exchange *exchange, const struct route_input *input,
+                   struct route_result *route)
 {
     const struct queue_record *outbox = view_find_queue(view, STR(OUTBOX_QUEUE));
 
     for (uint32_t i = 0; outbox && i < route->count; i++) {
+        bool has_bcc;
+
         if (route->queues[i].incarnation != outbox->ref.incarnation)
             continue;
         route->reaches_exchanges = true; /* Any change of the vhost may change this route. */
-        if (outbox_is_forwarding(view) && other_broker_can_route(view, exchange, input)) {
+        has_bcc = table_find(input->headers, STR("BCC"), &(struct table_value){0});
+        if (!may_forward(node, view, exchange, route, has_bcc)) {
+            route->queues[i] = route->queues[--route->count];
+        } else if (!has_bcc) {
             route->queues[0] = route->queues[i];
             route->count = 1;
             route->memories = 0;
-        } else {
-            route->queues[i] = route->queues[--route->count];
         }
         return;
     }
+}
+
+void outbox_drop_old_bcc(struct broker_shard *here, struct publication *publication,
+                         struct message *message)
+{
+    uint8_t *tables = publication->has_bcc ? NULL : publication_restore_bcc(publication, false);
+
+    if (!tables)
+        return;
+    image_replace_properties(here->shard, &here->queues.descriptors, message, &publication->props,
+                             0);
+    publication_follow(publication, message);
+    mem_free(tables);
 }
 
 void outbox_take_unroutable(const struct vhost_view *view, const struct publication *publication,

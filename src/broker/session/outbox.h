@@ -6,6 +6,9 @@
 #include "core/routing/route.h"
 #include "core/routing/view.h"
 
+struct broker_shard;
+struct message;
+struct node;
 struct publication;
 
 /* A vhost's forwarding (links/run/forwarding.h) is the shovel parameter of this name. It binds
@@ -25,9 +28,16 @@ struct str outbox_parameter(const struct vhost_view *view);
 bool outbox_is_forwarding(const struct vhost_view *view);
 
 /* If `route` includes the outbox, this leaves either only the outbox or only the other queues.
- * One broker routes each message, so no queue gets it twice. */
-void outbox_divert(const struct vhost_view *view, const struct exchange *exchange,
-                   const struct route_input *input, struct route_result *route);
+ * One broker routes each message, so no queue gets it twice.
+ * A message with BCC keeps both, because it would come back from the other broker without those keys. */
+void outbox_divert(const struct node *node, const struct vhost_view *view,
+                   const struct exchange *exchange, const struct route_input *input,
+                   struct route_result *route);
+
+/* In the outbox, a hidden BCC header means that this broker's queues have the message already. So a stored message
+ * that is routed again must lose that header, whose keys no longer count. */
+void outbox_drop_old_bcc(struct broker_shard *here, struct publication *publication,
+                         struct message *message);
 
 /* Routes a message to the outbox if the default exchange has found no queue for it. A mandatory
  * message stays unroutable unless its recipient is known to be at the other broker. */

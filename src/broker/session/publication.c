@@ -282,7 +282,7 @@ static bool finish_route(struct broker_shard *here, const struct vhost_view *vie
     struct route_result *out = &here->route;
 
     if (UNLIKELY(view->has_outbox))
-        outbox_divert(view, exchange, input, out);
+        outbox_divert(here->node, view, exchange, input, out);
     here->work += out->steps / ROUTE_STEPS_PER_WORK;
     if (LIKELY(!route_gave_up(out)))
         return true;

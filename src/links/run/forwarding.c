@@ -484,6 +484,7 @@ static void fini(struct bridge *bridge)
     binding_set_clear(&self->history);
     binding_set_clear(&self->recorded);
     unbindings_clear(&self->unbindings);
+    tap_strays_clear(&self->strays);
     witnesses_clear(&self->witnesses);
     mem_free(self->awaiting_local.items);
     mem_free(self->awaiting_remote.items);

@@ -7,6 +7,7 @@
 #include "links/run/bridge.h"
 #include "links/run/component.h"
 #include "links/run/forwarding_names.h"
+#include "links/run/tap_strays.h"
 #include "links/run/topology.h"
 #include "links/run/topology_route.h"
 #include "links/run/unbindings.h"
@@ -50,6 +51,7 @@ struct forwarding {
     struct binding_set history; /* the bindings of both brokers, and recently deleted ones */
     struct unbindings unbindings;
     struct witnesses witnesses;
+    struct tap_strays strays;
     bool has_local_detour;     /* Only this broker has some route to a common queue. */
     bool needs_unproven_queue; /* The next round declares it. */
     uint64_t round_began_ms;

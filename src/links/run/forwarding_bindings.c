@@ -5,7 +5,10 @@
 #include "base/mem.h"
 #include "broker/ops/outbox_history.h"
 #include "broker/session/deliver.h"
+#include "broker/state/moved_queue.h"
 #include "links/run/exchange_copies.h"
+#include "links/run/host.h"
+#include "links/run/queue_move.h"
 
 #include <stdlib.h>
 
@@ -72,6 +75,52 @@ static struct topology_binding redirected(struct topology_binding binding, struc
     binding.routes_like = STR("");
     binding.is_to_exchange = false;
     return binding;
+}
+
+/* The other broker's copy of this common queue may expire during an outage. Ours is then a subscriber, and gets what
+ * the tap has collected. That would repeat messages if the queue had consumers there, or still were a subscriber. */
+static bool needs_spare_copies(const struct forwarding *self, struct str queue)
+{
+    const struct topology_object *there = topology_find(&self->remote.queues, queue);
+    const struct setting *parameter;
+    const struct bridge *shovel;
+
+    if (self->stage != FORWARDING_RUNS || !there || !there->may_expire ||
+        unbindings_lists_subscriber(&self->unbindings.routes, queue))
+        return false;
+    parameter = moved_queue_find_shovel(view_of(self), queue);
+    if (!parameter)
+        return false;
+    shovel =
+        host_find(self->bridge.host, shovel_id(self->bridge.plan.vhost->name, parameter->second));
+    return shovel && queue_move_is_consumed_here(shovel);
+}
+
+static bool has_alternate(const struct forwarding *self, struct str name)
+{
+    const struct exchange *exchange = view_find_exchange(view_of(self), name);
+
+    return exchange &&
+           (exchange->has_alternate ||
+            policy_alternate(&bridge_broker(&self->bridge)->policies, view_of(self), exchange).len >
+                0);
+}
+
+/* If the queue is unbound there, the tap must not take the messages that are due to an alternate or a return. */
+static void add_spare_bindings(const struct forwarding *self, const struct binding_set *listed,
+                               struct binding_set *wanted)
+{
+    uint32_t count = wanted->count;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct topology_binding binding = wanted->all[i];
+
+        if (!binding.is_to_exchange && needs_spare_copies(self, binding.destination) &&
+            binding_set_has(listed, &binding) && !has_alternate(self, binding.source))
+            binding_set_add(wanted, redirected(binding, STR(FORWARDING_TAP)));
+    }
+    if (wanted->count > count)
+        binding_set_sort(wanted);
 }
 
 /* Returns the bindings that the other broker needs in order to route for this one. */
@@ -251,9 +300,12 @@ static bool is_of_tap(const struct topology_binding *binding)
 static void unbind_tap(struct forwarding *self, const struct binding_set *bound,
                        const struct binding_set *wanted)
 {
-    for (uint32_t i = 0; i < bound->count; i++)
-        if (is_of_tap(&bound->all[i]) && !binding_set_has(wanted, &bound->all[i]))
-            unbind_at(self, self->bridge.mover.source, &bound->all[i]);
+    for (uint32_t i = 0; i < bound->count; i++) {
+        if (!is_of_tap(&bound->all[i]) || binding_set_has(wanted, &bound->all[i]))
+            continue;
+        tap_strays_note_unbind(&self->strays, &bound->all[i]);
+        unbind_at(self, self->bridge.mover.source, &bound->all[i]);
+    }
 }
 
 /* If the last step restored a deleted binding, the messages that have missed its queue would seem to have arrived. */
@@ -267,9 +319,11 @@ static bool stays_deleted(const struct forwarding *self, const struct topology_b
 /* A common queue's binding is the application's own. It is passed on once for each witness, and never removed. */
 static void mirror(struct forwarding *self, const struct binding_set *listed, bool is_listing_new)
 {
-    struct binding_set wanted = collect_local(self);
+    struct binding_set wanted;
 
     unbindings_update(self);
+    wanted = collect_local(self);
+    add_spare_bindings(self, listed, &wanted);
     self->mirrored_version = view_of(self)->version;
     witnesses_update(self, is_listing_new);
     for (uint32_t i = 0; i < wanted.count; i++) {

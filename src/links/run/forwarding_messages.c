@@ -210,6 +210,8 @@ static void route_to_subscribers(const struct intake_router *router,
         if (find_subscriber(self, &out->queues[i]))
             out->queues[kept++] = out->queues[i];
     out->count = kept;
+    if (kept == 0 && forwarding)
+        tap_strays_check(forwarding, publication);
 }
 
 static void route_to_unlimited(const struct intake_router *router,

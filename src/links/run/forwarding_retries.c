@@ -158,7 +158,7 @@ static bool find_lateness(const struct retries *self, struct kept_message *messa
 /* Returns false, and forgets the message's targets, while the queue for the copy does not exist. */
 static bool keep_copy_if_unproven(struct forwarding *forwarding, struct kept_message *message)
 {
-    if (!message->is_late ||
+    if (!message->is_late || retry_targets_has_bcc(&message->draft) ||
         retry_targets_are_complete(&message->targets, forwarding, &message->draft))
         return true;
     if (!forwarding_want_unproven_queue(forwarding)) {
@@ -330,8 +330,8 @@ bool retries_note_message(struct retries *self, struct forwarding *forwarding,
         return false;
     if (message->exchange.len == 0)
         return true;
-    if (parcel->is_redelivered && self->has_late_messages &&
-        retry_targets_are_known(forwarding, message)) {
+    if (retry_targets_has_bcc(message) || (parcel->is_redelivered && self->has_late_messages &&
+                                           retry_targets_are_known(forwarding, message))) {
         parcel->is_late = parcel->is_unroutable = true;
         return true;
     }
@@ -430,7 +430,7 @@ static void note_if_gone(const struct forwarding *forwarding, struct retry_targe
 {
     if (target->is_done || !is_gone(&forwarding->remote, target))
         return;
-    if (target->way == RETRY_BY_NAME &&
+    if (target->way == RETRY_BY_NAME && !target->is_only_there &&
         view_find_queue(catalog_view(forwarding->bridge.plan.vhost), target->queue))
         *target = (struct retry_target){.queue = target->queue, .way = RETRY_HERE_BY_NAME};
     else
@@ -639,6 +639,21 @@ static void await_snapshot(struct retries *self, struct kept_message *message,
     move_to(&self->answered, message);
 }
 
+/* A message with BCC was not sent, so no answer needs a later snapshot. Returns false for all other messages. */
+static bool find_targets_at_once(const struct retries *self, struct kept_message *message,
+                                 const struct parcel *parcel)
+{
+    const struct forwarding *forwarding =
+        forwarding_find(self->bridge->host, self->bridge->plan.vhost);
+
+    if (!forwarding || !retry_targets_has_bcc(&message->draft))
+        return false;
+    message->answer = MOVER_RETURNED;
+    message->targets = retry_targets_find(forwarding, &message->draft, MOVER_RETURNED, 0,
+                                          shard_of(self)->now_ms >= parcel->promised_ms);
+    return true;
+}
+
 static void keep_message(struct retries *self, const struct parcel *parcel, uint64_t tag,
                          enum mover_answer answer, bool needs_snapshot)
 {
@@ -655,7 +670,7 @@ static void keep_message(struct retries *self, const struct parcel *parcel, uint
                            shard_of(self)->now_ms >= parcel->promised_ms;
     message->witnesses = str_place(witnesses, &at);
     list_push_back(&self->unproven, &message->link);
-    if (needs_snapshot)
+    if (needs_snapshot && !find_targets_at_once(self, message, parcel))
         await_snapshot(self, message, answer);
     if (answer != MOVER_CONFIRMED)
         vouchers_note_nack(&self->vouchers, tag);

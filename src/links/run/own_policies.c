@@ -106,9 +106,12 @@ static bool outranks(const json_t *policy, const json_t *other)
     return policy && (!other || listed_policy_priority(policy) > listed_policy_priority(other));
 }
 
-static json_t *write_policy(const struct own_policy *own, const json_t *displaced)
+/* The priority also exceeds that of the displaced policy's copy (dead_letter_policies.h). */
+static json_t *write_policy(const struct own_policy *own, const json_t *present,
+                            const json_t *displaced)
 {
-    double priority = MAX(listed_policy_priority(displaced) + 1, PRIORITY_MIN);
+    double least = MAX(listed_policy_priority(present), PRIORITY_MIN);
+    double priority = MAX(listed_policy_priority(displaced) + 2, least);
     json_t *definition = pick_keys(displaced, own->kept_keys);
 
     json_object_set_new(definition, own->key, json_integer(own->value));
@@ -117,8 +120,21 @@ static json_t *write_policy(const struct own_policy *own, const json_t *displace
                      "definition", definition);
 }
 
+static bool has_kept_keys(const struct own_policy *own, const json_t *present,
+                          const json_t *displaced)
+{
+    json_t *kept = pick_keys(present, own->kept_keys);
+    json_t *wanted = pick_keys(displaced, own->kept_keys);
+    bool has_them = json_object_size(wanted) == 0 || json_equal(kept, wanted);
+
+    json_decref(kept);
+    json_decref(wanted);
+    return has_them;
+}
+
 /* A harmful policy counts even below a harmless one of the user, which the queue's type may ignore. */
-static json_t *plan_policy(const struct own_policy *own, const json_t *policies, struct str queue)
+static json_t *plan_policy(const struct own_policy *own, const json_t *policies, struct str queue,
+                           bool is_precaution)
 {
     const json_t *present = NULL;
     const json_t *highest = NULL;
@@ -129,20 +145,34 @@ static json_t *plan_policy(const struct own_policy *own, const json_t *policies,
 
         if (str_equals(listed_policy_text(policy, "name"), str_from_c(own->name))) {
             present = policy;
-        } else if (listed_policy_covers(policy, queue, str_from_c(own->type))) {
+        } else if (!str_starts_with(listed_policy_text(policy, "name"), STR(MIGRATION_NAME ".")) &&
+                   listed_policy_covers(policy, queue, str_from_c(own->type))) {
             highest = outranks(policy, highest) ? policy : highest;
             harmful = outranks(policy, harmful) && listed_policy_has_any(policy, HARMFUL_KEYS)
                           ? policy
                           : harmful;
         }
     }
-    return harmful && !outranks(present, harmful) ? write_policy(own, highest) : NULL;
+    if (is_precaution ? present && has_kept_keys(own, present, highest)
+                      : !harmful || outranks(present, harmful))
+        return NULL;
+    return write_policy(own, present, highest);
+}
+
+static json_t *plan_for_queue(const json_t *policies, struct str queue, bool is_precaution)
+{
+    for (size_t i = 0; i < ARRAY_LEN(own_policies); i++)
+        if (str_starts_with(queue, str_from_c(own_policies[i].queue_prefix)))
+            return plan_policy(&own_policies[i], policies, queue, is_precaution);
+    return NULL;
 }
 
 json_t *own_policy_needed(const json_t *policies, struct str queue)
 {
-    for (size_t i = 0; i < ARRAY_LEN(own_policies); i++)
-        if (str_starts_with(queue, str_from_c(own_policies[i].queue_prefix)))
-            return plan_policy(&own_policies[i], policies, queue);
-    return NULL;
+    return plan_for_queue(policies, queue, false);
+}
+
+json_t *own_policy_as_precaution(const json_t *policies, struct str queue)
+{
+    return plan_for_queue(policies, queue, true);
 }

@@ -49,6 +49,7 @@ struct queue_move {
     struct str queue;
     struct str filter_properties;
     bool is_followed;
+    bool is_consumed_here;
     bool is_consuming;
     bool awaits_turn;
     bool has_reserved_turn;  /* It counts in `amqp10_moves` without speaking AMQP 1.0. */
@@ -525,12 +526,21 @@ static void steer(struct queue_move *self)
     ask_for_room(self);
 }
 
+bool queue_move_is_consumed_here(const struct bridge *bridge)
+{
+    return bridge->plan.kind == &queue_move_kind &&
+           CONTAINER_OF(bridge, const struct queue_move, bridge)->is_consumed_here;
+}
+
 static void on_destination_counted(void *context, const struct end_reply *reply)
 {
     struct queue_move *self = move_of(context);
     const struct bridge *bridge = &self->bridge;
     uint32_t consumers = reply->consumer_count;
 
+    if (consumers > 0 || self->source_consumers > 0)
+        self->is_consumed_here =
+            (bridge->mover.destination->is_local ? self->source_consumers : consumers) == 0;
     self->course = bridge->is_reversed ? choose_course(self, consumers, self->source_consumers)
                                        : choose_course(self, self->source_consumers, consumers);
     steer(self);

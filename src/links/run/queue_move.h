@@ -7,4 +7,7 @@
 
 extern const struct bridge_kind queue_move_kind;
 
+/* Returns true if the last consumers that a followed queue's shovel has counted were all at this broker. */
+bool queue_move_is_consumed_here(const struct bridge *bridge);
+
 #endif

@@ -142,6 +142,49 @@ static void search_routes(struct search *self, const struct message_draft *messa
     mem_free(ever.all);
 }
 
+bool retry_targets_has_bcc(const struct message_draft *message)
+{
+    struct content_props props;
+
+    return message->exchange.len > 0 && content_origin_len(message->properties) > 0 &&
+           content_props_parse(message->properties, &props) == 0 &&
+           table_find(props.hidden, STR("BCC"), &(struct table_value){0});
+}
+
+static void consider_for_bcc(struct search *self, struct str name)
+{
+    bool is_served_here = is_routed_here(self, name);
+    bool is_common = forwarding_is_common_queue(self->forwarding, name);
+
+    if (!(is_common && is_served_here) && !str_equals(name, STR(FORWARDING_TAP)) &&
+        topology_find(&self->forwarding->remote.queues, name))
+        add(&self->targets, (struct retry_target){
+                                .queue = name, .way = RETRY_BY_NAME, .is_only_there = !is_common});
+}
+
+static void search_with_bcc(struct search *self, const struct message_draft *message)
+{
+    const struct forwarding *forwarding = self->forwarding;
+    const struct topology history = {.bindings = forwarding->history};
+    bool needs_history = self->is_late || forwarding->remote.has_down_queue;
+    struct topology_targets queues;
+    struct publication publication;
+    uint8_t *tables;
+
+    if (!forwarding_read_address(message, &publication))
+        return;
+    tables = publication_restore_bcc(&publication, true);
+    publication_read_address(&publication, true);
+    queues = forwarding_route_in(forwarding, needs_history ? &history : &forwarding->remote,
+                                 &publication, false);
+    forwarding_route_here(&forwarding->bridge, &publication, self->here);
+    for (uint32_t i = 0; i < queues.count; i++)
+        if (queues.all[i].is_certain)
+            consider_for_bcc(self, queues.all[i].name);
+    mem_free(queues.all);
+    mem_free(tables);
+}
+
 struct retry_targets retry_targets_find(const struct forwarding *forwarding,
                                         const struct message_draft *message,
                                         enum mover_answer answer, unsigned age, bool is_late)
@@ -152,7 +195,9 @@ struct retry_targets retry_targets_find(const struct forwarding *forwarding,
                           .is_late = is_late,
                           .here = &bridge_broker(&forwarding->bridge)->route};
 
-    if (message->exchange.len > 0)
+    if (retry_targets_has_bcc(message))
+        search_with_bcc(&self, message);
+    else if (message->exchange.len > 0)
         search_routes(&self, message);
     else if (answer != MOVER_CONFIRMED || was_down(&self, message->routing_key))
         add(&self.targets,

@@ -18,6 +18,7 @@ struct retry_target {
     bool is_reachable;    /* The message's own address leads to the queue. */
     bool awaits_evidence; /* The queue needs no retry if it proves to have the message. */
     bool is_sent;         /* A parcel points to this target. */
+    bool is_only_there;   /* This broker's queue of that name is owed nothing. */
     bool is_done;
     uint32_t rest_ms;
     uint64_t due_ms;
@@ -30,6 +31,8 @@ struct retry_targets {
     uint32_t capacity;
 };
 
+/* A message with BCC has reached this broker's queues (broker/session/outbox.h), and goes to the others by name. */
+bool retry_targets_has_bcc(const struct message_draft *message);
 /* `age` is that of the snapshot next to the answer. A later one may list a binding that was made again.
  * A late message is owed to all its queues, since any of them may have been unbound between two snapshots. */
 struct retry_targets retry_targets_find(const struct forwarding *forwarding,

@@ -117,6 +117,7 @@ static struct topology_object read_queue(const json_t *row)
         .is_auto_delete = json_is_true(json_object_get(row, "auto_delete")),
         .is_classic = !str_has_word(STR("quorum stream"), text_in(row, "type")),
         .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
+        .may_expire = json_object_get(arguments, "x-expires") != NULL,
         .has_limit = json_object_get(arguments, "x-max-length") ||
                      json_object_get(arguments, "x-max-length-bytes"),
         .rejects_overflow = rejects(text_in(arguments, "x-overflow")),
@@ -223,16 +224,18 @@ static void apply_policy(struct topology_objects *queues, const json_t *policy)
     bool has_limit =
         json_object_get(keys, "max-length") || json_object_get(keys, "max-length-bytes");
     bool rejects_overflow = rejects(text_in(keys, "overflow"));
+    bool may_expire = json_object_get(keys, "expires") != NULL;
     struct str source = text_in(policy, "pattern");
     struct pattern pattern;
     char error[128];
     bool matches_all;
 
-    if (!has_limit && !rejects_overflow)
+    if (!has_limit && !rejects_overflow && !may_expire)
         return;
     matches_all = pattern_init(&pattern, source, error, sizeof error) != 0 || source.len == 0;
     for (size_t i = 0; i < queues->count; i++) {
         if (matches_all || pattern_matches(&pattern, queues->all[i].name)) {
+            queues->all[i].may_expire |= may_expire;
             queues->all[i].has_limit |= has_limit;
             queues->all[i].rejects_overflow |= rejects_overflow;
         }

@@ -43,6 +43,7 @@ struct topology_object {
     struct str home; /* the node of a queue that outlives a stop of that node; otherwise empty */
     bool is_classic;
     bool is_auto_delete;
+    bool may_expire;
     bool has_limit; /* These two also hold if a matching policy says so but is overridden. */
     bool rejects_overflow;
 };

@@ -38,6 +38,7 @@ struct topology_fetch {
     struct topology topology;
     char error[HTTP_ERROR_MAX];
     char refusal[2 * HTTP_ERROR_MAX];
+    bool refuses_precautions[ARRAY_LEN(policy_kinds)];
     bool deletes_policies;
     bool has_worked;
 };
@@ -136,7 +137,7 @@ static bool get_all(struct topology_fetch *self, json_t **policies)
                topology_read_exchanges);
 }
 
-/* Sets or deletes a policy. Returns the HTTP status, or 0 without an answer. */
+/* Sets or deletes a policy. Returns the HTTP status, or 0 if there was no answer. */
 static long send_policy(struct topology_fetch *self, const char *kind, const json_t *policy,
                         bool deletes)
 {
@@ -154,24 +155,32 @@ static long send_policy(struct topology_fetch *self, const char *kind, const jso
         memcpy(self->error, reply.error, sizeof self->error);
     else
         snprintf(self->error, sizeof self->error, "HTTP status %ld", status);
-    if (status / 100 != 2)
-        snprintf(self->refusal, sizeof self->refusal, "%s/%s: %s", kind, name, self->error);
     http_reply_fini(&reply);
     free(body);
     return status;
 }
 
-/* Returns false if the broker has neither made nor refused the change. */
-static bool change_policy(struct topology_fetch *self, const char *kind, const json_t *policy)
+/* This also notes a refusal. */
+static long change_policy(struct topology_fetch *self, const char *kind, const json_t *policy,
+                          bool deletes)
 {
-    long status = send_policy(self, kind, policy, self->deletes_policies);
+    long status = send_policy(self, kind, policy, deletes);
 
+    if (status / 100 != 2)
+        snprintf(self->refusal, sizeof self->refusal, "%s/%s: %s", kind,
+                 json_string_value(json_object_get(policy, "name")), self->error);
+    return status;
+}
+
+/* Returns true if the broker has either made or refused a change. */
+static bool is_final(long status)
+{
     return status != 0 && status < 500;
 }
 
 static bool write_copy(void *context, const json_t *policy, bool deletes)
 {
-    return send_policy(context, policy_kinds[0], policy, deletes) / 100 == 2;
+    return change_policy(context, policy_kinds[0], policy, deletes) / 100 == 2;
 }
 
 /* Returns true if the queue needed a policy. A failure must not fail the reading, or the tap would fill up. */
@@ -182,20 +191,36 @@ static bool protect_queue(struct topology_fetch *self, const char *kind, const j
 
     if (!policy)
         return false;
-    (void)change_policy(self, kind, policy);
+    (void)change_policy(self, kind, policy, false);
     json_decref(policy);
     return true;
 }
 
-static void set_policies(struct topology_fetch *self, const char *kind, const json_t *policies)
+/* A policy that is added later would act at once. No harm is done yet, so a refusal is not reported. */
+static void take_precaution(struct topology_fetch *self, size_t kind_index, const json_t *policies,
+                            struct str queue)
 {
+    bool *is_refused = &self->refuses_precautions[kind_index];
+    json_t *policy = *is_refused ? NULL : own_policy_as_precaution(policies, queue);
+
+    if (policy)
+        *is_refused = send_policy(self, policy_kinds[kind_index], policy, false) / 100 == 4;
+    json_decref(policy);
+}
+
+static void set_policies(struct topology_fetch *self, size_t kind_index, const json_t *policies)
+{
+    const char *kind = policy_kinds[kind_index];
     const struct topology_objects *queues = &self->topology.queues;
     bool is_done = protect_queue(self, kind, policies, STR(FORWARDING_TYPICAL_PROXY));
 
     for (size_t i = 0; i < queues->count && !is_done; i++)
         if (str_starts_with(queues->all[i].name, STR(FORWARDING_PROXY_PREFIX)))
             is_done = protect_queue(self, kind, policies, queues->all[i].name);
-    (void)protect_queue(self, kind, policies, STR(FORWARDING_TAP));
+    if (!protect_queue(self, kind, policies, STR(FORWARDING_TAP)))
+        take_precaution(self, kind_index, policies, STR(FORWARDING_TAP));
+    if (!is_done)
+        take_precaution(self, kind_index, policies, STR(FORWARDING_TYPICAL_PROXY));
 }
 
 /* An outdated copy would hide the operator's change. After a failure, the next snapshot tries again. */
@@ -212,7 +237,8 @@ static void delete_policies(struct topology_fetch *self, const char *kind, const
 {
     for (size_t i = 0; i < json_array_size(policies) && self->has_worked; i++)
         if (listed_policy_is_own(json_array_get(policies, i)))
-            self->has_worked = change_policy(self, kind, json_array_get(policies, i));
+            self->has_worked =
+                is_final(change_policy(self, kind, json_array_get(policies, i), true));
 }
 
 static void fetch_all(struct work *work)
@@ -231,7 +257,7 @@ static void fetch_all(struct work *work)
         if (self->deletes_policies)
             delete_policies(self, policy_kinds[i], policies[i]);
         else if (self->has_worked)
-            set_policies(self, policy_kinds[i], policies[i]);
+            set_policies(self, i, policies[i]);
         json_decref(policies[i]);
     }
     self->call.ended = on_call_ended;

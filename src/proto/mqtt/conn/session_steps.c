@@ -7,6 +7,7 @@
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/state/moved_queue.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/table.h"
@@ -28,6 +29,8 @@
 #define CLAIM_POLL_MS 100U
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
+/* An expired session checks this often whether a migration still follows it. */
+#define FOLLOWED_POLL_MS 1000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
 {
@@ -240,7 +243,8 @@ static void on_will_published(struct operation *operation, struct broker_shard *
 static bool is_will_due(const struct mqtt_session *session)
 {
     return session->record.will.len > 0 &&
-           (session->is_ending || time_left_ms(session, will_delay_s(session)) == 0);
+           (session->is_ending || time_left_ms(session, will_delay_s(session)) == 0 ||
+            time_left_ms(session, session->record.expiry_s) == 0);
 }
 
 /* A will is published only once, and the queues of a node that is not linked yet would miss it. */
@@ -418,12 +422,30 @@ static void attach_next(struct mqtt_session *session)
     conn->session = session;
 }
 
+/* During a migration, the client of a persistent session may be connected to the other broker. */
+static bool is_followed(const struct mqtt_session *session)
+{
+    const struct vhost_view *view = broker_view(session->shard->broker, session->vhost);
+
+    if (session->record.expiry_s == 0)
+        return false;
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue = mqtt_queue_find(session, kind);
+
+        if (queue && moved_queue_find_shovel(view, queue->name))
+            return true;
+    }
+    return false;
+}
+
 static bool step_without_connection(struct mqtt_session *session)
 {
     uint32_t wait_s = MIN(session->record.expiry_s, will_delay_s(session));
+    bool has_expired = time_left_ms(session, session->record.expiry_s) == 0;
+    bool is_kept = has_expired && is_followed(session);
 
-    session->is_ending |= time_left_ms(session, session->record.expiry_s) == 0 ||
-                          (session->next && session->next->clean_start);
+    session->is_ending |=
+        (has_expired && !is_kept) || (session->next && session->next->clean_start);
     if (mqtt_will_check_external(session))
         return true;
     if (must_will_wait(session))
@@ -435,6 +457,8 @@ static bool step_without_connection(struct mqtt_session *session)
         return true;
     if (session->next)
         attach_next(session);
+    else if (is_kept)
+        mqtt_session_wake_in(session, FOLLOWED_POLL_MS);
     else if (wait_s != MQTT_NEVER)
         mqtt_session_wake_in(session, time_left_ms(session, wait_s) + 1);
     return false;

@@ -164,8 +164,10 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
         "After forwarding has stood still for 4 s, the messages that waited may come twice, "
         "or without their exchange's name");
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
-                  "A message with a BCC header may miss the subscribers of the other broker. "
-                  "Move them together with its publishers");
+                  "The keys in a BCC header that is published at RabbitMQ do not reach the "
+                  "subscribers of TokkiMQ. In the other direction, the message loses its "
+                  "exchange's name and its CC header, may be overtaken, and does not pass the "
+                  "default exchange. Move such subscribers together with their publishers");
 }
 
 static void check_forwarded_exchanges(struct move *move, const json_t *exchanges)
@@ -317,9 +319,11 @@ static void check_overflow(struct move *move, const json_t *queue)
 
 #define EXPIRY_RISK                                                                                \
     "do not expire while --follow connects the brokers. But if the connection is down for longer " \
-    "than the expiry, the copy without consumers can expire with its messages. Remove an expires " \
-    "policy at both brokers first. With x-expires, stop the publishers, let the queue run empty, " \
-    "move its consumers, and start the publishers at the new broker"
+    "than the expiry, RabbitMQ's copy can expire with its messages. If all consumers are at "      \
+    "TokkiMQ, they still get what its bindings have matched meanwhile, some perhaps twice, "       \
+    "unless the exchange has an alternate or a client declares the queue there again. Remove an "  \
+    "expires policy at RabbitMQ first. With x-expires, stop the publishers, let the queue run "    \
+    "empty, move its consumers, and start the publishers at the new broker"
 
 /* A queue that is new, or has no statistics, does not show its policy. */
 static void check_expiry_policies(struct move *move, const json_t *policies)

@@ -2,6 +2,7 @@
 /* A shovel is named after the command and its queue, so a later run finds it again. */
 #include "tools/ctl/move/shovels.h"
 
+#include "broker/state/moved_queue.h"
 #include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
@@ -49,15 +50,9 @@ json_t *shovels_find(struct move *move, const char *command)
 
 const char *shovels_name(struct move *move, const json_t *queue)
 {
-    struct arena *arena = &move_own_side(move)->arena;
-    const char *name = json_string_in(queue, "name");
-    struct str plain = arena_print(arena, "%s %s", move->options.command, name);
+    struct str name = str_from_c(json_string_in(queue, "name"));
 
-    if (plain.len <= UINT8_MAX)
-        return plain.data;
-    return arena_print(arena, "%s %llx", move->options.command,
-                       (unsigned long long)str_hash(str_from_c(name), 0))
-        .data;
+    return moved_queue_shovel_name(&move_own_side(move)->arena, move->options.command, name).data;
 }
 
 /* Takes `definition`. NULL deletes the shovel. */
