@@ -86,7 +86,7 @@ def a_crash_frees_transient_names_and_mqtt_topics():
         old.queue(name, **options)
     for node in a, c:
         tool(node, "plugins", "enable", "rabbitmq_mqtt")
-    subscriber, publisher = mqtt(c, "gone").subscribe("news", 0), mqtt(a, "stays")
+    subscriber, publisher = mqtt(c, "gone").subscribe("news", 1), mqtt(a, "stays")
     new.consume("plain")
     await_all_voters()
     c.power_off()

@@ -31,7 +31,7 @@ struct vhost *client_vhost(const struct machine *machine)
     return catalog_find_vhost(machine->node->catalog, STR("/"));
 }
 
-static struct machine *machine_of(const struct broker_shard *here)
+struct machine *machine_of(const struct broker_shard *here)
 {
     return &current_world->machines[here->node->home];
 }

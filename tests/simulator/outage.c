@@ -83,7 +83,7 @@ static void on_answer(struct operation *operation, struct broker_shard *here)
     *(bool *)operation->context = client_take_answer(operation, here);
 }
 
-static void await_answer(const struct machine *machine)
+void outage_await_answer(const struct machine *machine)
 {
     uint64_t until_ms = machine->world->now_ms + SLACK_MS;
 
@@ -101,12 +101,12 @@ static bool takes_name(struct machine *machine, struct str name)
 
     declare.operation = client_ask(machine, on_answer, &has_worked);
     queue_declare_start(client_enter(machine), &declare);
-    await_answer(machine);
+    outage_await_answer(machine);
     if (!has_worked)
         return false;
     delete.operation = client_ask(machine, on_answer, &has_worked);
     queue_delete_start(client_enter(machine), &delete);
-    await_answer(machine);
+    outage_await_answer(machine);
     return true;
 }
 
@@ -131,7 +131,8 @@ void outage_play(struct world *world)
     struct machine *victim = &world->machines[world_roll(world, MACHINES)];
     struct machine *other = &world->machines[world_roll(world, MACHINES)];
     enum outage_kind kind = world_roll(world, OUTAGE_KINDS);
-    uint64_t due_ms = world->now_ms + (kind == OUTAGE_CRASH ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS);
+    bool has_mqtt = kind != OUTAGE_CRASH && other != victim && is_listed(other);
+    uint64_t due_ms;
     uint32_t running = 0;
     uint32_t watched = 0;
     uint32_t ended = 0;
@@ -139,6 +140,9 @@ void outage_play(struct world *world)
 
     if (!is_listed(victim))
         return;
+    if (has_mqtt)
+        mqtt_outage_prepare(victim);
+    due_ms = world->now_ms + (kind == OUTAGE_CRASH ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS);
     for (uint32_t i = 0; i < MACHINES; i++)
         running += is_listed(&world->machines[i]);
     has_majority = 2 * (running - 1) > count_members(victim);
@@ -151,6 +155,8 @@ void outage_play(struct world *world)
         world->totals->ended_in_absence += is_subscribed(self) && self->is_ended;
     }
     begin(victim, other, kind);
+    if (has_mqtt)
+        mqtt_outage_check(victim, other);
     pass_time(world, world->now_ms + SLACK_MS);
     watched = check_name(victim, other, watched, kind == OUTAGE_CRASH && has_majority);
     pass_time(world, due_ms - EARLY_MS);

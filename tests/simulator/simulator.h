@@ -136,6 +136,8 @@ struct subscriber {
 
 struct model {
     struct subscriber subscribers[SUBSCRIBERS];
+    struct connection mqtt_subscriber;
+    struct session mqtt_publisher;
     struct queue_model queues[QUEUES];
     struct message_model messages[MESSAGES];
     uint32_t message_count;
@@ -144,6 +146,7 @@ struct model {
 
 /* This thread goes on as the shard of the machine's clients. */
 struct broker_shard *client_enter(struct machine *machine);
+struct machine *machine_of(const struct broker_shard *here);
 struct vhost *client_vhost(const struct machine *machine);
 /* Begins a request, whose `done` calls client_take_answer. */
 struct operation client_ask(struct machine *machine, operation_step done, void *context);
@@ -200,6 +203,10 @@ void history_run(uint64_t seed, struct totals *totals);
 void world_tick(struct world *world);
 /* After world_verify: one long fault, which the caller ends. */
 void outage_play(struct world *world);
+void outage_await_answer(const struct machine *machine);
+/* These two run just before and just after `victim` falls silent for `other`. */
+void mqtt_outage_prepare(struct machine *victim);
+void mqtt_outage_check(struct machine *victim, struct machine *other);
 /* After all faults have ended. */
 void world_verify(struct world *world);
 

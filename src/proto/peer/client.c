@@ -64,6 +64,12 @@ static void tell_publisher(void *context, const struct outstanding_publish *publ
                                is_refused && publish->seq == 0);
 }
 
+static void tell_of_lost_link(void *client, const struct outstanding_publish *publish,
+                              bool is_refused)
+{
+    tell_publisher(client, publish, is_refused && !qos0_queue_may_miss(client, publish->queue));
+}
+
 static enum link_progress on_confirm(struct peer_client *client, const struct peer_note *note)
 {
     if (!outstanding_answer(&client->outstanding, note->number, note->how, tell_publisher, client))
@@ -227,6 +233,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->version = link->version;
     clients_note_versions(client->links);
     client->is_cut_off = false;
+    qos0_queues_clear(&client->qos0_queues);
     set_up(client, true);
     replication_set_reach(client, REACH_UP);
     usage_report_all(client->links->node->usage, client->links->here->shard);
@@ -257,7 +264,7 @@ static void on_lost(struct peer_link *link)
     if (client->is_up) {
         client->pause_ms = PAUSE_MS_FIRST;
         set_up(client, false);
-        outstanding_refuse(&client->outstanding, tell_publisher, client);
+        outstanding_refuse(&client->outstanding, tell_of_lost_link, client);
         questions_refuse(client);
         cancel_consumers(client);
         on_state(client, 0, 0);
@@ -419,6 +426,7 @@ void clients_free(struct peer_links *links)
         if (client->dial)
             dial_give_up(client->dial);
         link_close(&client->wire, NULL);
+        qos0_queues_clear(&client->qos0_queues);
         absence_fini(&client->absence);
         outstanding_fini(&client->outstanding);
         mem_free((void *)(uintptr_t)client->name.data);

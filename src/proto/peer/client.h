@@ -7,6 +7,7 @@
 #include "proto/peer/ephemeral_links.h"
 #include "proto/peer/outstanding.h"
 #include "proto/peer/links_internal.h"
+#include "proto/peer/qos0_queues.h"
 
 struct dial;
 
@@ -48,6 +49,7 @@ struct peer_client {
     uint64_t last; /* the highest position so far */
     struct ephemeral_receiver ephemeral;
     struct absence absence;
+    struct qos0_queues qos0_queues;
     /* replication.c: */
     enum peer_reach reach;
     uint64_t link_number; /* rises whenever `reach` changes */

@@ -21,14 +21,15 @@ void client_tell_place(struct peer_client *client)
 /* ---- publishing ---- */
 
 /* As RabbitMQ does for a queue whose node is down: nobody else can say that the message is safe. */
-static COLD void refuse_publish(struct peer_links *links, const struct session_ref *session,
-                                uint64_t seq)
+static COLD void answer_unsent(struct peer_links *links, struct peer_client *client, uint64_t queue,
+                               const struct session_ref *session, uint64_t seq)
 {
     struct broker_shard *here = links->here;
+    bool is_refused = !client || !qos0_queue_may_miss(client, queue);
 
     if (seq != 0)
-        mail_confirm_later(here, *session, seq, true);
-    if (here->stage.transaction != 0)
+        mail_confirm_later(here, *session, seq, is_refused);
+    if (is_refused && here->stage.transaction != 0)
         far_transaction_fail(links);
 }
 
@@ -45,14 +46,15 @@ static inline void send_publish(struct broker_shard *here, const struct queue_re
     struct writer w = writer_of(head, sizeof head);
 
     if (UNLIKELY(!client || !client->is_up || (tag && client->version < PEER_VERSION_0_8))) {
-        refuse_publish(links, session, seq);
+        answer_unsent(links, client, queue->incarnation, session, seq);
         message_unref(here->shard, &here->queues.descriptors, message);
         return;
     }
     client_tell_place(client);
     if (seq != 0 || UNLIKELY(transaction != 0)) {
         const struct outstanding_publish publish = {
-            *session, seq, transaction != 0 ? far_transaction_add(links) : NULL};
+            *session, seq, transaction != 0 ? far_transaction_add(links) : NULL,
+            queue->incarnation};
         outstanding_add(&client->outstanding, &publish);
         type = tag ? PEER_PUBLISH_NUMBERED : PEER_PUBLISH_SAFELY;
     }

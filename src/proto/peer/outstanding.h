@@ -13,6 +13,7 @@ struct outstanding_publish {
     struct session_ref session;
     uint64_t seq;                        /* of the session; 0: it wants no confirm */
     struct far_transaction *transaction; /* or NULL */
+    uint64_t queue;                      /* This is an incarnation, or 0 for a settlement. */
 };
 
 /* A ring. Publish n of the link, from 1 on, is at n. {0}: empty. */

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A publish names only its queue's incarnation, so the catalog is searched, and the result is kept for the outage. */
+#include "proto/peer/qos0_queues.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "core/mqtt_names.h"
+#include "proto/peer/client.h"
+
+/* A search visits all queues, so a catalog that keeps changing is searched only so often. */
+#define SEARCH_AGAIN_MS 3000U
+
+static void search_vhost(struct peer_client *client, const struct vhost_view *view)
+{
+    struct id_map *found = &client->qos0_queues.incarnations;
+    const struct queue_record *queue;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &view->queues);
+    while ((queue = view_next_queue(&iter)))
+        if (queue->exclusive && queue_home(queue) == client->home &&
+            mqtt_names_queue_of_qos(queue->name, 0) && !id_map_find(found, queue->ref.incarnation))
+            id_map_add(found, queue->ref.incarnation, client);
+}
+
+/* If only this link is cut, the node can still declare queues. */
+static void search_if_due(struct peer_client *client)
+{
+    struct qos0_queues *queues = &client->qos0_queues;
+    uint64_t place = atomic_load(&client->links->node->catalog_seen);
+    uint64_t now_ms = client->links->here->shard->now_ms;
+    const struct vhost *vhost;
+    struct hamt_iter iter;
+
+    if (queues->next_search_ms != 0 &&
+        (place == queues->searched_place || now_ms < queues->next_search_ms))
+        return;
+    queues->searched_place = place;
+    queues->next_search_ms = now_ms + SEARCH_AGAIN_MS;
+    hamt_iter_init(&iter, catalog_vhosts(client->links->node->catalog));
+    while ((vhost = catalog_next_vhost(&iter)))
+        search_vhost(client, catalog_view(vhost));
+}
+
+bool qos0_queue_may_miss(struct peer_client *client, uint64_t incarnation)
+{
+    if (!client->links->is_stopping)
+        search_if_due(client);
+    if (!id_map_find(&client->qos0_queues.incarnations, incarnation))
+        return false;
+    log_warn_rarely("MQTT subscribers with QoS 0 miss messages, because their node cannot be "
+                    "reached; check that node and the network",
+                    "node='%.*s'", STR_ARG(client->name));
+    return true;
+}
+
+void qos0_queues_clear(struct qos0_queues *queues)
+{
+    mem_free(queues->incarnations.slots);
+    *queues = (struct qos0_queues){0};
+}
