@@ -209,6 +209,13 @@ static const char *find_objection(const struct queue_delete *delete, const struc
     return NULL;
 }
 
+static void count_messages(struct queue_delete *delete, const struct queue *queue)
+{
+    /* The request comes here again while a replicated queue sends its last dead letters. */
+    if (delete->message_count == 0)
+        delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
+}
+
 static void delete_decide(struct operation *operation, struct broker_shard *here);
 
 /* On the shard of this node's copy. */
@@ -217,12 +224,14 @@ static void delete_at_copy(struct operation *operation, struct broker_shard *her
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
     struct queue *queue = queue_find(&here->queues, delete->queue);
 
-    if (!queue || queue->state != QUEUE_FOLLOWING)
+    if (!queue || queue->state != QUEUE_FOLLOWING) {
         delete_decide(operation, here);
-    else if (agreed_check(here->node, &operation->refusal) != 0)
+    } else if (agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
-    else
+    } else {
+        count_messages(delete, queue);
         delete_decided(delete, here, queue);
+    }
 }
 
 /* A replicated queue that finds no leader can still be deleted, but nobody can say whether it is empty or unused. */
@@ -324,9 +333,7 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
-    /* The request comes here again while a replicated queue sends its last dead letters. */
-    if (delete->message_count == 0)
-        delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
+    count_messages(delete, queue);
     if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
         replica_of(queue)->had_consumer)
         audit_unused_queue(here, queue); /* its last consumer left while the leader changed */

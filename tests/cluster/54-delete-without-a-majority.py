@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+# A quorum queue that is deleted without its majority reports the messages of the replica that is left.
+# timeout: 180
+from harness import PATIENCE, check, eq, main, until
+from replicated import QUORUM, fill, in_sync, numbers, three_nodes, tool
+
+a, b, c = three_nodes()
+
+
+@check
+def the_last_replica_counts_the_messages():
+    a.declare("pair", {**QUORUM, "x-quorum-initial-group-size": 2})
+    until(lambda: len(in_sync(a, "pair")) == 2, "both replicas")
+    follower = b if "b" in in_sync(a, "pair") else c
+    fill(a, "pair", numbers(0, 10))
+    tool(c if follower is b else b, "upgrade", "await_online_quorum_plus_one")
+    a.power_off()
+    until(lambda: follower.tool("add_vhost", "crashed")[0] == 0, "the majority of etcd", 60)
+    with follower.visit() as channel:
+        channel.send("queue.delete", queue="pair")
+        eq(channel.wait("queue.delete-ok", patience=4 * PATIENCE).message_count, 10)
+
+
+main()
