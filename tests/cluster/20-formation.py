@@ -27,6 +27,13 @@ def a_node_that_is_killed_while_it_waits_is_still_blank():
 
 
 @check
+def sigterm_during_the_wait_is_no_failure():
+    b.start(wait=False)
+    b.await_log("only the first node of the list may start a cluster")
+    eq(b.halt(), [])
+
+
+@check
 def all_start_at_once():
     form([c, b, a])
     eq(b.discovered(), [a.name, b.name, c.name])

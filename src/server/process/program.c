@@ -62,6 +62,7 @@ struct program {
     struct authority_cache authority;
     struct cluster_life cluster;
     struct cluster_cleanup cleanup;
+    bool is_start_cancelled;   /* A signal has ended the wait for the other nodes. */
     _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
     /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
     pthread_mutex_t http_mutex;
@@ -103,6 +104,14 @@ static bool goes_on(void *context)
     return !signals_end_is_due();
 }
 
+static bool waits_for_cluster(void *context)
+{
+    struct program *program = context;
+
+    program->is_start_cancelled = signals_end_is_due();
+    return !program->is_start_cancelled;
+}
+
 static int start_node(struct program *program, struct log *log, struct log *spill,
                       struct lines *reasons)
 {
@@ -115,7 +124,8 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     int rc = reset_guard_check(settings, log_is_new(log), reasons);
 
     if (rc == 0)
-        rc = cluster_life_enter(&program->cluster, log_is_new(log), goes_on, &seat, reasons);
+        rc = cluster_life_enter(&program->cluster, log_is_new(log), waits_for_cluster, &seat,
+                                reasons);
     if (rc != 0) {
         mem_free(seat.check.authors);
         log_free(log);
@@ -665,6 +675,10 @@ int program_run(struct configuration *configuration, int detached, struct lines 
         detach_end(detached);
         supervisor_tell("READY=1");
         rc = serve(&program);
+    } else if (program.is_start_cancelled) {
+        log_info("node stopped", "reason=\"%s\"", "a signal came while it waited for its cluster");
+        lines_fini(complaints);
+        rc = 0;
     }
     node_note_remove(program.name, settings->data_dir);
     close_admin(&program);
