@@ -32,6 +32,8 @@ def the_warning_lasts_until_the_last_node_is_upgraded():
     b.join(a)
     upgrade(a)
     until(lambda: warns(a), "the warning")
+    eq(a.tool("check_if_node_is_quorum_critical", tool="rabbitmq-queues")[0], 69)
+    assert any(f"Only {a.name} stores" in warning for warning in a.status()["warnings"])
     upgrade(b)
     until(lambda: not warns(a), "the end of the warning")
 

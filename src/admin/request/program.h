@@ -42,6 +42,7 @@ enum cluster_task {
     CLUSTER_VOTERS,
     CLUSTER_LAST_VOTERS, /* the same without waiting, a few seconds old */
     CLUSTER_OWN_VOTER,   /* is this node's own voter missing: true or false */
+    CLUSTER_SOLE_COPIES, /* unreplicated_find_sole_copies, also after stop_app */
     CLUSTER_DISCOVER,    /* the names that peer discovery finds */
                          /* Other nodes ask for these. */
     CLUSTER_SHOW,        /* who is in the cluster */

@@ -55,6 +55,7 @@ void cluster_life_set_door(struct cluster_life *life, struct door *door)
 void cluster_life_fini(struct cluster_life *life)
 {
     neighbours_free(life->neighbours);
+    json_decref(life->sole_copies);
     roll_fini(&life->given_up);
     roll_fini(&life->roll);
     pthread_mutex_destroy(&life->mutex);

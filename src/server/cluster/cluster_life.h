@@ -46,6 +46,7 @@ struct cluster_life {
     /* The roll was right at this place in the metadata. It stays behind while the disk is full. */
     _Atomic uint64_t roll_place;
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
+    json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
 };
 
 /* Learns from the data directory whether it is in a cluster. Errors are told. */
@@ -85,6 +86,9 @@ void cluster_life_await_links(struct cluster_life *life, struct node *node);
 void cluster_life_set_starting(struct cluster_life *life, struct node *node);
 /* Names of those nodes whose queues `node` can use, or with NULL the one that starts; the caller's. */
 json_t *cluster_life_links(struct cluster_life *life, struct node *node);
+/* Logs the delayed exchanges that only one node stores, and keeps the list for a reset, which finds the node stopped.
+ * If `node` is NULL, the list is cleared. */
+void cluster_life_note_sole_copies(struct cluster_life *life, const struct node *node);
 /* The node serves clients. */
 void cluster_life_started(struct cluster_life *life, struct node *node);
 /* Put a node on the cluster's list, or change what that says of it. SETTING_MUST_EXIST stops any other node that

@@ -2,6 +2,7 @@
 /* What this node tells tools and other nodes about its cluster. */
 #include "server/cluster/cluster_tasks_internal.h"
 
+#include "admin/api/node/unreplicated.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -111,6 +112,20 @@ int task_status(const struct errand *errand)
     mem_free(others);
     roll_fini(&roll);
     errand->answer->json = nodes;
+    return 0;
+}
+
+int task_sole_copies(const struct errand *errand)
+{
+    struct cluster_life *life = errand->life;
+
+    if (errand->node) {
+        errand->answer->json = unreplicated_find_sole_copies(errand->node);
+        return 0;
+    }
+    pthread_mutex_lock(&life->mutex);
+    errand->answer->json = life->sole_copies ? json_deep_copy(life->sole_copies) : json_array();
+    pthread_mutex_unlock(&life->mutex);
     return 0;
 }
 

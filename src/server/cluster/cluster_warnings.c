@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What cluster_status and the log warn of: a cluster of two nodes, and a split one. */
+/* What cluster_status and the log warn of: a cluster of two nodes, a split one, and sole copies. */
 #include "server/cluster/cluster_life_internal.h"
 
+#include "admin/api/node/unreplicated.h"
 #include "base/log.h"
 
 #include <string.h>
@@ -50,4 +51,17 @@ void life_add_warnings(const struct cluster_life *life, const struct roll *roll,
         json_object_set_new(
             own, "warning",
             json_string("Only two nodes run; " PAIR_RISK ". Start " PAIR_REMEDY "."));
+}
+
+void cluster_life_note_sole_copies(struct cluster_life *life, const struct node *node)
+{
+    json_t *rows = node ? unreplicated_find_sole_copies(node) : NULL;
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        log_warn("a delayed exchange has no replicas; keep the data directory of its node",
+                 "reason=\"%s\"", json_string_in(json_array_get(rows, i), "warning"));
+    pthread_mutex_lock(&life->mutex);
+    json_decref(life->sole_copies);
+    life->sole_copies = rows;
+    pthread_mutex_unlock(&life->mutex);
 }

@@ -149,6 +149,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
                                 is_drill ? NULL : settings->alert_webhook_url,
                                 &settings->alert_tls);
     cluster_life_started(&program->cluster, program->served.node);
+    cluster_life_note_sole_copies(&program->cluster, program->served.node);
     banner_log_tls_listeners(node);
     log_info("Server startup complete: node started", "name=%s port=%u shards=%u", program->name,
              node->port_count ? listener_port(node->ports[0].listener) : 0, node->settings.shards);
@@ -160,6 +161,7 @@ static int stop_node(struct program *program)
     uint64_t place = atomic_load(&program->served.node->catalog_place);
     int rc;
 
+    cluster_life_note_sole_copies(&program->cluster, program->served.node);
     if (!program->cluster.is_displaced)
         membership_announce_stop(program->cluster.membership);
     served_node_limit_waiting(&program->served);
@@ -269,6 +271,7 @@ static int reset(struct program *program)
         rc = stream_directory_erase(&program->configuration->settings);
     if (rc == 0)
         rc = log_directory_erase(program->held);
+    cluster_life_note_sole_copies(&program->cluster, NULL);
     cluster_state_forget(program->configuration->settings.data_dir);
     if (rc == 0)
         rc = cluster_stamp_forget(program->configuration->settings.data_dir);

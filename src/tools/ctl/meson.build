@@ -61,6 +61,7 @@ ctl_sources += files(
   'node/log_view.c',
   'node/machine.c',
   'node/node_life.c',
+  'node/sole_copies.c',
   'node/one_by_one.c',
   'node/plugins_command.c',
   'node/report.c',

@@ -65,6 +65,11 @@ static void get_cluster_status(struct request *request)
     (void)run(request, CLUSTER_STATUS);
 }
 
+static void get_sole_copies(struct request *request)
+{
+    (void)run(request, CLUSTER_SOLE_COPIES);
+}
+
 static void get_discovered_peers(struct request *request)
 {
     (void)run(request, CLUSTER_DISCOVER);
@@ -131,6 +136,7 @@ static const struct admin_operation cluster_membership_operations[] = {
     ROUTE("GET", "/api/cluster/status", get_cluster_status, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/metadata-store", get_metadata_store_status, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/discovered", get_discovered_peers, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/sole-copies", get_sole_copies, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("POST", "/api/cluster/join", join_cluster, FOR_TOOLS, .need = NEEDS_PROGRAM),
     ROUTE("POST", "/api/cluster/forget", forget_cluster_node, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("POST", "/api/cluster/seed", update_cluster_nodes, FOR_TOOLS, .need = NEEDS_PROGRAM),

@@ -429,6 +429,16 @@ static void mention_unreplicated(struct request *request)
     json_decref(rows);
 }
 
+/* The list names exchanges of all vhosts, so only the tools get it. */
+static void mention_sole_copies(struct request *request)
+{
+    json_t *rows = request->caller.is_local ? unreplicated_find_sole_copies(request->node) : NULL;
+
+    if (json_array_size(rows) > 0)
+        json_object_set(request->answer, "sole_copies", rows);
+    json_decref(rows);
+}
+
 static void check_quorum_critical(struct request *request)
 {
     const char *reason =
@@ -438,6 +448,7 @@ static void check_quorum_critical(struct request *request)
                                                    .reason = reason,
                                                    .add_others = etcd_voters_add_if_critical});
     mention_unreplicated(request);
+    mention_sole_copies(request);
 }
 
 static void check_mirror_sync_critical(struct request *request)

@@ -3,6 +3,7 @@
 #include "admin/api/node/unreplicated.h"
 
 #include "admin/jobs/jobs.h"
+#include "admin/views/copies.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/peers.h"
 #include "core/catalog/replicated.h"
@@ -103,5 +104,62 @@ json_t *unreplicated_describe(const struct request *request)
             json_array_append_new(rows, json_pack("{s:s, s:I, s:s}", "kind", kinds[kind].name,
                                                   "count", (json_int_t)counts[kind], "effect",
                                                   kinds[kind].effect));
+    return rows;
+}
+
+/* ---- delayed messages that the removal of one node would lose ---- */
+
+static bool has_second_copy(const struct vhost_view *view, const struct queue_record *queue)
+{
+    const struct replicated_queue *replicated = view_find_replicated(view, queue->ref.incarnation);
+
+    for (uint32_t i = 0; replicated && i < replicated->group.count; i++)
+        if (replicated->group.members[i].node != queue_home(queue) &&
+            !replicated->group.members[i].is_joining)
+            return true;
+    return false;
+}
+
+static void add_sole_copies(const struct node *node, const struct vhost *vhost, json_t *rows)
+{
+    const char *remedy = peers_have_older(node, PEER_VERSION_0_12)
+                             ? " They are replicated once every node runs 0.12.0, so upgrade that "
+                               "node with its data."
+                             : "";
+    const struct vhost_view *view = catalog_view(vhost);
+    const struct exchange *exchange;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &view->exchanges);
+    while ((exchange = view_next_exchange(&iter))) {
+        const struct queue_record *queue = delayed_queue_find(view, exchange);
+        struct str name = queue ? home_name(node, queue_home(queue)) : STR("");
+        char text[1200];
+
+        if (!queue || name.len == 0 || !exchange->durable || has_second_copy(view, queue))
+            continue;
+        (void)snprintf(text, sizeof text,
+                       "Only %.*s stores the delayed messages of exchange '%.*s' in vhost '%.*s'. "
+                       "Resetting, wiping or forgetting that node loses them.%s",
+                       STR_ARG(name), STR_ARG(exchange->name), STR_ARG(vhost->name), remedy);
+        json_array_append_new(rows, json_pack("{s:o, s:o}", "node", json_of_text(name), "warning",
+                                              json_of_text(str_from_c(text))));
+    }
+}
+
+json_t *unreplicated_find_sole_copies(const struct node *node)
+{
+    json_t *rows = json_array();
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+    bool is_clustered;
+
+    reclaim_pin(node->reclaim, &pin);
+    is_clustered = catalog_settings(node->catalog)->kinds[SETTING_CLUSTER_NODE].entries.count > 1;
+    hamt_iter_init(&iter, catalog_vhosts(node->catalog));
+    while (is_clustered && (vhost = catalog_next_vhost(&iter)))
+        add_sole_copies(node, vhost, rows);
+    reclaim_unpin(node->reclaim, &pin);
     return rows;
 }

@@ -9,4 +9,8 @@
  * what a stop of the node does to it. docs/cluster.md has the table of all such state. */
 json_t *unreplicated_describe(const struct request *request);
 
+/* Returns a new array with a "node" and a "warning" for each durable delayed exchange whose messages only that node
+ * stores. It covers all vhosts and all nodes, also those of older releases, which do not warn themselves. */
+json_t *unreplicated_find_sole_copies(const struct node *node);
+
 #endif

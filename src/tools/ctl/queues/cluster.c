@@ -7,6 +7,7 @@
 #include "base/escape.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/node/sole_copies.h"
 #include "tools/ctl/node/status.h"
 
 #include <stdio.h>
@@ -310,14 +311,15 @@ static void print_partitions(const json_t *nodes)
     json_decref(partitions);
 }
 
-static void print_cluster(const json_t *nodes, const char *cluster_name, json_t *tags)
+static void print_cluster(const json_t *nodes, const char *cluster_name, json_t *tags,
+                          json_t *warnings)
 {
     json_t *alarms = alarms_of(nodes);
 
     print_heading("Basics");
     escape_print_line(stdout, "Cluster name: %s", cluster_name);
     print_tags(tags);
-    print_if_any("Warnings", warnings_of(nodes));
+    print_if_any("Warnings", json_incref(warnings));
     print_names("Disk Nodes", names_of(nodes, "disc"));
     print_if_any("RAM Nodes", names_of(nodes, "ram"));
     print_if_any("Witness Nodes", names_of(nodes, "witness"));
@@ -350,6 +352,7 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     json_t *nodes;
     json_t *cluster;
     json_t *tags;
+    json_t *warnings;
     char name[1000];
     int code = ask_node(invocation, command, &status);
 
@@ -363,11 +366,14 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     add_if_any(cluster, "witness_nodes", names_of(nodes, "witness"));
     add_if_any(cluster, "online_etcd_voters", voters_of(nodes, "online"));
     add_if_any(cluster, "missing_etcd_voters", voters_of(nodes, "missing"));
-    add_if_any(cluster, "warnings", warnings_of(nodes));
+    warnings = warnings_of(nodes);
+    sole_copies_add_warnings(invocation, warnings);
+    add_if_any(cluster, "warnings", json_incref(warnings));
     if (invocation->format == FORMAT_JSON)
         add_feature_flags(invocation, cluster);
     if (!print_as_data(invocation, cluster))
-        print_cluster(nodes, name, json_object_get(cluster, "cluster_tags"));
+        print_cluster(nodes, name, json_object_get(cluster, "cluster_tags"), warnings);
+    json_decref(warnings);
     json_decref(cluster);
     json_decref(nodes);
     return EXIT_SUCCESS;

@@ -6,6 +6,7 @@
 #include "cluster/etcd/roll.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/node/sole_copies.h"
 #include "tools/ctl/client/far_node.h"
 
 #include <errno.h>
@@ -98,7 +99,7 @@ static int forget_offline(struct invocation *invocation, const struct command *c
 int forget_node(struct invocation *invocation, const struct command *command)
 {
     return invocation->is_offline ? forget_offline(invocation, command)
-                                  : run_cluster_change(invocation, command);
+                                  : run_node_removal(invocation, command);
 }
 
 static int rename_in(struct roll *roll, const char *old_text, const char *new_text)

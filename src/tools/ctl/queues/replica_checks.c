@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/escape.h"
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/node/sole_copies.h"
 #include "tools/ctl/node/status.h"
 #include "tools/ctl/queues/replicas.h"
 
@@ -68,6 +69,7 @@ static int check(struct invocation *invocation, struct command command, uint64_t
     command_expand(invocation, command.path, true, path, sizeof path);
     ask_until(invocation, path, end_ms, &answer);
     warn_of_unreplicated(invocation, json_object_get(answer.body, "unreplicated"));
+    sole_copies_print(invocation, json_object_get(answer.body, "sole_copies"), NULL);
     if (json_object_get(answer.body, "reason"))
         command.done = if_alone;
     if (answer.status == 200)

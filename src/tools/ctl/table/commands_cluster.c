@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands that concern the nodes of a cluster. */
+#include "tools/ctl/node/sole_copies.h"
 #include "tools/ctl/queues/cluster.h"
 #include "tools/ctl/queues/replicas.h"
 
@@ -113,6 +114,7 @@ static const struct command commands[] = {
                "traffic!",
      .method = "POST",
      .path = "/api/node/drain",
+     .run = run_node_removal,
      .help =
          "enter maintenance mode: close listeners and connections, and transfer queue leadership"},
     {.name = "revive",

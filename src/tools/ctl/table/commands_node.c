@@ -7,6 +7,7 @@
 #include "tools/ctl/node/node_life.h"
 #include "tools/ctl/node/report.h"
 #include "tools/ctl/node/secrets.h"
+#include "tools/ctl/node/sole_copies.h"
 #include "tools/ctl/node/status.h"
 #include "tools/ctl/table/manual.h"
 
@@ -112,6 +113,7 @@ static const struct command commands[] = {
      .banner = "Stopping rabbit application on node $N ...",
      .method = "POST",
      .path = "/api/node/stop",
+     .run = run_node_removal,
      .help =
          "stop the node and close its connections; the process stays up for start_app or reset"},
     {.name = "start_app",
@@ -125,12 +127,14 @@ static const struct command commands[] = {
      .banner = "Resetting node $N ...",
      .method = "POST",
      .path = "/api/node/reset",
+     .run = run_node_removal,
      .help = "delete all data of the node, including users and messages, after stop_app"},
     {.name = "force_reset",
      .usage = "",
      .banner = "Forcefully resetting node $N ...",
      .method = "POST",
      .path = "/api/node/reset?force=true",
+     .run = run_node_removal,
      .help = "reset the node even if no other node of its cluster responds"},
     {.name = "reload",
      .usage = "",

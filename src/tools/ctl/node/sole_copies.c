@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node of an older release cannot list its sole copies, so a failure of that request is ignored. */
+#include "tools/ctl/node/sole_copies.h"
+
+#include "admin/json/json.h"
+#include "base/escape.h"
+#include "tools/ctl/client/ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static json_t *ask_rows(const struct invocation *invocation)
+{
+    struct answer answer = {0};
+
+    client_request(invocation, "GET", "/api/cluster/sole-copies", NULL, false, &answer);
+    return answer.body;
+}
+
+void sole_copies_add_warnings(const struct invocation *invocation, json_t *warnings)
+{
+    json_t *rows = ask_rows(invocation);
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        json_array_append(warnings, json_object_get(json_array_get(rows, i), "warning"));
+    json_decref(rows);
+}
+
+void sole_copies_print(const struct invocation *invocation, const json_t *rows, const char *node)
+{
+    for (size_t i = 0; !invocation->is_silent && i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        if (!node || strcmp(node, json_string_in(row, "node")) == 0)
+            escape_print_line(stderr, "Warning: %s", json_string_in(row, "warning"));
+    }
+}
+
+int run_node_removal(struct invocation *invocation, const struct command *command)
+{
+    int code = begin_command(invocation, command);
+    char node[NODE_NAME_MAX];
+    json_t *body = NULL;
+    json_t *rows;
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    if (command->body && !(body = command->body(invocation)))
+        return EXIT_DATA;
+    node_name_fill(invocation->count > 0 ? invocation->arguments[0] : invocation->node_name, node);
+    rows = ask_rows(invocation);
+    sole_copies_print(invocation, rows, node);
+    json_decref(rows);
+    code = ask_path(invocation, command, command->method, command->path, body, NULL);
+    json_decref(body);
+    if (code == EXIT_SUCCESS)
+        print_result(invocation, command);
+    return code;
+}

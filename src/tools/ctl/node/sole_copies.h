@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Warns of delayed messages that only one node of a cluster stores. */
+#ifndef TOKKI_CTL_SOLE_COPIES_H
+#define TOKKI_CTL_SOLE_COPIES_H
+
+#include "tools/ctl/cli/commands.h"
+
+/* Appends the warnings for all nodes to the array `warnings`. */
+void sole_copies_add_warnings(const struct invocation *invocation, json_t *warnings);
+/* Prints the warnings among the broker's `rows` that concern `node`, or all of them if `node` is NULL. */
+void sole_copies_print(const struct invocation *invocation, const json_t *rows, const char *node);
+/* Warns, and then runs a command that takes away the node in its argument, or else the target node. */
+int run_node_removal(struct invocation *invocation, const struct command *command);
+
+#endif
