@@ -75,6 +75,41 @@ def rows(c):
 
 
 @check
+def administrators_and_monitors_without_permissions():
+    vhost = unique("v")
+    queue = f"/queues/{vhost}/q"
+    admin.put(f"/vhosts/{vhost}")
+    admin.put(queue, {"durable": True})
+    outsider, monitor, maker = user("administrator"), user("monitoring"), user("policymaker")
+    policy = {"pattern": "^x", "definition": {"max-length": 5}}
+    for kind in "policies", "operator-policies":
+        outsider.put(f"/{kind}/{vhost}/p", policy)
+        maker.put(f"/{kind}/{vhost}/p", policy, 401)
+    outsider.put(f"/parameters/vhost-limits/{vhost}/limits", {"value": {"max-queues": 9}})
+    for kind in "queues", "exchanges", "bindings", "policies", "operator-policies", "vhost-limits":
+        for api, sees in (outsider, True), (monitor, kind == "vhost-limits"), (maker, False):
+            eq(any(row["vhost"] == vhost for row in api.get(f"/{kind}")), sees, kind)
+            assert api.get(f"/{kind}/{vhost}", 200 if sees else 401)
+    eq(monitor.get(f"/consumers/{vhost}"), [])
+    monitor.get(f"/vhosts/{vhost}/connections", 401)
+    eq(outsider.get(queue)["name"], "q")
+    outsider.post(f"/definitions/{vhost}", outsider.get(f"/definitions/{vhost}"))
+    outsider.delete(f"/policies/{vhost}/p")
+
+    outsider.put(queue, {"durable": True}, 401)
+    outsider.delete(queue, 401)
+    outsider.delete(f"{queue}/contents", 401)
+    outsider.post(f"{queue}/get", dict(count=1, ackmode="ack_requeue_true", encoding="auto"), 401)
+    outsider.get(f"/aliveness-test/{vhost}", 401)
+    shovel = {"src-uri": f"amqp:///{vhost}", "src-queue": "q", "dest-uri": f"amqp:///{vhost}", "dest-queue": "r"}
+    assert "may not connect" in outsider.put(f"/parameters/shovel/{vhost}/s", {"value": shovel}, 400)["reason"]
+    if TOKKI:
+        for path in f"{queue}/browse", f"{queue}/delayed", f"{queue}/dead-letter-reasons", f"/biography/{vhost}/id":
+            refused(outsider, path, "User not authorised to access virtual host")
+    admin.delete(f"/vhosts/{vhost}")
+
+
+@check
 def policymakers_cannot_lift_limits():
     vhost = unique("v")
     admin.put(f"/vhosts/{vhost}")

@@ -2,7 +2,7 @@
 // What the user's permissions allow, so that nothing is offered that would be refused. The broker checks it again.
 import { get } from "./api.js";
 import { onChange } from "./changes.js";
-import { set, state } from "./store.js";
+import { may, set, state } from "./store.js";
 
 // Who logged in. What other backends than the broker's own permit is not known.
 export async function readUser() {
@@ -40,5 +40,5 @@ export const mayDeclare = () => !state.user.permissions || state.user.permission
 export function hidesSome(vhosts) {
   const { permissions } = state.user;
   const isHidden = ({ name }) => (!state.vhost || name === state.vhost) && !permissions.some(({ vhost }) => vhost === name);
-  return Boolean(permissions) && vhosts.some(isHidden);
+  return !may.administer() && Boolean(permissions) && vhosts.some(isHidden);
 }

@@ -61,4 +61,10 @@ const struct identity *caller_identity(const struct caller *caller);
 /* May he see and change what is in this vhost? Under a pin of the catalog. Waits when another backend knows that. */
 bool caller_may_enter(const struct caller *caller, const struct vhost *vhost);
 
+/* Administrators also see the objects of vhosts that they may not enter. Under a pin of the catalog. */
+static inline bool caller_sees_vhost(const struct caller *caller, const struct vhost *vhost)
+{
+    return caller_is_administrator(caller) || caller_may_enter(caller, vhost);
+}
+
 #endif

@@ -35,6 +35,13 @@ enum operation_rows {
     ROWS_ARE_PUBLIC,
 };
 
+/* Who may use a route for a vhost in which they have no permissions. */
+enum operation_outsiders {
+    OUTSIDERS_USUAL,    /* administrators, unless the route is FOR_MANAGEMENT and is not a GET */
+    OUTSIDERS_MONITORS, /* administrators and monitoring users */
+    OUTSIDERS_NONE,     /* nobody, because the route reads messages or stands for a client */
+};
+
 /* In a cluster (reach.h). */
 enum operation_reach {
     REACH_HERE,         /* this node: what it has itself, or what all have */
@@ -64,6 +71,7 @@ struct admin_operation {
     enum operation_access access;
     enum operation_need need;
     enum operation_rows rows;
+    enum operation_outsiders outsiders;
     enum operation_reach reach;
     enum operation_restriction restriction;
     const char *

@@ -87,6 +87,17 @@ static bool has_tag(struct request *request, enum operation_access access)
     return false;
 }
 
+static bool needs_vhost_access(const struct admin_operation *operation, const struct caller *caller)
+{
+    bool acts_as_client =
+        operation->access == FOR_MANAGEMENT && strcmp(operation->method, "GET") != 0;
+
+    if (operation->outsiders == OUTSIDERS_MONITORS)
+        return !caller_is_monitor(caller);
+    return operation->outsiders == OUTSIDERS_NONE || acts_as_client ||
+           !caller_is_administrator(caller);
+}
+
 /* One that is not there is the handler's matter. */
 static void check_vhost(struct node *node, const struct admin_operation *operation,
                         struct request *request)
@@ -95,7 +106,7 @@ static void check_vhost(struct node *node, const struct admin_operation *operati
     struct reclaim_pin pin;
     bool may;
 
-    if (operation->vhost == 0)
+    if (operation->vhost == 0 || !needs_vhost_access(operation, &request->caller))
         return;
     reclaim_pin(node->reclaim, &pin);
     vhost = catalog_find_vhost(node->catalog, request->names[operation->vhost - 1]);
@@ -207,9 +218,10 @@ void admission_check_monitor(struct node *node, struct request *request)
 /* ---- the answer ---- */
 
 /* Monitors see connections everywhere, but no queues where they have no permission. */
-static bool sees_all(const struct request *request, enum operation_rows rows)
+static bool sees_all(const struct request *request, const struct admin_operation *operation)
 {
-    return rows != ROWS_IN_VHOSTS && (request->caller.tags & TAG_MONITORING);
+    return (operation->rows != ROWS_IN_VHOSTS || operation->outsiders == OUTSIDERS_MONITORS) &&
+           (request->caller.tags & TAG_MONITORING);
 }
 
 static bool is_own(const struct request *request, const json_t *row)
@@ -221,11 +233,11 @@ static bool is_own(const struct request *request, const json_t *row)
     return user && str_equals(json_text(user), identity_name(&request->caller.identity));
 }
 
-static bool may_enter(const struct request *request, const json_t *name)
+static bool sees_vhost(const struct request *request, const json_t *name)
 {
     const struct vhost *vhost =
         name ? catalog_find_vhost(request->node->catalog, json_text(name)) : NULL;
-    return vhost && caller_may_enter(&request->caller, vhost);
+    return vhost && caller_sees_vhost(&request->caller, vhost);
 }
 
 static bool sees(const struct request *request, const struct admin_operation *operation,
@@ -235,9 +247,9 @@ static bool sees(const struct request *request, const struct admin_operation *op
     case ROWS_OF_USERS:
         return is_own(request, row);
     case ROWS_IN_VHOSTS:
-        return operation->vhost != 0 || may_enter(request, json_object_get(row, "vhost"));
+        return operation->vhost != 0 || sees_vhost(request, json_object_get(row, "vhost"));
     case ROWS_ARE_VHOSTS:
-        return may_enter(request, json_object_get(row, "name"));
+        return sees_vhost(request, json_object_get(row, "name"));
     case ROWS_ARE_PUBLIC:
         break;
     }
@@ -258,7 +270,7 @@ void admission_filter(const struct admin_operation *operation, struct request *r
     json_t *seen;
 
     if (request->caller.is_local || !request->node || request->status != 200 ||
-        operation->access == FOR_ADMINISTRATORS || sees_all(request, operation->rows))
+        operation->access == FOR_ADMINISTRATORS || sees_all(request, operation))
         return;
     reclaim_pin(request->node->reclaim, &pin);
     if (json_is_array(answer)) {

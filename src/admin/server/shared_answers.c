@@ -177,8 +177,8 @@ void shared_answers_serve(struct shared_answers *self, struct request *request,
     uint64_t cost_ns;
     char *text;
 
-    if (snprintf(key, sizeof key, "%.*s\n%d%s", STR_ARG(user), statistics_are_off(request),
-                 request->address) >= (int)sizeof key) {
+    if (snprintf(key, sizeof key, "%.*s\n%x %d%s", STR_ARG(user), request->caller.tags,
+                 statistics_are_off(request), request->address) >= (int)sizeof key) {
         make(context, request);
         return;
     }

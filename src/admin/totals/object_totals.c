@@ -90,7 +90,7 @@ static bool is_seen(const struct request *request, const json_t *row)
     if (user)
         return str_equals(json_text(user), identity_name(&request->caller.identity));
     vhost = catalog_find_vhost(request->node->catalog, json_text(json_object_get(row, "vhost")));
-    return vhost && caller_may_enter(&request->caller, vhost);
+    return vhost && caller_sees_vhost(&request->caller, vhost);
 }
 
 static json_int_t sum_of(const struct request *request, const json_t *rows, const char *column)
@@ -112,7 +112,7 @@ static json_t *add_up(const struct request *request, const json_t *rows)
 
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        if (caller_is_monitor(&request->caller) || caller_may_enter(&request->caller, vhost)) {
+        if (caller_is_monitor(&request->caller) || caller_sees_vhost(&request->caller, vhost)) {
             exchanges += (json_int_t)catalog_view(vhost)->exchanges.count;
             queues += (json_int_t)view_queue_count(catalog_view(vhost));
         }

@@ -255,7 +255,7 @@ static bool visit_vhosts(struct request *request, struct str vhost_pattern,
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while (are_valid && (vhost = catalog_next_vhost(&iter)))
-        if (caller_may_enter(&request->caller, vhost) && pattern_matches(&vhosts, vhost->name))
+        if (caller_sees_vhost(&request->caller, vhost) && pattern_matches(&vhosts, vhost->name))
             in_vhost(request->node, vhost, &names, visit, context);
     reclaim_unpin(request->node->reclaim, &pin);
     pattern_fini(&vhosts);

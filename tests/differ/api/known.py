@@ -35,6 +35,8 @@ KNOWN = [
     rf" status 200 against (404{USER} without its vhost|401 as )",
     r"^GET /queues/\S+/bindings : other rows \| only RabbitMQ has \[.*, , (.+), queue, \1\]$",
     r"^GET /shovels/:vhost status 200 against 401 as monitoring .*not authorised to access virtual host",
+    r"^(PUT|POST|DELETE) /(queues|exchanges|bindings)/\S+ status 40[04] against 401 as outsider ",
+    r"^PUT /stream/super-streams/\S+ status (204|400) against 401 as outsider ",
     r"^GET /user-limits\S* status (200|404) against 401 as ",
     r"^GET /stream/\S+ status 404 against 401 as .*not authorised to access virtual host",
     r"^GET /(vhosts/:vhost|operator-policies/\S+) status 401 against (200|404) as .*Not administrator user",

@@ -15,10 +15,8 @@ KNOWN = {
         r"^ldap with variables: a\.b: .*: allowed against refused$",
     "A variable in a DN is escaped, so a name cannot change the DN, and one with a comma works.":
         r": doe, jo in shop: ",
-    "An administrator needs access to a vhost, like any user, for the API's requests within it.":
-        r": boss in shop: http lists .*: allowed against status 401$",
-    "For that reason the backend is asked about the vhost in the path of an administrator's request.":
-        r": http (lists|declares|reads ).*: adds (GET http:/vhost |search .*-users,)",
+    "An administrator who declares over HTTP needs access to the vhost, as over AMQP, so the backend is asked.":
+        r": http declares.*: adds (GET http:/vhost |search .*-users,)",
     "Tokens with unknown keys cause at most one download in 5 seconds, which starts at the discovery document.":
         r": unknown key: .*: (adds|lacks) GET https:/(keys|\.well-known)",
     # ---- TokkiMQ accepts what the operator has meant

@@ -175,6 +175,17 @@ static bool may_act_as(const struct identity *caller, const struct uri *uri,
     return has_all_permissions(catalog_view(vhost), identity_name(caller));
 }
 
+/* For a shovel's URI without a host, an administrator needs access to the shovel's vhost or to the one that the URI
+ * names, which may be NULL. Under a pin of the catalog. */
+static bool administrator_may_reach(const struct request *request, const struct vhost *named)
+{
+    const struct vhost *own = catalog_find_vhost(request->node->catalog, request->names[1]);
+
+    return !str_equals(request->names[0], STR(COMPONENT_SHOVEL)) || !own ||
+           caller_may_enter(&request->caller, own) ||
+           (named && caller_may_enter(&request->caller, named));
+}
+
 /* Webhooks are for administrators: they reach whatever the broker's machine reaches. */
 static bool may_use_uri(void *context, struct str uri)
 {
@@ -185,15 +196,15 @@ static bool may_use_uri(void *context, struct str uri)
     struct reclaim_pin pin;
     bool may;
 
-    if (is_by_administrator(request))
-        return true;
     if (address_parse(uri, &address, why) != 0)
-        return false;
+        return is_by_administrator(request);
     if (!address_is_local(&address))
         return true;
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, str_from_c(address.uri.vhost));
-    may = vhost && may_act_as(&request->caller.identity, &address.uri, vhost);
+    may = is_by_administrator(request)
+              ? administrator_may_reach(request, vhost)
+              : vhost && may_act_as(&request->caller.identity, &address.uri, vhost);
     reclaim_unpin(request->node->reclaim, &pin);
     return may;
 }

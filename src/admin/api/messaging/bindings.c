@@ -225,7 +225,7 @@ static void get_bindings(struct request *request)
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        if (caller_may_enter(&request->caller, vhost))
+        if (caller_sees_vhost(&request->caller, vhost))
             walk(vhost, &all, add_row, &rows);
     reclaim_unpin(request->node->reclaim, &pin);
     binding_rates_free(rows.rates);

@@ -158,13 +158,15 @@ static const struct admin_operation message_trace_operations[] = {
     ROUTE("GET", "/api/message-traces", get_message_traces, FOR_ADMINISTRATORS,
           .help = "list message traces"),
     ROUTE("PUT", "/api/message-traces/*/*/*", put_message_trace, FOR_ADMINISTRATORS,
+          .outsiders = OUTSIDERS_NONE,
           .help = "trace the messages of queue/NAME, user/NAME or vhost/NAME; one in a hundred: "
                   "{\"sample\": 100}",
           .vhost = 1),
     ROUTE("DELETE", "/api/message-traces/*/*/*", delete_message_trace, FOR_ADMINISTRATORS,
-          .help = "stop a message trace", .vhost = 1),
+          .outsiders = OUTSIDERS_NONE, .help = "stop a message trace", .vhost = 1),
     ROUTE(
-        "GET", "/api/biography/*/*", get_biography, FOR_ADMINISTRATORS, .any_text = 2,
+        "GET", "/api/biography/*/*", get_biography, FOR_ADMINISTRATORS, .outsiders = OUTSIDERS_NONE,
+        .any_text = 2,
         .help =
             "what happened to the messages with this id, correlation id, trace id or HEADER=VALUE",
         .vhost = 1, .reach = REACH_ROWS, .gathered = sort_biography),

@@ -248,15 +248,17 @@ static void browse_delayed_in_exchange(struct request *request)
 /* ---- routes ---- */
 
 static const struct admin_operation browse_operations[] = {
-    ROUTE("GET", "/api/queues/*/*/browse", browse_queue, FOR_MANAGEMENT,
-          .help =
-              "look at messages without taking them; ?from (a position, or end), count, filter, "
-              "truncate",
-          .vhost = 1, .reach = REACH_HOME, .needs_leader = true),
+    ROUTE(
+        "GET", "/api/queues/*/*/browse", browse_queue, FOR_MANAGEMENT, .outsiders = OUTSIDERS_NONE,
+        .help = "look at messages without taking them; ?from (a position, or end), count, filter, "
+                "truncate",
+        .vhost = 1, .reach = REACH_HOME, .needs_leader = true),
     ROUTE("GET", "/api/queues/*/*/delayed", browse_delayed_in_queue, FOR_MANAGEMENT,
+          .outsiders = OUTSIDERS_NONE,
           .help = "browse the messages that wait for a delivery time or a retry", .vhost = 1,
           .reach = REACH_HOME, .needs_leader = true),
     ROUTE("GET", "/api/exchanges/*/*/delayed", browse_delayed_in_exchange, FOR_MANAGEMENT,
+          .outsiders = OUTSIDERS_NONE,
           .help = "browse the messages that wait in a delayed exchange", .vhost = 1,
           .reach = REACH_DELAYED, .needs_leader = true),
 };

@@ -397,11 +397,12 @@ static const struct admin_operation stream_connection_operations[] = {
           .order = BY_NAME, .help = "list stream protocol connections", .rows = ROWS_OF_USERS,
           .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/connections/*", get_stream_connections, FOR_MANAGEMENT,
-          .order = BY_NAME, .help = "list the stream protocol connections in a virtual host",
-          .vhost = 1, .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .order = BY_NAME,
+          .help = "list the stream protocol connections in a virtual host", .vhost = 1,
+          .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/connections/*/*", get_stream_connections, FOR_MANAGEMENT,
-          .help = "one stream protocol connection", .vhost = 1, .rows = ROWS_OF_USERS,
-          .reach = REACH_ANY),
+          .outsiders = OUTSIDERS_MONITORS, .help = "one stream protocol connection", .vhost = 1,
+          .rows = ROWS_OF_USERS, .reach = REACH_ANY),
 };
 const struct route_table stream_connection_routes = ROUTE_TABLE(stream_connection_operations);
 

@@ -397,7 +397,7 @@ static const struct admin_operation consumer_operations[] = {
           .help = "consumers, and what holds them back", .rows = ROWS_OF_USERS, .is_shared = true,
           .reach = REACH_ROWS),
     ROUTE("GET", "/api/consumers/*", get_consumers_of_vhost, FOR_MANAGEMENT,
-          .help = "list the consumers in a virtual host", .vhost = 1, .rows = ROWS_OF_USERS,
-          .is_shared = true, .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .help = "list the consumers in a virtual host",
+          .vhost = 1, .rows = ROWS_OF_USERS, .is_shared = true, .reach = REACH_ROWS),
 };
 const struct route_table consumer_routes = ROUTE_TABLE(consumer_operations);

@@ -80,7 +80,7 @@ static void get_reasons(struct request *request)
 
 static const struct admin_operation reason_operations[] = {
     ROUTE("GET", "/api/queues/*/*/dead-letter-reasons", get_reasons, FOR_MANAGEMENT,
-          .help = "count the dead letters in a queue by reason", .vhost = 1, .reach = REACH_HOME,
-          .needs_leader = true),
+          .outsiders = OUTSIDERS_NONE, .help = "count the dead letters in a queue by reason",
+          .vhost = 1, .reach = REACH_HOME, .needs_leader = true),
 };
 const struct route_table dead_letter_reason_routes = ROUTE_TABLE(reason_operations);

@@ -68,7 +68,7 @@ static void get_exchanges(struct request *request)
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        if (caller_may_enter(&request->caller, vhost))
+        if (caller_sees_vhost(&request->caller, vhost))
             add_exchanges(request, rows, vhost, sums, delayed);
     reclaim_unpin(request->node->reclaim, &pin);
     sums_free(sums);

@@ -125,8 +125,8 @@ const struct route_table pause_routes = ROUTE_TABLE(pause_operations);
 
 static const struct admin_operation queue_limit_operations[] = {
     ROUTE("PUT", "/api/queues/*/*/limits", put_queue_limits, FOR_POLICYMAKERS,
-          .help = "{\"max-publish-rate\": 100}, or {} for no limit", .vhost = 1,
-          .reach = REACH_HOME_OR_HERE),
+          .outsiders = OUTSIDERS_NONE, .help = "{\"max-publish-rate\": 100}, or {} for no limit",
+          .vhost = 1, .reach = REACH_HOME_OR_HERE),
     ROUTE("PUT", "/api/queues/*/*/lease", put_queue_lease, FOR_MANAGEMENT,
           .help = "extend the consumer timeout of unacknowledged deliveries: {\"seconds\": 3600}",
           .vhost = 1, .is_parallel = true, .reach = REACH_ALL),

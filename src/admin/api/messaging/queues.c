@@ -342,7 +342,7 @@ static bool sees_vhost(const struct request *request, struct queue_rows *all, st
     if (all->vhost && str_equals(all->vhost->name, name))
         return all->is_seen;
     all->vhost = catalog_find_vhost(request->node->catalog, name);
-    all->is_seen = all->vhost && caller_may_enter(&request->caller, all->vhost);
+    all->is_seen = all->vhost && caller_sees_vhost(&request->caller, all->vhost);
     return all->is_seen;
 }
 

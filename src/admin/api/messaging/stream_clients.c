@@ -201,11 +201,13 @@ static void get_stream_consumers_of_connection(struct request *request)
 
 static const struct admin_operation stream_connection_client_operations[] = {
     ROUTE("GET", "/api/stream/connections/*/*/publishers", get_stream_publishers_of_connection,
-          FOR_MANAGEMENT, .help = "list the publishers of a stream connection", .vhost = 1,
-          .rows = ROWS_OF_USERS, .reach = REACH_ANY),
+          FOR_MANAGEMENT, .outsiders = OUTSIDERS_MONITORS,
+          .help = "list the publishers of a stream connection", .vhost = 1, .rows = ROWS_OF_USERS,
+          .reach = REACH_ANY),
     ROUTE("GET", "/api/stream/connections/*/*/consumers", get_stream_consumers_of_connection,
-          FOR_MANAGEMENT, .help = "list the consumers of a stream connection", .vhost = 1,
-          .rows = ROWS_OF_USERS, .reach = REACH_ANY),
+          FOR_MANAGEMENT, .outsiders = OUTSIDERS_MONITORS,
+          .help = "list the consumers of a stream connection", .vhost = 1, .rows = ROWS_OF_USERS,
+          .reach = REACH_ANY),
 };
 const struct route_table stream_connection_client_routes =
     ROUTE_TABLE(stream_connection_client_operations);
@@ -214,19 +216,19 @@ static const struct admin_operation stream_client_operations[] = {
     ROUTE("GET", "/api/stream/publishers", get_stream_publishers, FOR_MANAGEMENT,
           .help = "list stream publishers", .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/publishers/*", get_stream_publishers, FOR_MANAGEMENT,
-          .help = "list the stream publishers in a virtual host", .vhost = 1, .rows = ROWS_OF_USERS,
-          .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .help = "list the stream publishers in a virtual host",
+          .vhost = 1, .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/publishers/*/*", get_stream_publishers, FOR_MANAGEMENT,
-          .help = "list the publishers of a stream", .vhost = 1, .rows = ROWS_OF_USERS,
-          .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .help = "list the publishers of a stream", .vhost = 1,
+          .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/consumers", get_stream_consumers, FOR_MANAGEMENT,
           .help = "list stream consumers, with offset, lag and credit", .rows = ROWS_OF_USERS,
           .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/consumers/*", get_stream_consumers, FOR_MANAGEMENT,
-          .help = "list the stream consumers in a virtual host", .vhost = 1, .rows = ROWS_OF_USERS,
-          .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .help = "list the stream consumers in a virtual host",
+          .vhost = 1, .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROUTE("GET", "/api/stream/consumers/*/*", get_stream_consumers, FOR_MANAGEMENT,
-          .help = "list the consumers of a stream", .vhost = 1, .rows = ROWS_OF_USERS,
-          .reach = REACH_ROWS),
+          .outsiders = OUTSIDERS_MONITORS, .help = "list the consumers of a stream", .vhost = 1,
+          .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
 };
 const struct route_table stream_client_routes = ROUTE_TABLE(stream_client_operations);

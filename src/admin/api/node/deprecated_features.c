@@ -74,7 +74,7 @@ static bool is_used(const struct request *request, const struct deprecated_featu
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while (!is_found && (vhost = catalog_next_vhost(&iter)))
-        is_found = (sees_all || caller_may_enter(&request->caller, vhost)) &&
+        is_found = (sees_all || caller_sees_vhost(&request->caller, vhost)) &&
                    feature->is_used_in(catalog_view(vhost));
     reclaim_unpin(request->node->reclaim, &pin);
     return is_found;

@@ -43,11 +43,11 @@ static bool may_see(const struct request *request, const json_t *row)
     switch (rule->object) {
     case ABOUT_QUEUE:
     case ABOUT_EXCHANGE:
-        return vhost && caller_may_enter(caller, vhost);
+        return vhost && caller_sees_vhost(caller, vhost);
     case ABOUT_VHOST:
-        return vhost && (is_monitor || caller_may_enter(caller, vhost));
+        return vhost && (is_monitor || caller_sees_vhost(caller, vhost));
     case ABOUT_LINK:
-        return vhost ? is_monitor && caller_may_enter(caller, vhost)
+        return vhost ? is_monitor && caller_sees_vhost(caller, vhost)
                      : caller_is_administrator(caller);
     case ABOUT_USER:
         return is_monitor || str_equals(user, json_text(json_object_get(row, "name")));

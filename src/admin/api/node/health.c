@@ -489,6 +489,7 @@ static void check_etcd_voters(struct request *request)
 
 static const struct admin_operation aliveness_operations[] = {
     ROUTE("GET", "/api/aliveness-test/*", check_aliveness, FOR_MANAGEMENT,
+          .outsiders = OUTSIDERS_NONE,
           .help = "check that every thread that serves queues responds", .vhost = 1),
 };
 const struct route_table aliveness_routes = ROUTE_TABLE(aliveness_operations);

@@ -33,7 +33,7 @@ static struct sums *collect(struct request *request)
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while (!sees_all && (vhost = catalog_next_vhost(&iter)))
-        if (caller_may_enter(&request->caller, vhost))
+        if (caller_sees_vhost(&request->caller, vhost))
             sums_add(sums, vhost->name, 0);
     reclaim_unpin(request->node->reclaim, &pin);
     return sums;

@@ -72,7 +72,7 @@ static uint64_t count_jobs(const struct request *request, const json_t *jobs)
         const struct vhost *vhost =
             catalog_find_vhost(request->node->catalog, json_text(json_object_get(job, "vhost")));
 
-        count += vhost && caller_may_enter(&request->caller, vhost) &&
+        count += vhost && caller_sees_vhost(&request->caller, vhost) &&
                  str_equals(json_text(json_object_get(job, "state")), STR("running"));
     }
     return count;
@@ -90,7 +90,7 @@ json_t *unreplicated_describe(const struct request *request)
     reclaim_pin(request->node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while ((vhost = catalog_next_vhost(&iter))) {
-        if (!caller_may_enter(&request->caller, vhost))
+        if (!caller_sees_vhost(&request->caller, vhost))
             continue;
         count_exchanges(request->node, catalog_view(vhost), counts);
         counts[STATE_MQTT] += count_mqtt_queues(request->node, catalog_view(vhost));
