@@ -120,6 +120,18 @@ def policymakers_cannot_lift_limits():
     admin.delete(f"/vhosts/{vhost}")
 
 
+@only("tokkimq")
+def who_may_pause_an_exclusive_queue():
+    owner, neighbour = user("management", ["%2F"]), user("management", ["%2F"])
+    connection = connect(user=owner.user, password="p")
+    path = f"/queues/%2F/{connection.channel().queue(unique(), exclusive=True)}/pause/delivery"
+    neighbour.put(path, status=401)
+    for api in owner, admin:
+        api.put(path)
+        api.delete(path)
+    connection.close()
+
+
 @check
 def paths():
     eq(admin.get("/nothing", status=404), {"error": "Object Not Found", "reason": "Not Found"})

@@ -74,9 +74,32 @@ static void change_pause(struct request *request, json_t *value)
         request_refuse(request, REQUEST_BAD, "Only 'delivery' and 'publishing' can be paused");
 }
 
+/* Only its own user and administrators may pause an exclusive queue. False: the request is refused. */
+static bool may_pause(struct request *request)
+{
+    const struct queue_record *queue;
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool is_foreign;
+
+    if (caller_is_administrator(&request->caller))
+        return true;
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    queue = vhost ? view_find_queue(catalog_view(vhost), request->names[1]) : NULL;
+    is_foreign = queue && queue->exclusive &&
+                 !str_equals(queue->declarer, identity_name(&request->caller.identity));
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (is_foreign)
+        request_refuse(request, REQUEST_NOT_AUTHORISED,
+                       "Only an administrator may pause the exclusive queue of another user");
+    return !is_foreign;
+}
+
 static void put_queue_pause(struct request *request)
 {
-    change_pause(request, json_true());
+    if (may_pause(request))
+        change_pause(request, json_true());
 }
 
 static void delete_queue_pause(struct request *request)
