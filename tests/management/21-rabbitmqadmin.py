@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 
+from configured import run_tool
 from harness import *
 from management import Api
 
@@ -137,6 +138,22 @@ publish exchange=nobody routing_key=x payload=x
 purge
 export
 """
+
+
+@only("tokkimq")
+def an_unwritable_payload_file_costs_no_message(ch):
+    queue = ch.queue(unique(), exclusive=False, durable=True)
+    ch.publish("", queue, body=b"kept")
+    until(lambda: ch.count(queue) == 1)
+    get = ["rabbitmqadmin", "--host=127.0.0.1", f"--port={api.port}", "get", f"queue={queue}",
+           "ackmode=ack_requeue_false"]
+    with tempfile.TemporaryDirectory() as directory:
+        for path in directory, f"{directory}/absent/", f"{directory}/absent/file":
+            assert "Could not write" in run_tool(*get, f"payload_file={path}", code=1)
+        run_tool(*get, f"payload_file={directory}/file")
+        with open(f"{directory}/file") as file:
+            eq(file.read(), "kept")
+    api.delete(f"/queues/%2F/{queue}")
 
 
 @only("tokkimq")

@@ -7,7 +7,7 @@ import shutil
 from broker import free_port
 from certificates import Authority, openssl
 from configured import Configured, run_tool
-from harness import TOKKI, check, eq, main, skip
+from harness import TOKKI, check, eq, main, skip, until
 
 if not TOKKI:
     skip("runs TokkiMQ's programs")
@@ -106,6 +106,27 @@ def a_mistyped_option_gets_the_one_that_was_meant():
     ):
         said = run_tool(tool, *words.split(), code=code)
         eq(re.findall(r"id you mean '(.*)'", said), [meant] if meant else [], said)
+
+
+@check
+def an_option_is_not_the_value_of_another():
+    assert "'--data-dir' needs a value" in run_tool("tokkimq", "--data-dir", "--check-config", "--version", code=2)
+    run_tool("tokkimq", "--data-dir=--odd", "--version")
+
+
+@check
+def a_directory_is_not_an_empty_file():
+    with Configured() as broker:
+        assert "Is a directory" in broker.ctl("import_definitions", broker.directory, code=65)
+
+
+@check
+def a_default_user_that_comes_too_late_is_logged():
+    with Configured() as broker:
+        broker.halt()
+        broker.environment["RABBITMQ_DEFAULT_USER"] = "late"
+        broker.start()
+        until(lambda: b"the default user is added only to a new data directory" in broker.log())
 
 
 @check

@@ -106,6 +106,17 @@ static void add_cluster_id(struct node *node)
     put(node, STR(""), SETTING_GLOBAL_PARAMETER, STR(CLUSTER_ID), written(&w));
 }
 
+/* A missing guest is not logged, because operators delete that user on purpose. */
+static void note_unused_user(const struct node_defaults *defaults,
+                             const struct setting_set *settings)
+{
+    if (!defaults->has_users && !str_equals(defaults->user, NODE_DEFAULTS.user) &&
+        !settings_find(settings, SETTING_USER, defaults->user, STR("")))
+        log_info(
+            "the default user is added only to a new data directory; use 'rabbitmqctl add_user'",
+            "user='%.*s'", STR_ARG(defaults->user));
+}
+
 void node_add_defaults(struct node *node, bool has_lost)
 {
     const struct node_defaults *defaults = &node->settings.defaults;
@@ -115,8 +126,10 @@ void node_add_defaults(struct node *node, bool has_lost)
     bool has_users = settings->kinds[SETTING_USER].entries.count > 0;
     bool has_vhosts = catalog_working_vhosts(node->catalog)->count > 0;
 
-    if (is_known)
+    if (is_known) {
+        note_unused_user(defaults, settings);
         return;
+    }
     /* Without users, but with vhosts: from before there were users in the data directory. */
     if (!has_lost && (!has_users || !has_vhosts)) {
         if (!defaults->has_vhosts || !defaults->has_users) { /* the user needs it */

@@ -48,6 +48,8 @@ static int read_open(int fd, const char *path, struct cookie *out, char error[CO
 
     if (fstat(fd, &status) != 0)
         return complain(error, path, strerror(errno), -errno);
+    if (S_ISDIR(status.st_mode))
+        return complain(error, path, "is a directory: replace it with a file", -EISDIR);
     if (status.st_mode & (S_IRWXG | S_IRWXO))
         return complain(
             error, path,

@@ -92,6 +92,11 @@ static void one_that_is_none_is_refused(void **state)
     char text[COOKIE_MAX + 2];
 
     (void)state;
+    (void)unlink(path);
+    assert_int_equal(mkdir(path, 0755), 0);
+    assert_int_not_equal(cookie_of_node(NULL, &cookie, error), 0);
+    assert_int_equal(rmdir(path), 0);
+    assert_non_null(strstr(error, "is a directory"));
     write_file("\n", 0600);
     assert_int_equal(cookie_of_node(NULL, &cookie, error), ERR_USAGE);
     memset(text, 'a', sizeof text - 1);

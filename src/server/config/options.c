@@ -175,6 +175,13 @@ static int next_option(int argc, char **argv, const struct option *options)
         escape_print_line(stderr, "tokkimq: invalid option '%s'", argv[optind - 1]);
     if (code == '?')
         advise(argv[optind - 1], options);
+    /* getopt takes the next option for a value that was left out, as by an empty shell variable. */
+    if (code >= OPTION_SETTING && optarg && optarg == argv[optind - 1] &&
+        str_starts_with(str_from_c(optarg), STR("--"))) {
+        escape_print_line(stderr, "tokkimq: option '%s' needs a value, but '%s' follows it",
+                          argv[optind - 2], optarg);
+        return '?';
+    }
     return code;
 }
 

@@ -7,7 +7,11 @@
 #include "base/mem.h"
 
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <openssl/evp.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static void tell_failure(const char *verb, const char *path)
 {
@@ -53,6 +57,21 @@ bool files_write(const char *path, const void *data, size_t len)
         tell_failure("write", path);
     }
     return rc == 0;
+}
+
+bool files_check_writable(const char *path)
+{
+    char copy[PATH_MAX]; /* dirname changes its argument. */
+    size_t len = strlen(path);
+    struct stat status;
+
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    if (len == 0 || path[len - 1] == '/' || (stat(path, &status) == 0 && S_ISDIR(status.st_mode)))
+        errno = len == 0 ? ENOENT : EISDIR;
+    else if (access(path, W_OK) == 0 || (errno == ENOENT && access(dirname(copy), W_OK) == 0))
+        return true;
+    tell_failure("write", path);
+    return false;
 }
 
 void files_set_payload(json_t *message, const char *data, size_t len)

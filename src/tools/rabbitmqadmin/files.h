@@ -15,6 +15,8 @@ MUST_CHECK char *files_read_all(FILE *file, size_t *len);
 MUST_CHECK char *files_read(const char *path, size_t *len);
 /* False: the reason is printed. */
 MUST_CHECK bool files_write(const char *path, const void *data, size_t len);
+/* Tells whether files_write could open the path, and changes nothing. False: the reason is printed. */
+MUST_CHECK bool files_check_writable(const char *path);
 /* Sets "payload" and "payload_encoding" of a message to be published. The bytes need not be text. */
 void files_set_payload(json_t *message, const char *data, size_t len);
 

@@ -256,6 +256,8 @@ static int get(const struct admin_options *options)
 
     if (is_good && path && strcmp(count, "1") != 0)
         is_good = refuse_words("Cannot get multiple messages using payload_file");
+    if (is_good && path) /* The request may remove the message from its queue. */
+        is_good = files_check_writable(path);
     if (is_good)
         text = send_action(options, action, values, &len);
     is_good = text && (!path || write_payload(path, text, len)) &&

@@ -70,13 +70,16 @@ static json_t *definitions_body(const struct invocation *invocation)
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
     json_error_t error = {.line = 1, .text = "it is empty"};
     json_t *definitions = NULL;
+    int first = file ? getc(file) : EOF;
 
-    if (!file) {
+    if (!file || ferror(file)) {
         print_errorf("the file '%s' cannot be read: %s", path, strerror(errno));
+        if (file && file != stdin)
+            (void)fclose(file);
         return NULL;
     }
     /* The broker takes an empty file, but here it most often comes from an export that failed. */
-    if (ungetc(getc(file), file) != EOF)
+    if (ungetc(first, file) != EOF)
         definitions = json_document_read(file, &error);
     if (file != stdin)
         (void)fclose(file);
