@@ -51,6 +51,26 @@ def permissions_hold_and_the_disk_comes_first():
 
 
 @check
+def an_undelete_says_what_it_leaves_out():
+    with Node("a", options=OPTIONS) as node:
+        site = Site("q", node, node)
+        api, queue = site.api, site.declare()
+        site.fill(queue, numbers(0, 1))
+        api.delete(f"/queues/%2F/{queue}")
+        site.declare(name=queue)
+        api.put("/exchanges/%2F/gone", {"durable": True})
+        api.post(f"/bindings/%2F/e/gone/q/{queue}")
+        api.delete(f"/queues/%2F/{queue}")
+        api.delete("/exchanges/%2F/gone")
+        until(lambda: len(api.get("/deleted-queues")) == 2)
+        api.put("/vhost-limits/%2F/max-queues", {"value": 0})
+        assert "queue limit" in api.post(f"/deleted-queues/%2F/{queue}", status=400)["reason"]
+        api.delete("/vhost-limits/%2F/max-queues")
+        code, _, said = node.tool("undelete_queue", queue)
+        assert code == 0 and "an older queue" in said and "a binding was not restored: no exchange 'gone'" in said, said
+
+
+@check
 def churn_has_a_bound_and_leaves_room_for_a_long_queue():
     with Node("a", options=["--management-port=0"]) as node:
         site = Site("q", node, node)

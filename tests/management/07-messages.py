@@ -115,6 +115,13 @@ def permissions():
     api.delete(f"/users/{name}")
 
 
+@only("tokkimq")
+def a_paused_queue_is_no_internal_error():
+    api.put(f"{Q}/paused", {"durable": True})
+    api.put(f"{Q}/paused/pause/publishing")
+    assert "405 RESOURCE_LOCKED" in reason(publish("x", key="paused", status=400))
+
+
 @check
 def clean_up():
     api.delete(f"/vhosts/{vhost}")

@@ -119,6 +119,11 @@ def full_and_missing_targets():
 
 
 @check
+def a_copy_from_a_stream_is_refused_as_a_copy():
+    assert "copying" in run(durable(**{"x-queue-type": "stream"}), 400, action="copy", destination=durable())
+
+
+@check
 def a_target_that_may_drop_messages_is_named():
     def warning(target, **order):
         source = durable()
@@ -134,6 +139,7 @@ def a_target_that_may_drop_messages_is_named():
     assert f"'{by_policy}' has a length limit" in warning(by_policy, action="copy")
     assert f"'{short}' has a length limit" in warning({"exchange": "amq.fanout"})
     assert f"'{unique_only}' deduplicates" in warning(unique_only)
+    assert "has a message TTL of 0" in warning(durable(**{"x-message-ttl": 0}))
     eq(warning(durable()), "")
     eq(warning(durable(**{"x-max-length": 2, "x-overflow": "reject-publish"})), "")
     eq(warning(short, filter="nothing"), "")

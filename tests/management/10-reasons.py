@@ -215,6 +215,19 @@ def alarms():
 
 
 @check
+def a_queue_with_a_stuck_dead_letter_is_not_drained(ch):
+    arguments = {"x-queue-type": "quorum", "x-message-ttl": 0, "x-overflow": "reject-publish",
+                 "x-dead-letter-exchange": unique(), "x-dead-letter-strategy": "at-least-once"}
+    queue = ch.queue(unique(), exclusive=False, durable=True, arguments=arguments)
+    path = f"/queues/%2F/{queue}"
+    eq(api.get(path)["seconds_to_drain"], 0)
+    ch.publish("", queue, body=b"x")
+    until(lambda: api.get(path).get("messages_dlx"))
+    eq(api.get(path).get("seconds_to_drain"), None)
+    api.delete(path)
+
+
+@check
 def clean_up():
     api.delete(f"/vhosts/{vhost}")
 

@@ -189,6 +189,7 @@ def other_dashboards_and_the_operators_alerts_have_their_series():
         has(sums, name)
     for name in "messages", "consumers":
         has(detailed, f"detailed_queue_{name}", *queue)
+    has(metrics.read("/metrics/detailed?family=queue_consumer_count"), "detailed_queue_info", *queue)
     api.delete(f"/queues/{vhost}/watched")
 
 

@@ -131,16 +131,22 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 
 /* ---- as JSON ---- */
 
-static json_t *describe_risk(const struct drop_risk *risk)
+/* Joins the warning that the order came with, if any, and that of a target which may drop messages. */
+static json_t *describe_warning(const struct job *job)
 {
-    char text[sizeof risk->queue + 100] = "";
+    static const char *const risks[] = {
+        [DROPS_OLDEST] =
+            "has a length limit, and may have dropped its oldest messages to make room",
+        [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
+        [DROPS_UNCONSUMED] =
+            "has a message TTL of 0, so messages that no consumer took at once have expired"};
+    const char *given = json_string_in(job->order, "warning");
+    char text[JOB_WARNING_MAX + sizeof job->risk.queue + 100];
 
-    if (risk->kind != DROPS_NOTHING)
-        (void)snprintf(
-            text, sizeof text, "queue '%s' %s", risk->queue,
-            risk->kind == DROPS_OLDEST
-                ? "has a length limit, and may have dropped its oldest messages to make room"
-                : "deduplicates, and may have dropped messages that it had already");
+    if (job->risk.kind == DROPS_NOTHING)
+        return json_string(given);
+    (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", given, *given ? "; " : "",
+                   job->risk.queue, risks[job->risk.kind]);
     return json_of_text(str_from_c(text));
 }
 
@@ -161,7 +167,7 @@ static json_t *describe(const struct job *job)
     json_object_set_new(json, "messages_done", json_integer((json_int_t)job->done));
     json_object_set_new(json, "messages_left", json_integer((json_int_t)job->left));
     json_object_set_new(json, "reason", json_of_text(str_from_c(job->reason)));
-    json_object_set_new(json, "warning", describe_risk(&job->risk));
+    json_object_set_new(json, "warning", describe_warning(job));
     json_object_set_new(json, "started_by", json_of_text(str_from_c(user)));
     if (!mandate_has_user(&job->mandate))
         json_object_set_new(json, "user_deleted", json_true());

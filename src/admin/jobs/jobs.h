@@ -13,6 +13,8 @@
 #define JOBS_MAX 64U
 #define JOBS_OF_TENANTS_MAX 48U
 #define JOBS_SHARE_MAX 16U
+/* The size of the "warning" that an order may have. */
+#define JOB_WARNING_MAX 1000U
 /* So that no few tenants can shut out the others, the first job of a user and vhost may exceed the first two limits, until
  * tenants have this many. Administrators lose no room by that. */
 #define JOBS_WITH_FIRST_MAX 256U

@@ -192,7 +192,7 @@ const struct metric metrics[] = {
     QUEUE("queue_coarse_metrics", "queue_messages", "gauge", messages,
           "Messages, ready and unacknowledged"),
     QUEUE("queue_metrics", "queue_consumers", "gauge", consumers, "Consumers of the queue",
-          .other_family = "queue_consumer_count"),
+          .other_families = "queue_consumer_count"),
     QUEUE("queue_metrics", "queue_consumer_capacity", "gauge", capacity_ppm,
           "Fraction of the time in which consumers could take more messages", .per_unit = 1000000),
     QUEUE("queue_metrics", "queue_consumer_utilisation", "gauge", capacity_ppm,
@@ -242,7 +242,7 @@ const struct metric metrics[] = {
     QUEUE("queue_exchange_metrics", "queue_exchange_messages_published_total", "counter", published,
           "Messages published to the queue", PAIRS(QUEUE_EXCHANGE, PUBLISH)),
     ROW("queue_coarse_metrics", "queue_info", "gauge", OF_QUEUE, 0, "Type of the queue",
-        .other_family = "queue_metrics",
+        .other_families = "queue_metrics queue_consumer_count",
         .flags = METRIC_IS_1 | METRIC_TELLS_TYPE | METRIC_ONLY_IN_ROWS),
 
     /* Members of quorum queues: each figure by its name in RabbitMQ 3.13, and by that in 4.2. */

@@ -21,7 +21,7 @@ enum metric_flag {
 
 struct metric {
     const char *family; /* what /metrics/detailed?family= calls its group; NULL: it is not there */
-    const char *other_family; /* it may be in two */
+    const char *other_families; /* separated by spaces; or NULL */
     const char *name;
     const char *type;
     enum metric_subject subject;

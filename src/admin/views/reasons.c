@@ -168,7 +168,8 @@ void row_add_queue_reasons(const struct request *request, json_t *row,
     row_add_word(request, row, "growth_cause", causes[growth]);
     if (request_wants(request, "growth_reason"))
         row_add(request, row, "growth_reason", tell_growth(growth, trend));
-    row_add_seconds(request, row, "seconds_to_drain", messages == 0 || trend->growth < 0,
+    row_add_seconds(request, row, "seconds_to_drain",
+                    messages == 0 ? counts->dead + counts->delayed == 0 : trend->growth < 0,
                     messages == 0 ? 0 : (double)messages / -trend->growth);
     row_add_seconds(request, row, "oldest_message_age_seconds", trend->oldest_s != 0,
                     (double)(now_s - MIN(now_s, trend->oldest_s)));

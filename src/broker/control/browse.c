@@ -188,8 +188,8 @@ static int find_queue(struct browsing *browsing, const struct identity *by, stru
     queue = view_find_queue(catalog_view(place), name);
     if (!queue)
         return refuse_no_queue(refusal, name, place);
-    if (!only_looks &&
-        streams_check_not_one(queue->ref, "moving or deleting messages", name, place, refusal) != 0)
+    if (!only_looks && streams_check_not_one(queue->ref, "copying, moving or deleting messages",
+                                             name, place, refusal) != 0)
         return ERR_REFUSED;
     browsing->queue = queue->ref;
     return check_owner(queue, who, place, refusal);

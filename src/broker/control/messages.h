@@ -105,6 +105,7 @@ struct drop_risk {
         DROPS_NOTHING,
         DROPS_OLDEST, /* it has a length limit, and the overflow drop-head */
         DROPS_DUPLICATES,
+        DROPS_UNCONSUMED, /* it has a message TTL of 0 */
     } kind;
     char queue[UINT8_MAX + 1]; /* the first such queue that got a copy */
 };

@@ -214,6 +214,8 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
         risk->kind = DROPS_OLDEST;
     else if (rules.deduplicates)
         risk->kind = DROPS_DUPLICATES;
+    else if (rules.ttl_ms == 0)
+        risk->kind = DROPS_UNCONSUMED;
     (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
 }
 

@@ -109,16 +109,40 @@ static struct str text_in(struct str table, struct str name)
     return table_find_longstr(table, name, &text) ? text : STR("");
 }
 
-/* A refusal with the code `harmless` is only logged. False: the request is refused. */
-static bool make(struct request *request, const struct object_change *change, int harmless)
+/* What does not fit into the job's warning is left out. */
+static void add_warning(json_t *order, const char *what, const char *detail)
+{
+    const char *earlier = json_string_in(order, "warning");
+    char text[JOB_WARNING_MAX];
+
+    if (snprintf(text, sizeof text, "%s%s%s: %s", earlier, *earlier ? "; " : "", what, detail) <
+        (int)sizeof text)
+        json_object_set_new(order, "warning", json_of_text(str_from_c(text)));
+}
+
+/* A refused declaration is harmless only if the messages have a queue to go to. */
+static bool is_harmless(const struct request *request, const struct object_change *change, int code)
+{
+    if (change->kind == BIND)
+        return code == REFUSAL_NOT_FOUND;
+    return code == REFUSAL_PRECONDITION_FAILED &&
+           (object_is_there(request, true) || json_object_get(request->body, "destination"));
+}
+
+/* A harmless refusal becomes a warning in `order`. False: the request is refused. */
+static bool make(struct request *request, const struct object_change *change, json_t *order)
 {
     struct refusal refusal;
     int rc = objects_change(request->node, caller_identity(&request->caller), request->names[0],
                             change, NULL, &refusal);
 
-    if (rc == ERR_REFUSED && refusal.code == harmless) {
+    if (rc == ERR_REFUSED && is_harmless(request, change, refusal.code)) {
         log_warn("undelete could not restore the whole declaration of a queue; check its bindings",
                  "reason=\"%s\"", refusal.text);
+        add_warning(order,
+                    change->kind == BIND ? "a binding was not restored"
+                                         : "the declaration was not restored",
+                    refusal.text);
         return true;
     }
     if (rc != 0)
@@ -152,13 +176,13 @@ static void resume_rollout(const struct request *request, const struct undo_row 
 }
 
 /* Meanwhile a client may have declared the queue with other arguments, or deleted an exchange. */
-static bool declare_again(struct request *request, const struct undo_row *row)
+static bool declare_again(struct request *request, const struct undo_row *row, json_t *order)
 {
     struct object_change change = {.kind = QUEUE_DECLARE,
                                    .name = row->name,
                                    .durable = true,
                                    .arguments = text_in(row->description, STR("arguments"))};
-    bool goes_on = make(request, &change, REFUSAL_PRECONDITION_FAILED);
+    bool goes_on = make(request, &change, order);
     struct table_value binding;
     struct table_iter iter;
     struct str name;
@@ -173,7 +197,7 @@ static bool declare_again(struct request *request, const struct undo_row *row)
         change.source = text_in(binding.bytes, STR("source"));
         change.routing_key = text_in(binding.bytes, STR("routing_key"));
         change.arguments = text_in(binding.bytes, STR("arguments"));
-        goes_on = make(request, &change, REFUSAL_NOT_FOUND);
+        goes_on = make(request, &change, order);
     }
     return goes_on;
 }
@@ -188,13 +212,28 @@ static void forget_other_copies(const struct request *request, uint64_t id)
     reach_delete(request, address);
 }
 
-static void undo_here(struct request *request, const struct undo_row *row)
+static bool has_older_messages(const json_t *rows, uint64_t id)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        if (json_count(row, "id") != 0 && json_count(row, "id") < id &&
+            json_count(row, "messages") > 0)
+            return true;
+    }
+    return false;
+}
+
+/* `rows` lists the purges and deletions of all queues with this name. */
+static void undo_here(struct request *request, const struct undo_row *row, const json_t *rows)
 {
     json_t *order = job_request_read_past(request);
     bool is_deleted = row->description.len > 0;
 
-    if (order &&
-        (is_deleted ? declare_again(request, row) : reach_finds_leader(REACH_HOME, request))) {
+    if (order && json_count(request->body, "id") == 0 && has_older_messages(rows, row->id))
+        add_warning(order, "an older queue of this name still has messages",
+                    "see list_deleted_queues");
+    if (order && (is_deleted ? declare_again(request, row, order)
+                             : reach_finds_leader(REACH_HOME, request))) {
         json_object_set_new(order, "queue_id", json_integer((json_int_t)row->id));
         job_request_start(request, JOB_UNDO, order);
     }
@@ -220,7 +259,7 @@ static const json_t *choose(const json_t *rows, uint64_t wanted)
     return best;
 }
 
-static void undo_chosen(struct request *request, const struct listing *listing,
+static void undo_chosen(struct request *request, const struct listing *listing, const json_t *rows,
                         const json_t *chosen)
 {
     const json_t *node = json_object_get(chosen, "node");
@@ -234,7 +273,7 @@ static void undo_chosen(struct request *request, const struct listing *listing,
     }
     for (size_t i = 0; i < listing->count; i++)
         if (row_at(listing, i)->id == json_count(chosen, "id"))
-            undo_here(request, row_at(listing, i));
+            undo_here(request, row_at(listing, i), rows);
 }
 
 /* Returns false, and leaves the request unanswered, if no node lists anything to undo. */
@@ -253,7 +292,7 @@ static bool undo_listed(struct request *request)
     chosen = choose(rows, json_count(request->body, "id"));
     is_listed = chosen != NULL;
     if (is_listed)
-        undo_chosen(request, listing, chosen);
+        undo_chosen(request, listing, rows, chosen);
     json_decref(rows);
     listing_free(listing);
     return is_listed;

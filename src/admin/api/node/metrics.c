@@ -22,10 +22,10 @@ struct chosen {
     size_t family_count;
 };
 
-static bool is_asked_for(const struct chosen *chosen, const char *family)
+static bool is_asked_for(const struct chosen *chosen, const char *families)
 {
-    for (size_t i = 0; i < chosen->family_count && family; i++)
-        if (strcmp(family, chosen->families[i]) == 0)
+    for (size_t i = 0; i < chosen->family_count && families; i++)
+        if (str_has_word(str_from_c(families), str_from_c(chosen->families[i])))
             return true;
     return false;
 }
@@ -41,7 +41,7 @@ static bool is_shown(const struct chosen *chosen, const struct metric *metric)
     if (flags & (chosen->kind == PAGE_OF_SUMS ? METRIC_ONLY_IN_ROWS : METRIC_ONLY_IN_SUMS))
         return false;
     if (chosen->kind == PAGE_OF_FAMILIES)
-        return is_asked_for(chosen, metric->family) || is_asked_for(chosen, metric->other_family);
+        return is_asked_for(chosen, metric->family) || is_asked_for(chosen, metric->other_families);
     return !(flags & METRIC_OF_CLUSTER);
 }
 
