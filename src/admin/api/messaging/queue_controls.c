@@ -74,9 +74,32 @@ static void change_pause(struct request *request, json_t *value)
         request_refuse(request, REQUEST_BAD, "Only 'delivery' and 'publishing' can be paused");
 }
 
+/* Only its own user and administrators may pause an exclusive queue. False: the request is refused. */
+static bool may_pause(struct request *request)
+{
+    const struct queue_record *queue;
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool is_foreign;
+
+    if (caller_is_administrator(&request->caller))
+        return true;
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    queue = vhost ? view_find_queue(catalog_view(vhost), request->names[1]) : NULL;
+    is_foreign = queue && queue->exclusive &&
+                 !str_equals(queue->declarer, identity_name(&request->caller.identity));
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (is_foreign)
+        request_refuse(request, REQUEST_NOT_AUTHORISED,
+                       "Only an administrator may pause the exclusive queue of another user");
+    return !is_foreign;
+}
+
 static void put_queue_pause(struct request *request)
 {
-    change_pause(request, json_true());
+    if (may_pause(request))
+        change_pause(request, json_true());
 }
 
 static void delete_queue_pause(struct request *request)
@@ -125,8 +148,8 @@ const struct route_table pause_routes = ROUTE_TABLE(pause_operations);
 
 static const struct admin_operation queue_limit_operations[] = {
     ROUTE("PUT", "/api/queues/*/*/limits", put_queue_limits, FOR_POLICYMAKERS,
-          .help = "{\"max-publish-rate\": 100}, or {} for no limit", .vhost = 1,
-          .reach = REACH_HOME_OR_HERE),
+          .outsiders = OUTSIDERS_NONE, .help = "{\"max-publish-rate\": 100}, or {} for no limit",
+          .vhost = 1, .reach = REACH_HOME_OR_HERE),
     ROUTE("PUT", "/api/queues/*/*/lease", put_queue_lease, FOR_MANAGEMENT,
           .help = "extend the consumer timeout of unacknowledged deliveries: {\"seconds\": 3600}",
           .vhost = 1, .is_parallel = true, .reach = REACH_ALL),
