@@ -187,7 +187,9 @@ void client_drop(struct client *client)
 
 void client_dismiss(struct client *client, enum client_dismissal why, const char *reason)
 {
-    client_log_end(client, why == DISMISS_SILENT ? LOG_ERROR : LOG_INFO, reason);
+    bool is_error = why == DISMISS_SILENT || why == DISMISS_NO_MEMORY;
+
+    client_log_end(client, is_error ? LOG_ERROR : LOG_INFO, reason);
     if (client->state == CLIENT_OPEN)
         client->ops->dismissed(client, why, reason);
     client_close(client);
@@ -305,11 +307,30 @@ static void on_unblock(struct connection *base)
     flow_unblock(&CONTAINER_OF(base, struct client, base)->flow);
 }
 
+/* A frame that waits for an operation or a paused queue is complete, and goes on without more memory. */
+static void count_unfinished(struct connection *base, struct unfinished *out)
+{
+    struct client *client = CONTAINER_OF(base, struct client, base);
+
+    if (client->state != CLIENT_OPEN || client_is_waiting(client) || client->awaits_resume)
+        return;
+    out->own_bytes += client->backlog.end;
+    if (client->ops->unfinished_memory)
+        out->own_bytes += client->ops->unfinished_memory(client);
+}
+
+static void refuse_unfinished(struct connection *base, const char *reason)
+{
+    client_dismiss(CONTAINER_OF(base, struct client, base), DISMISS_NO_MEMORY, reason);
+}
+
 static const struct connection_events connection_events = {
     .stop = on_stop,
     .close = on_close,
     .unblock = on_unblock,
     .describe = client_describe,
+    .count_unfinished = count_unfinished,
+    .refuse_unfinished = refuse_unfinished,
 };
 
 /* False: the client is freed. */

@@ -43,7 +43,7 @@ enum client_verdict {
 };
 
 /* Why the broker ends a connection. */
-enum client_dismissal { DISMISS_SHUTDOWN, DISMISS_FORCED, DISMISS_SILENT };
+enum client_dismissal { DISMISS_SHUTDOWN, DISMISS_FORCED, DISMISS_SILENT, DISMISS_NO_MEMORY };
 
 struct client;
 
@@ -78,6 +78,8 @@ struct client_ops {
     void (*stop_consuming)(struct client *client);
     /* What the protocol holds of messages that come in several frames. May be NULL. */
     uint64_t (*unfinished_bytes)(struct client *client);
+    /* Returns the memory of those messages, with unused room, and of open transactions. May be NULL. */
+    uint64_t (*unfinished_memory)(struct client *client);
     void (*end)(struct client *client);
     void (*ended)(struct client *client); /* may be NULL */
     void (*free)(struct client *client);

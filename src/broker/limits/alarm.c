@@ -94,7 +94,7 @@ void alarm_wake_shards(struct node *node)
         shard_poke(node->shards->shards[i]);
 }
 
-static bool is_held(const struct node *node, enum alarm alarm)
+bool alarm_is_held(const struct node *node, enum alarm alarm)
 {
     return (atomic_load(&counts_of(node)->held) & (uint32_t)alarm) != 0;
 }
@@ -122,9 +122,9 @@ static bool change(struct node *node, enum alarm alarm, bool on)
 
 bool alarm_change(struct node *node, enum alarm alarm, bool on)
 {
-    bool has_changed = change(node, alarm, on || is_held(node, alarm));
+    bool has_changed = change(node, alarm, on || alarm_is_held(node, alarm));
 
-    if (has_changed && !on && is_held(node, alarm)) /* alarm_hold came in between */
+    if (has_changed && !on && alarm_is_held(node, alarm)) /* alarm_hold came in between */
         (void)change(node, alarm, true);
     return has_changed;
 }
@@ -222,11 +222,11 @@ static uint64_t pass_excess_bytes(const struct limits *limits)
 }
 
 /* Without paging, the queues fill the memory, and their consumers end the alarm. */
-static bool allows_pass(const struct node *node)
+bool alarm_allows_pass(const struct node *node)
 {
     uint64_t watermark = node_limits(node)->memory_bytes;
 
-    return !is_held(node, ALARM_MEMORY) && node_paging_budget(node) < watermark &&
+    return !alarm_is_held(node, ALARM_MEMORY) && node_paging_budget(node) < watermark &&
            node_memory_used(node) < watermark + pass_excess_bytes(node_limits(node));
 }
 
@@ -235,7 +235,7 @@ uint64_t alarm_take_pass(struct node *node, uint64_t pass, uint64_t now_ms)
     _Atomic uint64_t *until_ms = &counts_of(node)->pass_until_ms;
     uint64_t seen = atomic_load(until_ms);
 
-    if ((pass != 0 ? seen != pass : seen > now_ms) || !allows_pass(node))
+    if ((pass != 0 ? seen != pass : seen > now_ms) || !alarm_allows_pass(node))
         return 0;
     return atomic_compare_exchange_strong(until_ms, &seen, now_ms + PASS_MS) ? now_ms + PASS_MS : 0;
 }

@@ -11,6 +11,7 @@ bool alarm_change(struct node *node, enum alarm alarm, bool on);
 /* While an alarm is held it is on, whatever is measured. When it is let go it is cleared, and the next measurement sets it
  * again if there is a reason. Any thread. */
 void alarm_hold(struct node *node, enum alarm alarm, bool on);
+bool alarm_is_held(const struct node *node, enum alarm alarm);
 
 /* How often the alarm `1 << bit`, one of the first ALARM_COUNT, was set since the start. Any thread. */
 uint64_t alarm_count(const struct node *node, uint32_t bit);
@@ -42,6 +43,8 @@ void broker_block(struct broker_shard *broker, struct connection *connection);
  * This takes the pass if `pass` is 0, and else renews it. Returns the new pass, or 0. Any shard. */
 MUST_CHECK uint64_t alarm_take_pass(struct node *node, uint64_t pass, uint64_t now_ms);
 void alarm_return_pass(struct node *node, uint64_t pass);
+/* Returns false if no connection can get a pass at present. */
+bool alarm_allows_pass(const struct node *node);
 
 /* Let blocked connections look whether they may go on. */
 void alarm_recheck(struct broker_shard *broker);

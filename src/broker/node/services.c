@@ -14,6 +14,7 @@
 #include "broker/exchange/exchange_memory.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/deadlock.h"
 #include "broker/limits/disk_budget.h"
 #include "broker/limits/lease.h"
 #include "broker/limits/meter.h"
@@ -185,6 +186,7 @@ static const struct service services[] = {
     /* The turn is measured, and blocked connections look at the result. */
     {.node_init = memory_use_node_init, .init = memory_use_init, .turn = memory_use_turn},
     {.node_init = alarm_node_init, .init = alarm_init, .turn = alarm_turn},
+    {.node_init = deadlock_node_init, .init = deadlock_init, .node_free = deadlock_node_free},
     {.init = sampler_init,
      .turn = sampler_turn,
      .free = sampler_fini,

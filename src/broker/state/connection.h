@@ -13,7 +13,14 @@ struct rights_watch;
 struct stream;
 struct usage;
 
-/* What a protocol does for its connections; all set, called on the connection's shard. */
+/* The memory that a connection holds for unfinished messages and open transactions. */
+struct unfinished {
+    uint64_t own_bytes;
+    uint64_t
+        pinned_bytes; /* These are whole receive blocks, which other connections may pin, too. */
+};
+
+/* What a protocol does for its connections, on the connection's shard. Only the last two may be NULL. */
 struct connection_events {
     /* The node stops: tell the client and end. */
     void (*stop)(struct connection *connection);
@@ -23,6 +30,10 @@ struct connection_events {
     void (*unblock)(struct connection *connection);
     /* It is listed: fill all of `out` (description.h). */
     void (*describe)(const struct connection *connection, struct connection_description *out);
+    /* Adds what the connection holds to `out` (limits/deadlock.h). A closing connection adds nothing. */
+    void (*count_unfinished)(struct connection *connection, struct unfinished *out);
+    /* Tells the client `reason` and closes the connection, which frees that memory. */
+    void (*refuse_unfinished)(struct connection *connection, const char *reason);
 };
 
 /* What a connection has published to durable queues, and may not be safe yet (session/client_ack.h). */

@@ -49,6 +49,16 @@ uint64_t publish_assembly_bytes(const struct amqp_channel *channel)
     return channel->assembly ? channel->assembly->received : 0;
 }
 
+uint64_t publish_assembly_memory(const struct amqp_channel *channel)
+{
+    const struct assembly *assembly = channel->assembly;
+    uint64_t bytes = assembly ? assembly->header_len : 0;
+
+    for (uint32_t i = 0; assembly && i < assembly->chunk_count; i++)
+        bytes += assembly->chunks[i].block->capacity;
+    return bytes;
+}
+
 void publish_begin(struct amqp_channel *channel, const struct amqp_basic_publish *args)
 {
     struct assembly *assembly = mem_alloc_zero(sizeof *assembly);

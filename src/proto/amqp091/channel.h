@@ -173,6 +173,8 @@ void transaction_free(struct amqp_channel *channel);
 void transaction_count(const struct transaction *transaction, uint64_t *publishes,
                        uint64_t *settles);
 bool transaction_has_publishes(const struct transaction *transaction);
+/* Adds the memory of its publishes to `out`. */
+void transaction_count_memory(const struct transaction *transaction, struct unfinished *out);
 /* Keep a publish or a settle until tx.commit. This takes the message's reference, unless the message is refused. */
 MUST_CHECK int transaction_publish(struct amqp_channel *channel, const struct message *message,
                                    bool mandatory, struct refusal *refusal);

@@ -373,6 +373,8 @@ static const struct connection_events amqp_connection_events = {
     .close = on_close,
     .unblock = conn_flow_unblock,
     .describe = conn_describe,
+    .count_unfinished = conn_count_unfinished,
+    .refuse_unfinished = conn_refuse_unfinished,
 };
 
 static void accept_client(struct shard *shard, int fd, const struct sockaddr_storage *peer,

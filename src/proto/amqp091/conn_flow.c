@@ -5,6 +5,7 @@
 #include "broker/limits/throttle.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/conn_internal.h"
+#include "proto/amqp091/publish.h"
 
 static void resume(struct flow *flow)
 {
@@ -69,6 +70,26 @@ void conn_flow_unblock(struct connection *base)
     if (conn->flow.stops & STOP_ALARM)
         conn_probe_blocked(conn);
     flow_unblock(&conn->flow);
+}
+
+void conn_count_unfinished(struct connection *base, struct unfinished *out)
+{
+    const struct amqp_conn *conn = CONTAINER_OF(base, struct amqp_conn, base);
+
+    if (conn->state != CONN_OPEN)
+        return;
+    LIST_FOR_EACH (link, &conn->channels) {
+        const struct amqp_channel *channel = conn_channel_at(link);
+
+        out->own_bytes += publish_assembly_memory(channel);
+        if (channel->transaction && channel->busy == 0) /* A busy channel may be committing. */
+            transaction_count_memory(channel->transaction, out);
+    }
+}
+
+void conn_refuse_unfinished(struct connection *base, const char *reason)
+{
+    conn_fail(CONTAINER_OF(base, struct amqp_conn, base), REFUSAL_RESOURCE_ERROR, 0, "%s", reason);
 }
 
 void conn_flow_sent(struct stream *stream)

@@ -27,6 +27,9 @@ void conn_take_leftover(struct amqp_conn *conn);
 extern const struct flow_ops amqp_flow_ops;
 /* connection.unblock: an alarm may be over, a mailbox may have room. */
 void conn_flow_unblock(struct connection *base);
+/* These two are the connection_events of the same names. */
+void conn_count_unfinished(struct connection *base, struct unfinished *out);
+void conn_refuse_unfinished(struct connection *base, const char *reason);
 /* stream_events.sent */
 void conn_flow_sent(struct stream *stream);
 

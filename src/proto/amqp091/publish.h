@@ -26,6 +26,8 @@ void publish_body(struct amqp_channel *channel, struct str payload);
 void publish_assembly_free(struct amqp_channel *channel);
 /* Returns how much has arrived of a body that is not complete. */
 uint64_t publish_assembly_bytes(const struct amqp_channel *channel);
+/* Returns the memory of the unfinished content, with its header and the unused room of its last chunk. */
+uint64_t publish_assembly_memory(const struct amqp_channel *channel);
 /* The content header is still to come (else body frames). There is an assembly. */
 bool publish_wants_header(const struct amqp_channel *channel);
 

@@ -91,6 +91,26 @@ bool transaction_has_publishes(const struct transaction *transaction)
     return transaction->publish_count > 0;
 }
 
+/* The first receive block is left out, so that a small transaction counts as small. */
+void transaction_count_memory(const struct transaction *transaction, struct unfinished *out)
+{
+    const struct block *last = NULL;
+
+    out->own_bytes += transaction->publish_count * sizeof *transaction->publishes;
+    for (size_t i = 0; i < transaction->publish_count; i++) {
+        const struct message *message = &transaction->publishes[i].message;
+        const struct block *block =
+            message->flags & MESSAGE_SHARED ? message->shared->place.block : message->block;
+
+        if (!block->is_receive) {
+            out->own_bytes += entry_bytes(message);
+        } else if (block != last) {
+            out->pinned_bytes += last ? block->capacity : 0;
+            last = block;
+        }
+    }
+}
+
 /* The transaction gives up its publishes. Returns how many they were. */
 static size_t take_publishes(struct amqp_channel *channel)
 {

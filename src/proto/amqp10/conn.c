@@ -180,7 +180,7 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
     struct amqp10_conn *conn = CONN_OF(client, client);
     char text[REFUSAL_TEXT_MAX];
 
-    if (why == DISMISS_SILENT) {
+    if (why == DISMISS_SILENT || why == DISMISS_NO_MEMORY) {
         amqp10_fail(conn, "amqp:resource-limit-exceeded", reason);
         return;
     }
@@ -201,6 +201,11 @@ static void stop_consuming(struct client *client)
 static uint64_t unfinished_bytes(struct client *client)
 {
     return CONN_OF(client, client)->gathered_bytes;
+}
+
+static uint64_t unfinished_memory(struct client *client)
+{
+    return CONN_OF(client, client)->partial_bytes;
 }
 
 static void on_end(struct client *client)
@@ -246,6 +251,7 @@ static const struct client_ops ops = {
     .describe = amqp10_describe,
     .stop_consuming = stop_consuming,
     .unfinished_bytes = unfinished_bytes,
+    .unfinished_memory = unfinished_memory,
     .end = on_end,
     .ended = on_ended,
     .free = on_free,

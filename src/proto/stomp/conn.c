@@ -201,7 +201,8 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
 
     if (why == DISMISS_SILENT)
         return;
-    refuse(&refusal, REFUSAL_CONNECTION_FORCED, "%s", reason);
+    refuse(&refusal, why == DISMISS_NO_MEMORY ? REFUSAL_RESOURCE_ERROR : REFUSAL_CONNECTION_FORCED,
+           "%s", reason);
     stomp_refuse(STOMP_OF(client, client), &refusal);
 }
 
@@ -244,6 +245,7 @@ void stomp_accept(struct shard *shard, int fd, const struct sockaddr_storage *pe
         .heartbeat = stomp_send_heartbeat,
         .describe = stomp_describe,
         .stop_consuming = stop_consuming,
+        .unfinished_memory = stomp_transactions_memory,
         .end = on_end,
         .ended = stomp_end_receipts,
         .free = on_free,

@@ -214,6 +214,7 @@ enum stomp_result stomp_defer_settlement(struct stomp_conn *conn,
                                          struct stomp_transaction *transaction,
                                          const struct stomp_settlement *settlement);
 void stomp_abort_all(struct stomp_conn *conn);
+uint64_t stomp_transactions_memory(struct client *client);
 /* The client has departed, and its deliveries go back to their queues. A transaction must not commit its messages without
  * its acknowledgements, so these two abort all that have one / the one that this ACK or NACK names. */
 void stomp_abort_settling(struct stomp_conn *conn);

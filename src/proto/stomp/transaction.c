@@ -65,6 +65,24 @@ void stomp_abort_all(struct stomp_conn *conn)
         free_transaction(conn, CONTAINER_OF(link, struct stomp_transaction, link));
 }
 
+uint64_t stomp_transactions_memory(struct client *client)
+{
+    uint64_t bytes = 0;
+
+    LIST_FOR_EACH (link, &STOMP_OF(client, client)->transactions) {
+        const struct stomp_transaction *transaction =
+            CONTAINER_OF(link, struct stomp_transaction, link);
+
+        for (uint32_t i = 0; i < transaction->actions.count; i++) {
+            const struct action *action = action_at(transaction, i);
+
+            if (action->kind == ACTION_SEND)
+                bytes += sizeof *action + action->receipt.len + entry_bytes(&action->message);
+        }
+    }
+    return bytes;
+}
+
 /* ---- finding one ---- */
 
 static struct stomp_transaction *find(const struct stomp_conn *conn, struct str id)

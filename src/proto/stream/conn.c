@@ -208,9 +208,8 @@ static void describe(const struct client *client, struct connection_description 
 /* Clients reconnect when the socket just closes; some take a Close frame as final. RabbitMQ sends none either. */
 static void on_dismissed(struct client *client, enum client_dismissal why, const char *reason)
 {
-    (void)client;
-    (void)why;
-    (void)reason;
+    if (why == DISMISS_NO_MEMORY)
+        rsp_fail(RSP_OF(client, client), RSP_FRAME_TOO_LARGE, reason);
 }
 
 static void stop_consuming(struct client *client)

@@ -272,6 +272,7 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
         [DISMISS_SHUTDOWN] = MQTT_SHUTTING_DOWN,
         [DISMISS_FORCED] = MQTT_ADMINISTRATIVE,
         [DISMISS_SILENT] = MQTT_KEEPALIVE_TIMEOUT,
+        [DISMISS_NO_MEMORY] = MQTT_QUOTA_EXCEEDED,
     };
     const struct rights *rights = client->base.identity.rights;
     uint64_t expires_s = rights ? rights_expire_s(rights) : 0;
