@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A node keeps serving after a pause, and when many clients send at the same moment. timeout: 240
 import contextlib
+import json
 import os
 import signal
 import time
@@ -53,6 +54,24 @@ def heartbeats_that_arrive_during_a_pause_count():
                 stomp.sock.sendall(b"\n")
         stomp.publish("/queue/work", b"x")
         eq(ch.count("work"), 1)
+
+
+@check
+def a_link_reads_the_heartbeats_that_arrived_during_a_pause():
+    """The other broker gives up on the paused one, but was never silent itself."""
+    with stomp_client.Server(plugins="rabbitmq_shovel") as server, TokkiMQ() as other:
+        ch = connect(port=other.port).channel()
+        ch.queue("far", exclusive=False, durable=True)
+        source = {"src-uri": f"amqp://127.0.0.1:{other.port}?heartbeat=3", "src-queue": "far"}
+        server.ctl("set_parameter", "shovel", "s", json.dumps({**source, "dest-uri": "amqp://", "dest-queue": "near"}))
+        until(lambda: ch.rpc("queue.declare", queue="far", passive=True).consumer_count == 1, "the shovel")
+        time.sleep(0.2)
+        with paused(server.broker):
+            time.sleep(8)
+        ch.publish("", "far", b"x")
+        near = server.amqp()
+        until(lambda: near.count("near") > 0, "the message", 2 * PATIENCE)
+        assert b"missed heartbeats from server" not in server.broker.log()
 
 
 def upload_at_once(count: int, size: int) -> None:

@@ -138,9 +138,15 @@ void amqp10_client_wake(struct amqp10_client *client)
 static void on_timer(struct timer *timer)
 {
     struct amqp10_client *client = CONTAINER_OF(timer, struct amqp10_client, timer);
+    struct stream *stream = &client->socket.stream;
+    struct shard *shard = client->socket.shard;
 
+    /* After a pause of the node, the server's heartbeats must be read before the engine misses them. */
     if (client->state == CLIENT10_CLOSING)
         drop(client);
+    else if (!stream->is_paused && shard->now_ms > stream->last_received_ms + TICK_MIN_MS &&
+             stream_unread_bytes(stream) > 0)
+        timer_start(&shard->timers, timer, shard->now_ms + TICK_MIN_MS);
     else
         run_engine(client);
 }

@@ -149,7 +149,8 @@ static void check_heartbeat(struct amqp_client *client)
     struct stream *stream = &client->socket.stream;
     uint64_t now_ms = client->shard->now_ms;
 
-    if (stream->is_paused) /* silence says nothing while we do not read */
+    /* Silence says nothing while we do not read, as after a pause of the whole node. */
+    if (stream->is_paused || stream_unread_bytes(stream) > 0)
         client->paused_ms = now_ms;
     if (now_ms - MAX(client->paused_ms, stream->last_received_ms) >
         client->address.heartbeat_s * 2000ULL) {

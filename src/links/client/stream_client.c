@@ -100,7 +100,8 @@ static void on_timer(struct timer *timer)
     if (client->state != STREAM_CLIENT_OPEN) {
         stream_client_fail(client, "timeout in the handshake");
     } else if (client->socket.shard->now_ms >
-               client->socket.stream.last_received_ms + 3 * interval_ms) {
+                   client->socket.stream.last_received_ms + 3 * interval_ms &&
+               stream_unread_bytes(&client->socket.stream) == 0) {
         stream_client_fail(client, "missed heartbeats from server");
     } else {
         stream_client_send(client, stream_frame_begin(bytes, RSP_HEARTBEAT));
