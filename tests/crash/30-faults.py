@@ -99,6 +99,7 @@ def fails_under_load(rule, *words):
         listener.send("connection.close-ok")
         ended(streams)
         node.has_failed("the message store has failed", "file=segment-", "offset=", "the node stops", *words)
+        assert 'reason="a storage failure"' in node.said()
         assert any(s.confirmed for s in streams), "nothing was confirmed before"
         assert any(s.open for s in streams), "all was confirmed"
         node.forget()

@@ -600,9 +600,12 @@ static int open_admin(struct program *program, struct lines *complaints)
 /* Until a signal ends it. Returns the log's failure, or 0. */
 static int serve(struct program *program)
 {
+    const char *reason = answer_signals(program);
     int rc = 0;
 
-    log_info("node stopping", "reason=\"%s\"", answer_signals(program));
+    if (program->served.node && atomic_load(&program->served.node->has_failed))
+        reason = "a storage failure"; /* node_fail has sent the signal. */
+    log_info("node stopping", "reason=\"%s\"", reason);
     supervisor_tell("STOPPING=1");
     served_node_limit_waiting(&program->served);
     close_admin(program);
