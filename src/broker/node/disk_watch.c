@@ -25,6 +25,8 @@
 #define COUNT_MS 5000U
 /* After this time the leaders of replicated queues give up on the disk, too. */
 #define HUNG_MS 3000U
+/* One write of streams can cover many files, so it gets more time. */
+#define STREAMS_HUNG_MS 10000U
 
 struct disk_watch {
     struct node *node;
@@ -32,6 +34,7 @@ struct disk_watch {
     struct chore chore;
     bool has_complained; /* that the file system does not answer */
     bool was_hung;
+    bool were_streams_hung;
     uint64_t count_at_ms;
     struct forecast forecast;
     struct memory_meter memory;
@@ -127,6 +130,23 @@ static void report_hang(struct disk_watch *watch)
     watch->was_hung = is_hung;
 }
 
+static void report_hang_of_streams(struct disk_watch *watch)
+{
+    const struct archive *archive = watch->node->archive;
+    const char *path = watch->paths.streams ? watch->paths.streams : watch->paths.data;
+    bool is_hung = archive && archive_write_wait_ms(archive) >= STREAMS_HUNG_MS &&
+                   descriptor_is_available(DESCRIPTOR_OWN);
+
+    if (is_hung && !watch->were_streams_hung)
+        log_warn(
+            "the disk of streams has not finished a write for 10 s; publishers may wait for it, "
+            "also those of other queues; check the disk",
+            "path=%s", path);
+    else if (!is_hung && watch->were_streams_hung)
+        log_info("the disk of streams answers again", "path=%s", path);
+    watch->were_streams_hung = is_hung;
+}
+
 static void count_files(struct disk_watch *watch)
 {
     uint64_t began_ms = clock_mono_ms();
@@ -143,6 +163,7 @@ static uint32_t look_at_all(void *arg)
     uint64_t began_ms = clock_mono_ms();
 
     report_hang(watch);
+    report_hang_of_streams(watch);
     look(watch);
     tell_stores(watch->node);
     look_at_memory(watch);

@@ -27,6 +27,10 @@ static int check(const struct stream_queue *stream, struct disk *disk,
     int rc = archive_check_file(disk, &file);
     char what[100];
 
+    if (archive_is_foreign(disk, &file, segment->end.offset, segment->end.time_ms)) {
+        describe(stream, &file, 0, "this file belongs to another stream", error);
+        return ERR_CORRUPT;
+    }
     if (rc != -ENOENT && rc != ERR_CORRUPT)
         return 0;
     (void)snprintf(what, sizeof what, "this file with %llu messages is %s",
@@ -42,9 +46,13 @@ static int mend(struct stream_queue *stream, struct disk *disk, const struct tap
     struct archive_mending mending = {.first_offset = segment->first_offset,
                                       .end_offset = segment->end.offset};
     struct archive_file file = tape_file(&stream->tape, segment);
-    int rc = archive_mend_file(disk, &file, &mending);
     char what[200];
+    int rc = 0;
 
+    if (archive_is_foreign(disk, &file, segment->end.offset, segment->end.time_ms))
+        rc = archive_put_foreign_aside(disk, &file);
+    if (rc == 0)
+        rc = archive_mend_file(disk, &file, &mending);
     stream->recovered_messages += mending.kept_messages;
     if (rc != 0) {
         (void)snprintf(what, sizeof what, "the file cannot be repaired: %s", err_text(rc));

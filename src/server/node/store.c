@@ -204,7 +204,7 @@ static int spill_disk(const struct settings *settings, struct disk **disk)
         return -ENAMETOOLONG;
     rc = make_directory(path);
     if (rc == 0)
-        rc = disk_open_directory(path, disk);
+        rc = disk_open_scratch_directory(path, disk);
     return rc == 0 ? disk_unsynced_new(*disk, disk) : rc;
 }
 

@@ -120,6 +120,8 @@ static inline bool disk_is_aligned(const void *data, size_t n, uint64_t offset)
 
 /* The directory `path` of the machine, which exists. Errors: -errno. */
 MUST_CHECK int disk_open_directory(const char *path, struct disk **out);
+/* The same for files that need not survive. If somebody removes the directory, the next new file makes it again. */
+MUST_CHECK int disk_open_scratch_directory(const char *path, struct disk **out);
 
 /* Release the lock and everything else; all files are closed. NULL is fine. */
 static inline void disk_free(struct disk *disk)

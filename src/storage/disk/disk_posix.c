@@ -20,13 +20,15 @@
 /* Zeros are written in pieces of this size where fallocate is unknown. */
 #define ZERO_BYTES ((size_t)64 * 1024)
 #define FILE_MODE 0640
+#define DIRECTORY_MODE 0750
 
 struct posix_disk {
     struct disk disk;
-    int dir_fd;
-    pthread_mutex_t mutex; /* of the locks */
-    int *lock_fds;
-    size_t lock_count;
+    _Atomic int dir_fd;
+    char *scratch_path;    /* It is on the heap, and NULL unless the directory may be made again. */
+    pthread_mutex_t mutex; /* of kept_fds */
+    int *kept_fds;         /* Locks and removed directories stay open until the disk is freed. */
+    size_t kept_count;
     struct parallel_reader reader;
 };
 
@@ -64,7 +66,29 @@ static int open_retrying(int dir_fd, const char *name, int flags, mode_t mode)
     return fd == -1 ? -errno : fd;
 }
 
-static int posix_open(struct disk *disk, const char *name, unsigned flags, struct disk_file **out)
+static void keep_open(struct posix_disk *d, int fd)
+{
+    pthread_mutex_lock(&d->mutex);
+    d->kept_fds = mem_resize(d->kept_fds, (d->kept_count + 1) * sizeof(*d->kept_fds));
+    d->kept_fds[d->kept_count++] = fd;
+    pthread_mutex_unlock(&d->mutex);
+}
+
+/* Other threads may still use the descriptor of the removed directory. */
+static int remake_directory(struct posix_disk *d)
+{
+    int fd;
+
+    if (mkdir(d->scratch_path, DIRECTORY_MODE) == -1 && errno != EEXIST)
+        return -errno;
+    fd = open_retrying(AT_FDCWD, d->scratch_path, O_RDONLY | O_DIRECTORY, 0);
+    if (fd < 0)
+        return fd;
+    keep_open(d, atomic_exchange(&d->dir_fd, fd));
+    return 0;
+}
+
+static int open_file(struct disk *disk, const char *name, unsigned flags, struct disk_file **out)
 {
     const int dir_fd = posix_disk(disk)->dir_fd;
     const int os_flags = ((flags & DISK_READ_ONLY) ? O_RDONLY : O_RDWR) |
@@ -91,6 +115,16 @@ static int posix_open(struct disk *disk, const char *name, unsigned flags, struc
     f->must_align = flags & DISK_DIRECT;
     *out = &f->file;
     return 0;
+}
+
+static int posix_open(struct disk *disk, const char *name, unsigned flags, struct disk_file **out)
+{
+    int rc = open_file(disk, name, flags, out);
+
+    if (rc != -ENOENT || !(flags & DISK_CREATE) || !posix_disk(disk)->scratch_path)
+        return rc;
+    rc = remake_directory(posix_disk(disk));
+    return rc == 0 ? open_file(disk, name, flags, out) : rc;
 }
 
 /* What goes into a file that somebody has deleted or replaced is lost at the next start. This asks for no times,
@@ -366,10 +400,7 @@ static int posix_lock(struct disk *disk, const char *name)
         close(fd);
         return rc;
     }
-    pthread_mutex_lock(&d->mutex);
-    d->lock_fds = mem_resize(d->lock_fds, (d->lock_count + 1) * sizeof(*d->lock_fds));
-    d->lock_fds[d->lock_count++] = fd;
-    pthread_mutex_unlock(&d->mutex);
+    keep_open(d, fd);
     return 0;
 }
 
@@ -377,9 +408,10 @@ static void posix_free(struct disk *disk)
 {
     struct posix_disk *d = posix_disk(disk);
 
-    for (size_t i = 0; i < d->lock_count; i++)
-        close(d->lock_fds[i]);
-    mem_free(d->lock_fds);
+    for (size_t i = 0; i < d->kept_count; i++)
+        close(d->kept_fds[i]);
+    mem_free(d->kept_fds);
+    mem_free(d->scratch_path);
     close(d->dir_fd);
     parallel_reader_fini(&d->reader);
     pthread_mutex_destroy(&d->mutex);
@@ -421,4 +453,14 @@ int disk_open_directory(const char *path, struct disk **out)
     parallel_reader_init(&d->reader);
     *out = &d->disk;
     return 0;
+}
+
+int disk_open_scratch_directory(const char *path, struct disk **out)
+{
+    const size_t bytes = strlen(path) + 1;
+    const int rc = disk_open_directory(path, out);
+
+    if (rc == 0)
+        posix_disk(*out)->scratch_path = memcpy(mem_alloc(bytes), path, bytes);
+    return rc;
 }

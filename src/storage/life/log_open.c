@@ -110,7 +110,7 @@ static int read_segment_header(struct log *log, const char *name, struct segment
     uint8_t *block = mem_alloc_aligned(DISK_ALIGN, SEGMENT_HEADER_BYTES);
     struct disk_file *file;
     size_t got = 0;
-    int rc = disk_open(log->disk, name, DISK_DIRECT, &file);
+    int rc = disk_open(log->disk, name, DISK_READ_ONLY | DISK_DIRECT, &file);
 
     if (rc == 0) {
         rc = disk_read(file, block, SEGMENT_HEADER_BYTES, 0, &got);

@@ -495,13 +495,18 @@ static void note_use_of_reserve(struct log *log)
 
 int segment_roll(struct log *log)
 {
-    struct next_file next = {0};
+    struct next_file next;
+    uint32_t tries = 0;
     int rc;
 
     wait_for_cleaner(log);
-    rc = log->has_threads ? take_file(log, &next) : take_file_unthreaded(log, &next);
-    if (rc == 0)
-        rc = begin_segment(log, next.name, next.bytes);
+    /* Somebody may have deleted the spare files. They held nothing, so a new one does as well. */
+    do {
+        next = (struct next_file){0};
+        rc = log->has_threads ? take_file(log, &next) : take_file_unthreaded(log, &next);
+        if (rc == 0)
+            rc = begin_segment(log, next.name, next.bytes);
+    } while (rc == -ENOENT && tries++ < ARRAY_LEN(log->spares));
     if (next.is_unwritten)
         log->zeroed_to = 0;
     if (rc == 0 && next.is_of_reserve)

@@ -53,6 +53,8 @@ int segment_reader_open(struct segment_reader *reader, struct log *log, uint64_t
     reader->checked = 0;
     segment_name(number, name);
     rc = disk_open(log->disk, name, DISK_DIRECT, &reader->file);
+    if (rc == -EPERM) /* The file is immutable, and only a repair would write to it. */
+        rc = disk_open(log->disk, name, DISK_READ_ONLY | DISK_DIRECT, &reader->file);
     if (rc == 0)
         rc = disk_size(reader->file, &reader->size);
     if (rc != 0)

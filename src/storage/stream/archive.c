@@ -27,9 +27,11 @@ void archive_file_name(const struct archive_file *file, char name[DISK_NAME_MAX]
 static void finish(struct archive *archive, struct archive_job *job, int rc)
 {
     struct archive_inbox *inbox = job->inbox;
+    struct archive_worker *worker = &archive->workers[job->kind];
 
     job->rc = rc;
     pthread_mutex_lock(&archive->mutex);
+    atomic_store(&worker->busy_since_ms, list_is_empty(&worker->jobs) ? 0 : clock_mono_ms());
     list_push_back(&inbox->jobs, &job->link);
     atomic_store(&inbox->has_jobs, true);
     pthread_mutex_unlock(&archive->mutex);
@@ -86,6 +88,8 @@ void archive_submit(struct archive *archive, struct archive_job *job)
     struct archive_worker *worker = &archive->workers[job->kind];
 
     pthread_mutex_lock(&archive->mutex);
+    if (atomic_load(&worker->busy_since_ms) == 0)
+        atomic_store(&worker->busy_since_ms, clock_mono_ms());
     list_push_back(&worker->jobs, &job->link);
     start_if_needed(archive, job->kind);
     pthread_mutex_unlock(&archive->mutex);
@@ -131,6 +135,13 @@ void archive_hold_removals(struct archive *archive, bool holds)
 bool archive_lacks_room(const struct archive *archive)
 {
     return clock_mono_ms() < atomic_load(&archive->lacks_room_until_ms);
+}
+
+uint64_t archive_write_wait_ms(const struct archive *archive)
+{
+    uint64_t since_ms = atomic_load(&archive->workers[ARCHIVE_PASS].busy_since_ms);
+
+    return since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
 }
 
 struct disk *archive_disk(const struct archive *archive)

@@ -130,6 +130,8 @@ bool archive_step(struct archive *archive, enum archive_job_kind kind);
 void archive_hold_removals(struct archive *archive, bool holds);
 /* Has the copier lacked room a moment ago? A quota does not show in the free space of a volume. Any thread. */
 bool archive_lacks_room(const struct archive *archive);
+/* Returns how long the copier has been at its current pass, or 0. Any thread. */
+uint64_t archive_write_wait_ms(const struct archive *archive);
 struct disk *archive_disk(const struct archive *archive);
 /* End the threads. All jobs are in their inboxes then. Returns the error of a failed sync, or 0. */
 int archive_stop(struct archive *archive);

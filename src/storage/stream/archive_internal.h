@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #define FILE_PREFIX "stream-"
+#define FILE_MAGIC "TOKKISTR"
 #define FILE_HEADER_BYTES 32U
 /* Slot n of the index describes the chunk that has byte n * INDEX_STRIDE of the segment. */
 #define INDEX_STRIDE (256U * 1024U)
@@ -19,7 +20,8 @@ struct archive_worker {
     pthread_cond_t has_work;
     pthread_t thread;
     bool is_started;
-    bool is_held; /* it begins no job */
+    bool is_held;                   /* it begins no job */
+    _Atomic uint64_t busy_since_ms; /* It has finished no job since then. 0: it has none. */
 };
 
 struct archive {

@@ -9,6 +9,7 @@
 #include "storage/stream/chunk.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #define READ_BYTES (1024U * 1024U)
 /* Each bit of a filter and a trailer is tried, which takes the square of their size. */
@@ -280,4 +281,47 @@ int archive_find_surplus(struct disk *disk, struct archive_surplus *surplus)
         rc = disk_sync_dir(disk);
     disk_close(open);
     return rc == -ENOENT ? 0 : rc;
+}
+
+/* ---- the file of another stream ---- */
+
+static bool names_other_stream(struct disk *disk, const struct archive_file *file)
+{
+    uint8_t header[FILE_HEADER_BYTES];
+    struct disk_file *open = NULL;
+    char name[DISK_NAME_MAX];
+    size_t got = 0;
+    int rc;
+
+    archive_file_name(file, name);
+    rc = disk_open(disk, name, DISK_READ_ONLY, &open);
+    if (rc == 0)
+        rc = disk_read(open, header, sizeof header, 0, &got);
+    disk_close(open);
+    return rc == 0 && got == sizeof header &&
+           str_starts_with(str_of(header, got), STR(FILE_MAGIC)) &&
+           load_u64(header + 8) != file->stream;
+}
+
+/* The header has no checksum, so the chunks must confirm what it says. */
+bool archive_is_foreign(struct disk *disk, const struct archive_file *file, uint64_t end_offset,
+                        uint64_t time_ms)
+{
+    struct archive_surplus found = {.file = *file};
+
+    found.file.end = file->start;
+    return names_other_stream(disk, file) &&
+           read_surplus(disk, &found, archive_file_offset(file, file->end)) == 0 &&
+           (found.file.end != file->end || found.end_offset != end_offset ||
+            found.time_ms != time_ms);
+}
+
+int archive_put_foreign_aside(struct disk *disk, const struct archive_file *file)
+{
+    char from[DISK_NAME_MAX];
+    char to[sizeof "foreign-" + DISK_NAME_MAX];
+
+    archive_file_name(file, from);
+    (void)snprintf(to, sizeof to, "foreign-%s", from);
+    return disk_rename(disk, from, to);
 }

@@ -40,7 +40,7 @@ static int write_header(struct appending *to)
     uint8_t header[FILE_HEADER_BYTES];
     struct writer w = writer_of(header, sizeof header);
 
-    writer_str(&w, STR("TOKKISTR"));
+    writer_str(&w, STR(FILE_MAGIC));
     writer_u64(&w, to->file->stream);
     writer_u64(&w, to->file->start);
     writer_u64(&w, to->file->head_bytes);

@@ -128,7 +128,7 @@ int archive_read_from(struct disk *disk, struct archive_read *read)
     int rc;
 
     archive_file_name(&read->file, name);
-    rc = disk_open(disk, name, read->is_cached ? 0 : DISK_DIRECT, &file);
+    rc = disk_open(disk, name, DISK_READ_ONLY | (read->is_cached ? 0 : DISK_DIRECT), &file);
     if (rc == -ENOENT && read->skips_damage)
         rc = 0;
     if (rc == 0 && read->seek != SEEK_POSITION)
