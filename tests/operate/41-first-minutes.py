@@ -9,12 +9,9 @@ import pwd
 import re
 import shutil
 import subprocess
-import sys
 
-import durable
-import streams
 from broker import TokkiMQ
-from harness import PATIENCE, check, connect, eq, main, until
+from harness import PATIENCE, check, eq, main, until
 from hosts import isolate, run
 
 isolate()  # From here on the ports and the mounts are this test's own.
@@ -187,38 +184,6 @@ def the_data_of_an_earlier_host_name_is_named():
         with Started(user, options=()) as broker:
             eq(broker.halt(), [])
             eq(re.findall("another host name.* path='(.*)'", broker.log().decode()), [str(earlier)])
-
-
-class Container(Started):
-    """It has a host name of its own, and the volume of all others."""
-
-    def __init__(self, host):
-        self.host = host
-        super().__init__(BEN, options=())
-
-    def command(self):
-        rename = "import os, socket, sys; socket.sethostname(sys.argv[1]); os.execvp('env', sys.argv[2:])"
-        volume = f"RABBITMQ_MNESIA_BASE={home(BEN)}/volume"
-        return ["unshare", "--uts", sys.executable, "-c", rename, self.host, "env", volume, *super().command()]
-
-
-@check
-def a_container_takes_over_the_data_of_the_one_that_it_replaces():
-    def starts_empty(host):
-        with Container(host) as broker:
-            assert not durable.exists(connect(port=broker.port).channel(), "kept"), host
-        shutil.rmtree(home(BEN) / f"volume/rabbit@{host}")
-
-    with Container("a" * 12) as broker:
-        ch = connect(port=broker.port).channel()
-        streams.append(ch, ch.queue("kept", exclusive=False, durable=True), [b"x"], durable.PERSISTENT)
-        ch.c.close()
-        starts_empty("b" * 12)
-    starts_empty("chosen")
-    with Container("c" * 12) as broker:
-        eq(connect(port=broker.port).channel().count("kept"), 1)
-    (home(BEN) / f"volume/rabbit@{'c' * 12}/cluster.json").touch()
-    starts_empty("d" * 12)
 
 
 @check

@@ -3,10 +3,7 @@
 #ifndef TOKKI_SERVER_RENAMED_HOST_H
 #define TOKKI_SERVER_RENAMED_HOST_H
 
-struct settings;
-
-/* Looks for this node's data under another host name beside its data directory, before that is opened.
- * A container that replaces another one takes the data over. In all other cases this logs a warning. */
-void renamed_host_follow(const char *node_name, const struct settings *settings);
+/* Logs a warning if the data of this node under another host name lies beside `data_dir`. */
+void renamed_host_report(const char *node_name, const char *data_dir);
 
 #endif

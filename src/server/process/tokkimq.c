@@ -61,7 +61,7 @@ static int serve(struct configuration *configuration, int detached, struct lines
     environment_report();
     settings_report(&configuration->settings);
     start_check_log(&configuration->settings);
-    renamed_host_follow(configuration->node_name, &configuration->settings);
+    renamed_host_report(configuration->node_name, configuration->settings.data_dir);
     raise_descriptor_limit();
     return program_run(configuration, detached, complaints);
 }

@@ -21,8 +21,6 @@ typedef uint64_t lsn_t;
 
 /* It says what a directory is. Without it no log opens there. */
 #define FORMAT_FILE "tokkimq.format"
-/* The broker that uses a data directory locks this file. */
-#define LOCK_FILE "tokkimq.lock"
 /* The second file of each checkpoint begins so (checkpoint_copy.h). */
 #define CHECKPOINT_COPY_PREFIX "copy-checkpoint-"
 /* A restore that has lost records leaves the backup's definitions in this file, and the first start imports them. */

@@ -17,6 +17,8 @@
 /* Zeros in front of a batch save its sync the work of the file system. From this size on they cost more than that. */
 #define LARGE_BATCH_BYTES (32U * 1024U)
 
+#define LOCK_FILE "tokkimq.lock"
+
 /* Records under way to the disk, or of a checkpoint. Owner: the stream, then the log, then
  * (returned) the stream again. */
 struct log_part {
