@@ -220,7 +220,7 @@ if fuzzing or (cc.get_id() == 'clang' and sanitizers.contains('address'))
   fuzz_programs = []
   foreach name, srcs : fuzzers
     fuzz_programs += executable('fuzz-' + name, srcs, include_directories: inc,
-      link_with: program_libs[name == 'tool_settings' ? 'tokkictl' : 'tokkimq'],
+      link_with: program_libs[name in ['migrations', 'tool_settings'] ? 'tokkictl' : 'tokkimq'],
       dependencies: [lib_deps, curl], build_by_default: fuzzing,
       c_args: ['-Wno-missing-prototypes'], link_args: ['-fsanitize=fuzzer'])
   endforeach

@@ -9,7 +9,8 @@
 
 /* One for each kind of placeholder. */
 static const char *const patterns[] = {
-    "ok.", "f($text, $text).", "f($atom).", "f($number).", "f($texts).", "f() andalso $block.",
+    "ok.",        "f($text, $text).",    "f($atom).",        "f($number).",
+    "f($texts).", "f() andalso $block.", "g($term, $term).",
 };
 
 /* Nothing that follows a known expression may go unnoticed. */

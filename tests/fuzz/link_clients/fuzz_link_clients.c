@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the remote ends of a shovel: the input is what a server sends over a socket. */
+#include "../idle_shard.h"
 #include "core/table.h"
 #include "io/dial.h"
 #include "links/client/address.h"
@@ -7,9 +8,10 @@
 
 #include <sys/socket.h>
 #include <unistd.h>
+#include <zlib.h>
 
 /* Bits of the first byte. Pieces of input follow, each behind its length. */
-enum { IS_SOURCE = 1, IS_AMQP10 = 2, HAS_COMMAND_CHANNEL = 4 };
+enum { IS_SOURCE = 1, IS_AMQP10 = 2, HAS_COMMAND_CHANNEL = 4, IS_STREAM = 8 };
 
 static dial_done *dialled;
 static struct end *end; /* NULL: closed */
@@ -28,6 +30,13 @@ struct dial *dial_start(struct shard *here, struct str host, uint16_t port, uint
 void dial_give_up(struct dial *dial)
 {
     (void)dial;
+}
+
+/* This replaces the function of zlib. A chunk with the checksum 0 is intact, so changes reach its entries. */
+uLong crc32_z(uLong crc, const Bytef *buf, z_size_t len)
+{
+    (void)crc, (void)buf, (void)len;
+    return 0;
 }
 
 /* ---- the owner of the end ---- */
@@ -89,8 +98,11 @@ static void open_end(struct end_site *site, uint8_t mode)
 
     BUG_ON(address_parse(STR("amqp://u:p@host"), &address, why) != 0, "%s", why);
     address.has_command_channel = mode & HAS_COMMAND_CHANNEL;
-    end = mode & IS_AMQP10 ? end_open_amqp10(&owner, &address, STR("t"), STR(""), why)
-                           : end_open_remote(&owner, &address, STR("t"), why);
+    if ((mode & IS_STREAM) && (mode & IS_SOURCE))
+        end = end_open_stream(&owner, &address, why);
+    else
+        end = mode & IS_AMQP10 ? end_open_amqp10(&owner, &address, STR("t"), STR(""), why)
+                               : end_open_remote(&owner, &address, STR("t"), why);
     if (!(mode & IS_AMQP10))
         end_ensure(end, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){0}, NULL);
     if (!(mode & IS_SOURCE)) {
@@ -103,23 +115,15 @@ static void open_end(struct end_site *site, uint8_t mode)
 
 /* ---- a shard without a broker ---- */
 
-static void ignore(struct shard *shard)
-{
-    (void)shard;
-}
-
 static struct end_site *the_site(void)
 {
-    static const struct shard_hooks hooks = {
-        .awake = ignore, .owed = ignore, .conclude = ignore, .hand_over = ignore, .asleep = ignore};
     static struct limits limits = {.message_max_bytes = 1000};
     static struct node node = {.limits = &limits};
     static struct broker_shard broker = {.node = &node};
     static struct end_site site = {.broker = &broker};
-    static struct shard_set *set;
 
-    BUG_ON(!set && shard_set_new(1, 0, &hooks, &set) != 0, "no shard");
-    broker.shard = shard_current = set->shards[0];
+    broker.shard = idle_shard();
+    list_init(&site.stream_connections);
     list_init(&site.remote_connections);
     return &site;
 }

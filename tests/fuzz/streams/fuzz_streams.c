@@ -20,13 +20,32 @@ static void check_tables(const struct rsp_request *request)
     str_free(table);
 }
 
+static void check_public_batch(struct rsp_request request, uint8_t *ids,
+                               const struct rsp_batch_facts *before)
+{
+    struct str sent = request.batch.bytes;
+    struct writer w = writer_of(mem_alloc(sent.len), sent.len);
+    struct rsp_batch_facts after;
+
+    rsp_batch_write_public(&w, &request);
+    request.batch.bytes = writer_text(&w);
+    BUG_ON(w.failed || !rsp_batch_read(&request, ids, &after) || after.records != before->records,
+           "the copy of a batch is broken");
+    BUG_ON(after.has_private_annotations, "a private annotation has stayed");
+    BUG_ON(!before->has_private_annotations && !str_equals(sent, request.batch.bytes),
+           "an ordinary batch has changed");
+    mem_free(w.start);
+}
+
 static void check_batch(const struct rsp_request *request)
 {
     uint8_t *ids = mem_alloc((size_t)request->batch.count * RSP_ID_BYTES);
     struct rsp_batch_facts facts;
 
-    if (rsp_batch_read(request, ids, &facts))
+    if (rsp_batch_read(request, ids, &facts)) {
         BUG_ON(facts.records < request->batch.count, "an entry without a record");
+        check_public_batch(*request, ids, &facts);
+    }
     mem_free(ids);
 }
 

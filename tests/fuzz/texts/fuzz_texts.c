@@ -18,10 +18,26 @@
 #include "broker/session/deliver.h"
 #include "core/stream/stream.h"
 #include "links/client/address.h"
+#include "checks.h"
+#include "admin/http/gzip.h"
+#include "admin/http/http.h"
+#include "admin/http/login_token.h"
+#include "admin/http/request_head.h"
+#include "base/spelling.h"
+#include "base/url_secrets.h"
+#include "broker/policy/alert_silence.h"
+#include "broker/state/pid.h"
+#include "core/compatibility.h"
+#include "core/table.h"
+#include "proto/mqtt/codec/topic.h"
 
 /* The fuzzers are not linked with the tools. */
 #include "tools/ctl/cli/moment.c"
 
+/* The parser of object names is private. */
+#include "backup/repository/repository.c"
+
+#include <microhttpd.h>
 #include <string.h>
 
 #define NOW 1769855400
@@ -137,6 +153,116 @@ static void check_escaping(struct str rest)
         BUG_ON(escape_is_needed(escape_next(&rest, &unsafe)), "an unsafe character passes");
 }
 
+/* The password is the one that a shovel would use. */
+static void check_url_secrets(struct str url)
+{
+    size_t room = URL_HIDDEN_MAX(url.len);
+    struct writer shown = writer_of(mem_alloc(room), room);
+    const char *secret = strstr(url.data, "SECRET");
+    char why[URI_ERROR_MAX];
+    struct address address;
+
+    url_secrets_hide(&shown, url, false);
+    BUG_ON(shown.failed, "a hidden URL outgrows its room");
+    if (secret && !strstr(secret + 1, "SECRET") && !strchr(url.data, '%') &&
+        address_parse(url, &address, why) == 0 && strstr(address.uri.password, "SECRET"))
+        BUG_ON(memmem(shown.start, writer_len(&shown), "SECRET", strlen("SECRET")),
+               "a password is shown");
+    url_secrets_hide_in(memcpy(shown.start, url.data, url.len + 1), url.len + 1);
+    BUG_ON(strlen((const char *)shown.start) > url.len, "a sentence outgrows its buffer");
+    mem_free(shown.start);
+}
+
+/* This replaces the function of libmicrohttpd. The connection is a text, which every header and argument has. */
+const char *MHD_lookup_connection_value(struct MHD_Connection *connection, enum MHD_ValueKind kind,
+                                        const char *key)
+{
+    (void)kind, (void)key;
+    return (const char *)connection;
+}
+
+static void check_request_head(char *text)
+{
+    struct request request = {.connection = (void *)text};
+
+    request_read_head(&request);
+    BUG_ON(gzip_is_accepted(&request) && !strcasestr(text, "gzip"), "gzip is used unasked");
+}
+
+/* Encryption is slow, so only a text that looks like a token also serves as a password. */
+static void check_login_token(const char *text)
+{
+    static const struct http_policy policy = {.token_secret = "secret"};
+    char *password;
+    json_t *token;
+    char *name;
+
+    BUG_ON(login_token_open(&policy, text, &name, &password), "a token is forged");
+    token = str_starts_with(str_from_c(text), STR("rmqe."))
+                ? login_token_issue(&policy, "user", text)
+                : NULL;
+    if (!token)
+        return;
+    BUG_ON(!login_token_open(&policy, json_string_value(token), &name, &password) ||
+               strcmp(password, text) != 0,
+           "a password does not come back from its token");
+    http_forget(name);
+    http_forget(password);
+    json_decref(token);
+}
+
+static void check_alert_silence(struct str words)
+{
+    uint8_t bytes[128];
+    struct writer definition = writer_of(bytes, sizeof bytes);
+    char error[2] = "";
+
+    table_put_longstr(&definition, STR("alert-silence"), words);
+    if (definition.failed)
+        return;
+    alert_silence_check(writer_text(&definition), error, sizeof error);
+    BUG_ON(error[0] == '\0' && alert_silence_covers(writer_text(&definition), "x") !=
+                                   alert_silence_covers(writer_text(&definition), "all"),
+           "an unknown kind is accepted");
+}
+
+/* The first line is a filter, and the rest a topic. */
+static void check_mqtt_topic(struct str topic)
+{
+    struct str filter = text_cut(&topic, '\n');
+    struct mqtt_name pattern;
+    struct mqtt_name key;
+    struct str whole;
+
+    if (!mqtt_topic_is_valid(topic))
+        return;
+    mqtt_topic_to_key(filter, true, &pattern);
+    mqtt_topic_to_key(topic, true, &key);
+    whole = mqtt_long_key(topic, mqtt_name_str(&key));
+    BUG_ON(topic.len > UINT8_MAX && whole.len < topic.len, "a long key is not found again");
+    (void)mqtt_key_is_irregular(mqtt_name_str(&pattern));
+    (void)mqtt_key_matches(mqtt_name_str(&pattern), mqtt_name_str(&key));
+    str_free(whole);
+}
+
+static void check_names(struct str name)
+{
+    static const struct node node = {.settings.name = {.data = "a@b", .len = 3}};
+    struct spelling spelling = {.typed = spelling_option_name(name.data)};
+    struct listed_object object = {0};
+    char text[PID_TEXT_MAX];
+    struct pid again;
+    struct pid pid;
+
+    if (pid_parse(&node, name, &pid) == 0)
+        BUG_ON(pid_parse(&node, pid_format(&node, &pid, text), &again) != 0 || again.id != pid.id,
+               "a pid changes when it is written again");
+    BUG_ON(parse_name(name, &object) && strchr(name.data, '/'), "an object leaves its repository");
+    BUG_ON(compatibility_for_version(name.data) >= COMPATIBILITY_LEVELS, "a level is unknown");
+    spelling_offer(&spelling, STR("log.console.level"));
+    BUG_ON(spelling.slips > 2, "a distant name is suggested");
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *terminated = mem_alloc(size + 1);
@@ -152,6 +278,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_logins(str_of(data, size));
     check_pattern_prefix(str_of(data, size));
     check_escaping(str_of(data, size));
+    check_url_secrets(str_from_c(terminated));
+    check_request_head(terminated);
+    check_login_token(terminated);
+    check_alert_silence(str_of(data, size));
+    check_mqtt_topic(str_of(data, size));
+    check_names(str_from_c(terminated));
+    check_aws_texts(str_from_c(terminated));
+    check_delivery_header(str_from_c(terminated));
     (void)stream_parse_age(str_of(data, size), &age_ms);
     mem_free(terminated);
     return 0;
