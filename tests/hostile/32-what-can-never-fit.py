@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# A message or transaction that can never fit into memory is refused, and the other publishers go on. timeout: 300
+# A message or transaction that can never fit into memory is refused, and the other publishers go on. timeout: 600
 import contextlib
+import json
 import socket
 import threading
 import time
@@ -14,6 +15,7 @@ import streams
 from broker import free_port
 from durable import PERSISTENT
 from harness import PATIENCE, SANITIZED, TOKKI, check, codec, eq, main, skip, until
+from links import Site, keys, start_ours
 
 if not TOKKI or SANITIZED:
     skip("needs a TokkiMQ whose resident size follows what it holds")
@@ -112,6 +114,18 @@ def a_settled_amqp10_message():
         session = amqp10_client.session_at(server.broker)
         link = amqp10_client.Sender(session, "/queues/q")
         is_refused(session.peer.sock, lambda: link.transfer(bytes(HUGE), settled=True))
+
+
+@check
+def the_message_of_a_shovel_stays_at_its_source():
+    there = Site(start_ours())
+    there.fill(there.queue("huge"), [bytes(HUGE)])
+    ends = {"src_uri": f"{there.uri}?hostname=vhost:{there.vhost}", "dest_uri": "amqp://", "dest_queue": "huge"}
+    for source in {"src_queue": "huge"}, {"src_protocol": "amqp10", "src_address": "/queues/huge"}:
+        with small_node() as server:
+            server.ctl("set_parameter", "shovel", "s", json.dumps(keys(ends | source)))
+            until(lambda server=server: REASON in server.broker.log(), "the shovel gives up", 180)
+            until(lambda: there.ch.count("huge") == 1)
 
 
 @check

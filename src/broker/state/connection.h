@@ -16,8 +16,7 @@ struct usage;
 /* The memory that a connection holds for unfinished messages and open transactions. */
 struct unfinished {
     uint64_t own_bytes;
-    uint64_t
-        pinned_bytes; /* These are whole receive blocks, which other connections may pin, too. */
+    uint64_t pinned_bytes; /* Other connections may pin the same receive blocks. */
 };
 
 /* What a protocol does for its connections, on the connection's shard. Only the last two may be NULL. */

@@ -73,6 +73,10 @@ struct end_events {
     void (*stuck)(void *context, const char *reason);
     /* No queue has taken this message; its confirm follows. Only an end with `reports_returns` calls this. */
     void (*returned)(void *context, const struct message_draft *message);
+    /* A local destination asks during a memory alarm how much its link holds for it (broker/limits/deadlock.h). */
+    uint64_t (*held_bytes)(void *context);
+    /* Those bytes keep the alarm on, so the link must give its messages back to the source. */
+    void (*holds_too_much)(void *context, const char *reason);
 };
 
 /* An implementation. One that cannot be a source has neither `settle` nor `pause`. */
@@ -117,9 +121,10 @@ struct end {
     struct end_owner owner;
     struct list requests; /* oldest first */
     uint64_t answers;
-    bool is_local;  /* it is this broker */
-    bool is_open;   /* it takes requests */
-    bool is_asking; /* the first request is under way */
+    uint64_t partial_bytes; /* A remote source has received so much of its next message. */
+    bool is_local;          /* it is this broker */
+    bool is_open;           /* it takes requests */
+    bool is_asking;         /* the first request is under way */
     bool is_starting_requests;
     bool is_closed; /* the owner hears nothing more */
     bool is_paused;

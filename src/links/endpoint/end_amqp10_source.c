@@ -51,8 +51,10 @@ void amqp10_end_receive(struct amqp10_end *self)
         else if (!pn_delivery_partial(delivery))
             take_whole(self, delivery);
         else
-            return;
+            break;
     }
+    delivery = self->end.is_closed ? NULL : pn_link_current(self->link);
+    self->end.partial_bytes = delivery ? pn_delivery_pending(delivery) : 0;
 }
 
 /* A server that does not read our outcomes gets no more credit. */

@@ -191,6 +191,33 @@ static void on_alarm(struct alarm_watcher *watcher)
     update_flow(CONTAINER_OF(watcher, struct local_end, watcher));
 }
 
+static uint64_t held_bytes(const struct end *end)
+{
+    if (end->is_closed || !end->is_blocked || !end->owner.events->held_bytes)
+        return 0;
+    return end->owner.events->held_bytes(end->owner.context);
+}
+
+static void count_held(struct connection *connection, struct unfinished *out)
+{
+    LIST_FOR_EACH (link, &of_connection(connection)->ends)
+        out->own_bytes += held_bytes(&of_link(link)->end);
+}
+
+static void refuse_largest(struct connection *connection, const char *reason)
+{
+    const struct end *largest = NULL;
+
+    (void)reason; /* It speaks of dropped messages, but a link's source still has them. */
+    LIST_FOR_EACH (link, &of_connection(connection)->ends)
+        if (held_bytes(&of_link(link)->end) > (largest ? held_bytes(largest) : 0))
+            largest = &of_link(link)->end;
+    if (largest)
+        largest->owner.events->holds_too_much(
+            largest->owner.context,
+            "its messages do not fit into memory; raise vm_memory_high_watermark");
+}
+
 static void local_begin_publishing(struct end *end)
 {
     local_end_of(end)->is_publishing = true;
@@ -441,7 +468,9 @@ static int enter(struct connection *connection, struct broker_shard *broker,
     static const struct connection_events events = {.stop = on_stop,
                                                     .close = on_forced_close,
                                                     .unblock = on_unblocked,
-                                                    .describe = describe_connection};
+                                                    .describe = describe_connection,
+                                                    .count_unfinished = count_held,
+                                                    .refuse_unfinished = refuse_largest};
     const struct uri *uri = &address->uri;
     bool is_user = uri->has_user || address->acts_for_author;
 

@@ -76,7 +76,7 @@ static void finish_arrival(struct remote_end *self, struct str body)
         self->end.owner.events->delivered(self->end.owner.context, &arrival->parcel, arrival->tag);
     mem_free(arrival->body);
     arrival->body = NULL;
-    arrival->body_len = 0;
+    self->end.partial_bytes = arrival->body_len = 0;
     arrival->body_room = 0;
 }
 
@@ -120,7 +120,7 @@ static bool take_body(struct remote_end *self, struct str part)
         arrival->body = mem_resize(arrival->body, arrival->body_room);
     }
     memcpy(arrival->body + arrival->body_len, part.data, part.len);
-    arrival->body_len = len;
+    self->end.partial_bytes = arrival->body_len = len;
     if (len == arrival->body_bytes)
         finish_arrival(self, str_of(arrival->body, len));
     return true;

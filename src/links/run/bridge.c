@@ -336,6 +336,22 @@ static void on_stuck(void *bridge, const char *reason)
     bridge_stop(bridge, BRIDGE_GIVES_UP);
 }
 
+static uint64_t held_bytes(void *context)
+{
+    const struct bridge *bridge = context;
+    const struct mover *mover = &bridge->mover;
+
+    if (bridge->state != BRIDGE_RUNNING || !mover->has_source)
+        return 0;
+    return mover->source->partial_bytes + (mover->unsent > 0 ? mover->pending_bytes : 0);
+}
+
+/* A retry would set the alarm again, and use up the message's deliveries. */
+static void on_holds_too_much(void *context, const char *reason)
+{
+    end_set_stuck(((struct bridge *)context)->mover.source, reason);
+}
+
 /* ---- starting ---- */
 
 static struct str uri_of(const struct bridge *bridge, bool is_source)
@@ -415,6 +431,8 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     static const struct end_events of_destination = {.confirmed = on_confirmed,
                                                      .returned = on_returned,
                                                      .stuck = on_unreadable_return,
+                                                     .held_bytes = held_bytes,
+                                                     .holds_too_much = on_holds_too_much,
                                                      .flow = on_flow,
                                                      .failed = on_failed};
     const struct bridge_plan *plan = &bridge->plan;
