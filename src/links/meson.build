@@ -33,7 +33,6 @@ sources += files(
   'run/bridge.c',
   'run/bridges.c',
   'run/component.c',
-  'run/dead_letter_policies.c',
   'run/destination_room.c',
   'run/exchange_copies.c',
   'run/exchange_link.c',

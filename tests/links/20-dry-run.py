@@ -162,13 +162,16 @@ def queues_that_can_drop_a_last_delivery_are_named():
         queue("safe", arguments=limit, effective_policy_definition={"dead-letter-exchange": ""}),
     ]
     overview, wanted = {"rabbitmq_version": "4.2.5"}, ["by-argument", "by-policy", "default"]
-    policies = [{"vhost": "/", "name": key, "pattern": "safe", "definition": {key: 1}} for key in ("ha-mode", "a")]
+    policies = [{"vhost": "/", "name": "p", "pattern": "by-", "definition": {"ha-mode": "all"}}]
     words = import_from_mock({"overview": overview, "queues": queues, "policies": policies})
-    eq(named(json.loads(ctl(no_node, *words, "--dry-run", "--formatter", "json")), "changes", "give them one"), wanted)
-    policies[0]["definition"] = {"max-length": 1}
-    eq(named(report_of(no_node, *words), "limits", "two policies of one priority match queue 'safe'"), wanted)
+    report = json.loads(ctl(no_node, *words, "--dry-run", "--formatter", "json"))
+    eq((named(report, "changes", "gives them one"), named(report, "changes", "then dead-letter")), (wanted, ["safe"]))
     overview["rabbitmq_version"] = "3.12.1"
     eq(named(report_of(no_node, *words), "limits", "needs RabbitMQ 3.13"), wanted[:2])
+    policies[0]["definition"] = {"queue-leader-locator": "balanced"}
+    queues.append(queue("nowhere", arguments=limit | {"x-dead-letter-exchange": "missing"}))
+    report = report_of(no_node, *words)
+    eq((named(report, "limits", "never overrides"), named(report, "limits", "no binding")), (wanted[:2], ["nowhere"]))
 
 
 @check

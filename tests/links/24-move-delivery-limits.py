@@ -4,7 +4,7 @@
 import uuid
 
 from harness import TARGET, TOKKI, check, eq, main, skip, until
-from links import numbers
+from links import ctl, numbers
 from moving import Move, amqp10, start_remote, start_with_plugins
 from proton import Message
 
@@ -20,11 +20,6 @@ def leftovers(site):
 def set_policy(site, name, pattern, priority, definition, kind="policies"):
     policy = {"pattern": pattern, "priority": priority, "definition": definition, "apply-to": "queues"}
     site.api.put(f"/{kind}/{site.vhost}/{name}", policy)
-
-
-def await_policy(site, queue, keys):
-    path = f"/queues/{site.vhost}/{queue}"
-    until(lambda: site.api.get(path).get("effective_policy_definition") == keys, f"{keys} for {queue}")
 
 
 def crash_with_last_deliveries(command):
@@ -55,6 +50,7 @@ def a_crash_during_an_import_drops_nothing():
     move, said = crash_with_last_deliveries("import-from")
     eq(DROPPED in said, not TOKKI, said)
     kept = [] if TOKKI else move.new.ch.drain(DROPPED)
+    assert len(kept) <= 1, f"returned messages are read one at a time, but {kept} were held"
     eq((set(move.new.ch.drain("q") + kept), leftovers(move.old)), (set(numbers(20)), []))
 
 
@@ -78,34 +74,31 @@ def only_what_exceeds_the_limit_is_kept():
     worker.c.end()
     until(lambda: old.ch.count(DROPPED))
     assert f"Queue '{DROPPED}' in vhost '{old.vhost}' of this node keeps messages" in move.run()
-    eq((new.ch.drain(DROPPED), new.ch.count("q"), leftovers(old)), (["poison"], 0, []))
+    eq((new.ch.count(DROPPED), new.ch.count("q")), (1, 0))
+    ctl(ours, "move_messages", "-p", new.vhost, DROPPED, "q", "--filter", "header.x-last-death-queue=q")
+    eq((new.ch.drain("q"), new.ch.count(DROPPED), leftovers(old)), (["poison"], 0, []))
     assert DROPPED not in move.run("--no-definitions")
     eq(leftovers(new), [])
 
 
 @check
-def queues_keep_their_policies_and_follow_changes():
+def no_policy_of_the_operator_is_overridden():
     move = Move("import-from", ours, remote)
-    old, added = move.old, {"dead-letter-exchange": DROPPED}
+    old = move.old
 
-    def await_policies(**wanted):
-        for queue, keys in wanted.items():
-            await_policy(old, queue, keys)
+    def await_policy(queue, name):
+        until(lambda: old.api.get(f"/queues/{old.vhost}/{queue}").get("policy") == name, f"{name} for {queue}")
 
-    for name in "alone", "low", "lower":
+    set_policy(old, "own", "^ruled", -5, {"delivery-limit": 4})
+    for name in "alone", "ruled", "gone":
         old.queue(name, x_queue_type="quorum", x_delivery_limit=5)
-    old.queue("long")
-    set_policy(old, "wide", "^lo", 1, {"max-length": 7})
-    set_policy(old, "narrow", "^lower", 2, {"dead-letter-exchange": "amq.fanout"})
-    await_policies(low={"max-length": 7})
-    move.run("--follow")
-    await_policies(alone=added, low={"max-length": 7, **added}, long={"max-length": 7})
-    await_policies(lower={"dead-letter-exchange": "amq.fanout"})
-    set_policy(old, "wide", "^lo", 1, {"max-length": 9})
-    old.api.delete(f"/policies/{old.vhost}/narrow")
-    await_policies(lower={"max-length": 9, **added})
+    assert "never overrides" in move.run("--follow")
+    await_policy("alone", f"{DROPPED}.fallback")
+    await_policy("ruled", "own")
+    old.api.delete(f"/queues/{old.vhost}/gone")
+    assert f"Queue 'gone' in vhost '{old.vhost}' has expired or was deleted" in move.run("--follow", "--no-definitions")
     move.run("--stop")
-    eq((leftovers(old), old.names("policies"), move.new.names("policies")), ([], ["wide"], ["narrow", "wide"]))
+    eq((leftovers(old), old.names("policies"), move.new.names("policies")), ([], ["own"], ["own"]))
 
 
 @check
@@ -118,6 +111,9 @@ def a_message_that_rabbitmq_cannot_convert_survives_a_limit_of_0():
     connection.create_sender("/queues/once").send(Message(b"10", inferred=True, properties={"id": uuid.UUID(int=7)}))
     connection.close()
     move.old.fill("once", numbers(10, 11))
+    set_policy(move.old, "own", "^once", 0, {"queue-leader-locator": "balanced"})
+    assert "with delivery-limit 0" in move.run("--mixed", "once", code=69)
+    move.old.api.delete(f"/policies/{move.old.vhost}/own")
     move.run("--mixed", "once")
     eq((set(move.new.ch.drain("once") + move.new.ch.drain(DROPPED)), leftovers(move.old)), (set(numbers(21)), []))
 

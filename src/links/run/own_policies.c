@@ -33,7 +33,7 @@ static const struct own_policy {
      "delivery-limit", FORWARDING_DELIVERY_LIMIT, "target-group-size member-placement-tag"},
 };
 
-struct str listed_policy_text(const json_t *policy, const char *key)
+static struct str member(const json_t *policy, const char *key)
 {
     const char *text = json_string_value(json_object_get(policy, key));
 
@@ -42,8 +42,8 @@ struct str listed_policy_text(const json_t *policy, const char *key)
 
 bool listed_policy_covers(const json_t *policy, struct str queue, struct str type)
 {
-    struct str source = listed_policy_text(policy, "pattern");
-    struct str kinds = listed_policy_text(policy, "apply-to");
+    struct str source = member(policy, "pattern");
+    struct str kinds = member(policy, "apply-to");
     struct pattern_prefix prefix = pattern_prefix_of(source);
     struct pattern pattern;
     char why[128];
@@ -68,10 +68,10 @@ double listed_policy_priority(const json_t *policy)
 
 bool listed_policy_is_own(const json_t *policy)
 {
-    if (str_equals(listed_policy_text(policy, "name"), STR(MIGRATION_DROPPED)))
+    if (str_equals(member(policy, "name"), STR(MIGRATION_DROPPED)))
         return false; /* Its queue outlives the forwarding, so the command deletes it. */
     for (size_t i = 0; i < ARRAY_LEN(own_policies); i++)
-        if (str_equals(listed_policy_text(policy, "name"), str_from_c(own_policies[i].name)))
+        if (str_equals(member(policy, "name"), str_from_c(own_policies[i].name)))
             return true;
     return false;
 }
@@ -106,12 +106,11 @@ static bool outranks(const json_t *policy, const json_t *other)
     return policy && (!other || listed_policy_priority(policy) > listed_policy_priority(other));
 }
 
-/* The priority also exceeds that of the displaced policy's copy (dead_letter_policies.h). */
 static json_t *write_policy(const struct own_policy *own, const json_t *present,
                             const json_t *displaced)
 {
     double least = MAX(listed_policy_priority(present), PRIORITY_MIN);
-    double priority = MAX(listed_policy_priority(displaced) + 2, least);
+    double priority = MAX(listed_policy_priority(displaced) + 1, least);
     json_t *definition = pick_keys(displaced, own->kept_keys);
 
     json_object_set_new(definition, own->key, json_integer(own->value));
@@ -143,9 +142,9 @@ static json_t *plan_policy(const struct own_policy *own, const json_t *policies,
     for (size_t i = 0; i < json_array_size(policies); i++) {
         const json_t *policy = json_array_get(policies, i);
 
-        if (str_equals(listed_policy_text(policy, "name"), str_from_c(own->name))) {
+        if (str_equals(member(policy, "name"), str_from_c(own->name))) {
             present = policy;
-        } else if (!str_starts_with(listed_policy_text(policy, "name"), STR(MIGRATION_NAME ".")) &&
+        } else if (!str_starts_with(member(policy, "name"), STR(MIGRATION_NAME ".")) &&
                    listed_policy_covers(policy, queue, str_from_c(own->type))) {
             highest = outranks(policy, highest) ? policy : highest;
             harmful = outranks(policy, harmful) && listed_policy_has_any(policy, HARMFUL_KEYS)

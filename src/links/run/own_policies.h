@@ -17,7 +17,6 @@
 /* Do the pattern and the "apply-to" of a policy, as a management API lists it, cover this queue? */
 bool listed_policy_covers(const json_t *policy, struct str queue, struct str type);
 double listed_policy_priority(const json_t *policy);
-struct str listed_policy_text(const json_t *policy, const char *key);
 /* Returns true if its definition has one of these keys, which spaces separate. */
 bool listed_policy_has_any(const json_t *policy, const char *names);
 bool listed_policy_is_own(const json_t *policy);

@@ -52,8 +52,8 @@ struct queue_move {
     bool is_consumed_here;
     bool is_consuming;
     bool awaits_turn;
-    bool has_reserved_turn;  /* It counts in `amqp10_moves` without speaking AMQP 1.0. */
-    bool may_crash;          /* The source is RabbitMQ 4. */
+    bool has_reserved_turn; /* It counts in `amqp10_moves` without speaking AMQP 1.0. */
+    bool reads_rabbitmq;
     bool has_passed_returns; /* The source has no returned messages at its head. */
     bool must_share;         /* A connection of its own has failed to open. */
     enum course course;
@@ -202,8 +202,7 @@ static void prepare_choice(struct queue_move *self)
     bool stores_amqp10 = remote_end(&self->bridge.mover)->stores_amqp10;
 
     choice->is_source_local = self->bridge.mover.source->is_local;
-    self->may_crash =
-        !choice->is_source_local && stores_amqp10 && !self->bridge.mover.source->is_tokkimq;
+    self->reads_rabbitmq = !choice->is_source_local && !self->bridge.mover.source->is_tokkimq;
     choice->samples_backlog = definition_flag(self->bridge.plan.definition, "detect-amqp10");
     choice->checks_each = !choice->is_source_local &&
                           definition_flag(self->bridge.plan.definition, "mixed-protocols");
@@ -258,14 +257,14 @@ static bool may_be_last_delivery(const struct queue_move *self, const struct par
     return counts_returns(self) && (parcel->is_redelivered || self->choice.delivery_limit == 0);
 }
 
-/* A quorum queue delivers its returned messages first, and they may have no delivery left. Another message must not
- * crash their connection (protocol_choice.h). So the shovel takes a turn in which it reads them one at a time, on a
- * connection of its own. With a delivery limit of 0, that holds for all messages. */
+/* A quorum queue delivers its returned messages first, and they may have no delivery left. A stop must not return
+ * them all, and another message must not crash their connection (protocol_choice.h). So the shovel takes a turn in which
+ * it reads them one at a time, on a connection of its own. With a delivery limit of 0, that holds for all messages. */
 static bool guards_returns(const struct queue_move *self)
 {
     const struct protocol_choice *choice = &self->choice;
 
-    return (!self->has_passed_returns || choice->delivery_limit == 0) && self->may_crash &&
+    return (!self->has_passed_returns || choice->delivery_limit == 0) && self->reads_rabbitmq &&
            !choice->is_classic && !choice->is_stream;
 }
 

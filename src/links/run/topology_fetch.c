@@ -7,7 +7,6 @@
 #include "base/percent.h"
 #include "io/http_client.h"
 #include "links/client/address.h"
-#include "links/run/dead_letter_policies.h"
 #include "links/run/own_policies.h"
 
 #include <stdio.h>
@@ -138,14 +137,13 @@ static bool get_all(struct topology_fetch *self, json_t **policies)
 }
 
 /* Sets or deletes a policy. Returns the HTTP status, or 0 if there was no answer. */
-static long send_policy(struct topology_fetch *self, const char *kind, const json_t *policy,
-                        bool deletes)
+static long send_policy(struct topology_fetch *self, const char *kind, const json_t *policy)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *name = json_string_value(json_object_get(policy, "name"));
-    char *body = deletes ? NULL : json_dumps(policy, JSON_COMPACT);
+    char *body = self->deletes_policies ? NULL : json_dumps(policy, JSON_COMPACT);
     const struct http_request request = {.url = url_of(self, kind, "/", name),
-                                         .method = deletes ? "DELETE" : "PUT",
+                                         .method = self->deletes_policies ? "DELETE" : "PUT",
                                          .post = str_from_c(body),
                                          .headers = headers};
     struct http_reply reply = {.most = LISTING_BYTES_MAX};
@@ -160,27 +158,15 @@ static long send_policy(struct topology_fetch *self, const char *kind, const jso
     return status;
 }
 
-/* This also notes a refusal. */
-static long change_policy(struct topology_fetch *self, const char *kind, const json_t *policy,
-                          bool deletes)
+/* This also notes a refusal. Returns false if the broker has neither made nor refused the change. */
+static bool change_policy(struct topology_fetch *self, const char *kind, const json_t *policy)
 {
-    long status = send_policy(self, kind, policy, deletes);
+    long status = send_policy(self, kind, policy);
 
     if (status / 100 != 2)
         snprintf(self->refusal, sizeof self->refusal, "%s/%s: %s", kind,
                  json_string_value(json_object_get(policy, "name")), self->error);
-    return status;
-}
-
-/* Returns true if the broker has either made or refused a change. */
-static bool is_final(long status)
-{
     return status != 0 && status < 500;
-}
-
-static bool write_copy(void *context, const json_t *policy, bool deletes)
-{
-    return change_policy(context, policy_kinds[0], policy, deletes) / 100 == 2;
 }
 
 /* Returns true if the queue needed a policy. A failure must not fail the reading, or the tap would fill up. */
@@ -191,7 +177,7 @@ static bool protect_queue(struct topology_fetch *self, const char *kind, const j
 
     if (!policy)
         return false;
-    (void)change_policy(self, kind, policy, false);
+    (void)change_policy(self, kind, policy);
     json_decref(policy);
     return true;
 }
@@ -204,7 +190,7 @@ static void take_precaution(struct topology_fetch *self, size_t kind_index, cons
     json_t *policy = *is_refused ? NULL : own_policy_as_precaution(policies, queue);
 
     if (policy)
-        *is_refused = send_policy(self, policy_kinds[kind_index], policy, false) / 100 == 4;
+        *is_refused = send_policy(self, policy_kinds[kind_index], policy) / 100 == 4;
     json_decref(policy);
 }
 
@@ -223,22 +209,11 @@ static void set_policies(struct topology_fetch *self, size_t kind_index, const j
         take_precaution(self, kind_index, policies, STR(FORWARDING_TYPICAL_PROXY));
 }
 
-/* An outdated copy would hide the operator's change. After a failure, the next snapshot tries again. */
-static void follow_policy_changes(struct topology_fetch *self, json_t *const *policies)
-{
-    if (!dead_letter_policies_are_set(policies[0]))
-        return;
-    for (size_t i = 0; i < ARRAY_LEN(policy_kinds); i++)
-        (void)protect_queue(self, policy_kinds[i], policies[i], STR(MIGRATION_DROPPED));
-    (void)dead_letter_policies_set(policies[0], write_copy, self);
-}
-
 static void delete_policies(struct topology_fetch *self, const char *kind, const json_t *policies)
 {
     for (size_t i = 0; i < json_array_size(policies) && self->has_worked; i++)
         if (listed_policy_is_own(json_array_get(policies, i)))
-            self->has_worked =
-                is_final(change_policy(self, kind, json_array_get(policies, i), true));
+            self->has_worked = change_policy(self, kind, json_array_get(policies, i));
 }
 
 static void fetch_all(struct work *work)
@@ -251,8 +226,6 @@ static void fetch_all(struct work *work)
     self->has_worked =
         (self->client || http_client_new(&self->settings, &self->client, self->error) == 0) &&
         (self->deletes_policies ? get_policies(self, policies) : get_all(self, policies));
-    if (self->has_worked && !self->deletes_policies)
-        follow_policy_changes(self, policies);
     for (size_t i = 0; i < ARRAY_LEN(policy_kinds); i++) {
         if (self->deletes_policies)
             delete_policies(self, policy_kinds[i], policies[i]);

@@ -71,10 +71,12 @@ static const char *why_left(const struct move *move, const json_t *queue)
     return held ? held : "the old broker still counts them, so a client may still publish there";
 }
 
-/* A new queue has no statistics yet, and its shovel may have failed before it could count. */
-static bool has_failed_uncounted(const struct queue_account *each)
+static bool has_failure(const struct account *account)
 {
-    return each->outcome == OUTCOME_FAILED && each->moved == 0 && each->left == 0;
+    for (size_t i = 0; i < account->count; i++)
+        if (account->queues[i].outcome == OUTCOME_FAILED)
+            return true;
+    return false;
 }
 
 /* Takes what is left of the queues that are done from a listing. False: all are empty. */
@@ -87,7 +89,9 @@ static bool count_what_is_left(struct account *account, const struct move *move,
     for (size_t i = 0; i < account->count; i++) {
         struct queue_account *each = &account->queues[i];
         const json_t *row = objects_find(listed, each->queue, "name");
-        if (row && (each->outcome == OUTCOME_STAYS || has_failed_uncounted(each)))
+        if (json_object_get(row, "messages") &&
+            (each->outcome == OUTCOME_STAYS || each->outcome == OUTCOME_FAILED) &&
+            (each->moved == 0 || !object_says(row, "type", "stream")))
             each->left = object_number(row, "messages");
         if (each->outcome != OUTCOME_DONE)
             continue;
@@ -120,6 +124,8 @@ int account_verify(struct account *account, struct move *move, bool *has_more)
 
     if (!is_ours) /* An old count of 0 proves nothing. */
         sleep(RABBITMQ_STATISTICS_MS / 1000);
+    else if (has_failure(account)) /* The last count of a failed shovel is outdated. */
+        sleep(TOKKIMQ_STATISTICS_MS / 1000);
     while ((queues = survey_queues(move, &move->source)) &&
            count_what_is_left(account, move, queues) && clock_mono_ms() < until_ms) {
         json_decref(queues);
@@ -197,6 +203,29 @@ void account_print_queue(const struct queue_account *each, const struct move *mo
         printf(
             "  %lld of them were read over AMQP 0-9-1, without any fields that only AMQP 1.0 has\n",
             each->unchecked);
+}
+
+void account_name_vanished(const struct move *move)
+{
+    json_t *listed = objects_index(move->survey.queues);
+    const char *vhost;
+    const char *name;
+    json_t *queues;
+    json_t *queue;
+
+    json_object_foreach(move->survey.shovels, vhost, queues)
+    {
+        json_object_foreach(queues, name, queue)
+        {
+            if (object_flag(queue, "is_followed") && !objects_find(listed, queue, "name"))
+                escape_print_line(
+                    stdout,
+                    "Queue '%s' in vhost '%s' has expired or was deleted at the old broker. What "
+                    "it held then, or was sent to its name there later, has not moved",
+                    name, vhost);
+        }
+    }
+    json_decref(listed);
 }
 
 int account_name_unproven(struct move *move)

@@ -42,6 +42,8 @@ void account_print_queue(const struct queue_account *each, const struct move *mo
 void account_print_totals(const struct account *account, const struct move *move);
 /* Prints a line for each queue, and the totals. False: something has stayed behind that was not announced. */
 MUST_CHECK bool account_close(const struct account *account, const struct move *move);
+/* Names the queues that an earlier run has followed, and that the source no longer has. */
+void account_name_vanished(const struct move *move);
 /* Names the queues in which a forwarding has kept messages. Returns the exit code, which is 0 if there is none. */
 MUST_CHECK int account_name_unproven(struct move *move);
 void account_fini(struct account *account);

@@ -4,6 +4,7 @@
 
 #include "links/run/own_policies.h"
 #include "tools/ctl/move/checks.h"
+#include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
 
 #include <limits.h>
@@ -33,8 +34,9 @@ struct queue_limits {
     bool dead_letters_refusals;
     bool has_delivery_limit;
     bool lifts_delivery_limit;
-    bool dead_letters;
-    const json_t *max_age; /* of a stream; borrowed, or NULL */
+    bool delivers_once;
+    json_t *dead_letter_exchange; /* It is borrowed, or NULL. */
+    const json_t *max_age;        /* of a stream; borrowed, or NULL */
 };
 
 /* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
@@ -116,8 +118,10 @@ static void tighten(struct queue_limits *limits, const json_t *queue, const json
         limits->max_age = max_age;
     limits->has_delivery_limit |= json_is_integer(returns) && json_integer_value(returns) >= 0;
     limits->lifts_delivery_limit |= json_integer_value(returns) < 0;
-    limits->dead_letters |= json_is_string(
-        json_object_get(table, is_arguments ? "x-dead-letter-exchange" : "dead-letter-exchange"));
+    if (!limits->dead_letter_exchange) /* An argument comes first, and outranks a policy. */
+        limits->dead_letter_exchange = json_object_get(
+            table, is_arguments ? "x-dead-letter-exchange" : "dead-letter-exchange");
+    limits->delivers_once |= json_is_integer(returns) && json_integer_value(returns) == 0;
     limits->asks_to_refuse |= refuses;
     limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
     limits->asks_to_drop |= overflow[0] && !refuses;
@@ -179,7 +183,19 @@ static json_t *describe_for_shovel(const struct queue_limits *remote)
 /* ---- backlogs that the target would drop ---- */
 
 /* They are in the order of their weight. */
-enum backlog_risk { RISK_NONE, RISK_FITS, RISK_LOOSER, RISK_STRICTER, RISK_REFUSED, RISK_DROPPED };
+enum backlog_risk {
+    RISK_NONE,
+    RISK_FITS,
+    RISK_LOOSER,
+    RISK_STRICTER,
+    RISK_REFUSED,
+    RISK_DROPPED,
+    RISK_UNREADABLE
+};
+
+#define UNREADABLE_REASON                                                                          \
+    "with delivery-limit 0, RabbitMQ 4 drops an AMQP 1.0 message that it fails to convert. Raise " \
+    "that limit, or drain and delete the queue there"
 
 struct backlog_verdict {
     enum backlog_risk risk;
@@ -244,6 +260,12 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
         if (risk > worst.risk)
             worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
     }
+    /* The listed length does not count, because it lags behind. */
+    if (before.delivers_once && !objects_find(move->protected_queues, queue, "name") &&
+        (move->survey.has_amqp10_client || shovels_check_each_message(move, queue)) &&
+        object_says(queue, "type", "quorum") && !side_is_tokkimq(&move->source) &&
+        side_stores_amqp10(&move->source))
+        worst.risk = RISK_UNREADABLE;
     return worst;
 }
 
@@ -264,42 +286,55 @@ static void check_retention(const struct backlog_check *check, const json_t *str
                     "keep fewer messages");
 }
 
-/* Returns true if the remote broker could drop a message that a shovel has to requeue. An export reads there only
- * with --follow. */
-static bool drops_last_deliveries(struct move *move, const json_t *queue,
-                                  const struct queue_limits *remote)
+/* An export reads at the remote broker only with --follow. */
+static void check_last_deliveries(const struct backlog_check *check)
 {
+    struct move *move = check->move;
     const struct move_options *options = &move->options;
+    bool reads_remote =
+        options->with_messages && (!options->is_export || options->follows || options->is_dry_run);
+    bool has_default = side_is_at_least(move_remote_side(move), 4, 0);
+    const struct policy_indexes *policies =
+        options->is_export ? &check->of_target : &check->of_source;
+    json_t *limited = json_array();
 
-    if (!options->with_messages ||
-        (options->is_export && !options->follows && !options->is_dry_run) ||
-        !object_says(queue, "type", "quorum") || remote->dead_letters ||
-        survey_why_it_stays(move, queue))
-        return false;
-    return remote->has_delivery_limit ||
-           (!remote->lifts_delivery_limit && side_is_at_least(move_remote_side(move), 4, 0));
+    FOR_EACH_OBJECT (queue, reads_remote ? move->survey.queues : NULL) {
+        struct queue_limits limits;
+
+        if (!object_says(queue, "type", "quorum") || survey_why_it_stays(move, queue))
+            continue;
+        limits = limits_of(queue, policies, !options->is_export);
+        if (!limits.has_delivery_limit && (limits.lifts_delivery_limit || !has_default))
+            continue;
+        json_object_set(queue, REMOTE_DEAD_LETTER_EXCHANGE, limits.dead_letter_exchange);
+        json_object_set_new(queue, REMOTE_LIMIT_IS_DEFAULT,
+                            json_boolean(!limits.has_delivery_limit));
+        json_array_append(limited, queue);
+    }
+    move_check_dropped(move, limited, policies->of_users);
+    json_decref(limited);
 }
 
 void backlogs_check(struct move *move)
 {
     struct backlog_check check = {move, read_policies(move, &move->source),
                                   read_policies(move, &move->target)};
-    const struct policy_indexes *remote =
-        move->options.is_export ? &check.of_target : &check.of_source;
-    json_t *dropping = json_object();
 
     if (move->options.with_definitions)
         add_imported_policies(move, &check.of_target);
     if (move->options.follows || move->options.is_dry_run)
-        move_check_own_policies(move, remote->of_operators);
+        move_check_own_policies(
+            move, (move->options.is_export ? check.of_target : check.of_source).of_operators);
+    check_last_deliveries(&check);
     FOR_EACH_OBJECT (queue, move->survey.queues) {
         struct backlog_verdict verdict =
             judge_backlog(&check, queue, objects_find(move->survey.target_queues, queue, "name"),
                           !move->options.with_definitions);
-        if (drops_last_deliveries(move, queue, &verdict.remote))
-            objects_put(dropping, queue);
         if (object_says(queue, "type", "stream"))
             check_retention(&check, queue);
+        else if (verdict.risk == RISK_UNREADABLE)
+            report_warn(&move->report, PART_STAYS, queue,
+                        "The messages of these queues stay: " UNREADABLE_REASON);
         else if (verdict.risk == RISK_DROPPED)
             report_warn(
                 &move->report, PART_LIMITS, queue,
@@ -321,8 +356,6 @@ void backlogs_check(struct move *move)
                         "backlog back to it. Move their consumers first",
                         verdict.key);
     }
-    move_check_dropped(move, dropping, remote->of_users);
-    json_decref(dropping);
     policies_fini(&check.of_source);
     policies_fini(&check.of_target);
 }
@@ -367,6 +400,8 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
                       judge_backlog(check, queue, present, false).risk != RISK_NONE;
         json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
         json_object_del(queue, "why");
+        if (verdict.risk == RISK_UNREADABLE)
+            json_object_set_new(queue, "why", json_string(UNREADABLE_REASON));
         if (verdict.risk == RISK_DROPPED)
             json_object_set_new(
                 queue, "why",

@@ -24,9 +24,11 @@ void move_check_limits(struct move *move, const struct move_totals *totals);
 /* checks_own_policies.c: the policies that --follow needs, and may not set. The index (objects.h) has the operator
  * policies that the remote broker will have. */
 void move_check_own_policies(struct move *move, json_t *operator_policies);
-/* checks_dropped.c: which vhosts get a dead-letter queue (dropped.h). The indexes have the queues that need one, and the
- * policies that the remote broker will have. */
-void move_check_dropped(struct move *move, json_t *queues, const json_t *policies);
+/* checks_dropped.c: fills `protected_queues`. The list has the queues with a delivery limit at the remote broker, with
+ * the two members below. The index has the policies that the remote broker will have. */
+#define REMOTE_DEAD_LETTER_EXCHANGE "remote_dead_letter_exchange"
+#define REMOTE_LIMIT_IS_DEFAULT "remote_limit_is_default"
+void move_check_dropped(struct move *move, const json_t *queues, const json_t *policies);
 /* checks_differences.c: the rows of docs/differences.md that concern the features in use */
 void move_check_differences(struct move *move);
 /* checks_steps.c: the steps of docs/move-in.md that this system needs */

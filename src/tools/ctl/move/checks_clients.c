@@ -144,7 +144,7 @@ static void announce_forwarding(struct move *move, const json_t *exchange)
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "If both brokers have a queue or an MQTT session, unbinding or unsubscribing "
                   "counts at one broker only. The other goes on sending to it, and the binding may "
-                  "return. Unbind at both, or at neither");
+                  "return. Unbind at both, or at neither. Change policies at both too");
     MOVE_ANNOUNCE(move, PART_CLIENTS, exchange,
                   "If %s nacks a forwarded message because a queue is full, fails or is being "
                   "deleted, its other queues may get it twice. %sThis concerns exchanges with "

@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
-#include "links/run/dead_letter_policies.h"
 #include "links/run/own_policies.h"
 #include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/transfer.h"
@@ -12,6 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define FALLBACK_POLICY MIGRATION_DROPPED ".fallback"
+#define FALLBACK_PRIORITY (-2000000000)
 #define POLL_US 200000U
 #define PATIENCE_MS 20000U
 /* RabbitMQ requeues and dead-letters shortly after it has closed a channel, and nothing shows when it is done. */
@@ -41,22 +42,6 @@ static bool change(const struct place *place, const char *method, const char *ki
 
     json_decref(answer);
     json_decref(body);
-    return has_worked;
-}
-
-static bool write_policy(void *context, const json_t *policy, bool deletes)
-{
-    return change(context, deletes ? "DELETE" : "PUT", "policies", json_string_in(policy, "name"),
-                  deletes ? NULL : json_deep_copy(policy));
-}
-
-static bool change_copies(struct place *place,
-                          bool (*apply)(const json_t *, policy_writer *, void *))
-{
-    json_t *policies = side_get(place->side, "policies", place->vhost, NULL);
-    bool has_worked = policies && apply(policies, write_policy, place);
-
-    json_decref(policies);
     return has_worked;
 }
 
@@ -93,23 +78,29 @@ static bool set_up(struct place *place)
            change(place, "POST", "bindings", "e/" MIGRATION_DROPPED "/q/" MIGRATION_DROPPED,
                   json_pack("{s:s, s:{s:s, s:s}}", "routing_key", "", "arguments", "x-match",
                             "all-with-x", "x-last-death-reason", "delivery_limit")) &&
-           change_copies(place, dead_letter_policies_set) && outrank_limits(place);
+           change(place, "PUT", "policies", FALLBACK_POLICY,
+                  json_pack("{s:s, s:s, s:i, s:{s:s}}", "pattern", "^(?!tokkimq[.]migration)",
+                            "apply-to", "quorum_queues", "priority", FALLBACK_PRIORITY,
+                            "definition", "dead-letter-exchange", MIGRATION_DROPPED)) &&
+           outrank_limits(place);
 }
 
 /* A refusal does not stop the move, because a user with fewer permissions can move messages too. */
 int dropped_begin(struct move *move)
 {
     struct place place = {.side = move_remote_side(move)};
-    json_t *unused;
+    json_t *queues;
 
-    json_object_foreach(move->dropping_vhosts, place.vhost, unused)
+    json_object_foreach(move->protected_queues, place.vhost, queues)
     {
         if (set_up(&place))
             continue;
         if (place.side->status / 100 != 4)
             return side_complain(place.side, "set up a dead-letter queue at");
-        escape_print_line(stderr, "Warning: Quorum queues of vhost '%s' " DROPPED_RISK, place.vhost,
-                          place.side->error);
+        json_object_clear(queues);
+        escape_print_line(
+            stderr, "Warning: Quorum queues of vhost '%s' have a delivery limit. " DROPPED_RISK,
+            place.vhost, place.side->error);
     }
     return EXIT_SUCCESS;
 }
@@ -144,7 +135,8 @@ static bool await_shovels(struct move *move, const struct place *remote)
 
 static bool end_dead_lettering(struct move *move, struct place *remote)
 {
-    return await_shovels(move, remote) && change_copies(remote, dead_letter_policies_delete) &&
+    return await_shovels(move, remote) &&
+           change(remote, "DELETE", "policies", FALLBACK_POLICY, NULL) &&
            change(remote, "DELETE", "exchanges", MIGRATION_DROPPED, NULL);
 }
 
@@ -178,13 +170,12 @@ static bool name_or_delete(const struct place *place)
 {
     if (is_empty(place))
         return delete_queue(place);
-    escape_print_line(
-        stderr,
-        "Warning: Queue '" MIGRATION_DROPPED "' in vhost '%s' of %s keeps messages that "
-        "exceeded a delivery limit during the move, because a consumer failed or the move was "
-        "interrupted. Their header x-last-death-queue names their queue. Move them there, or purge "
-        "them",
-        place->vhost, place->side->shown);
+    escape_print_line(stderr,
+                      "Warning: Queue '" MIGRATION_DROPPED
+                      "' in vhost '%s' of %s keeps messages that exceeded a delivery limit during "
+                      "the move, because a consumer failed or the move was interrupted. Their "
+                      "header x-last-death-queue names their queue. Move them there, or purge them",
+                      place->vhost, place->side->shown);
     return true;
 }
 
@@ -209,7 +200,7 @@ static int end_at(struct move *move, struct place *place, json_t *queue)
     int code = EXIT_SUCCESS;
 
     if (is_remote && !end_dead_lettering(move, place))
-        return side_complain(place->side, "remove the move's dead-letter policies from");
+        return side_complain(place->side, "remove the move's dead-letter policy from");
     if (is_remote && !move->options.is_export && !is_empty(place))
         code = import_kept(move, place, queue);
     if (code == EXIT_SUCCESS && !name_or_delete(place))
@@ -249,9 +240,8 @@ static void stop_at(struct move *move, const json_t *shovel)
         side_open_remote(&side, json_string_in(shovel, "management"), &address) &&
         !(side_describe(&side) && end_dead_lettering(move, &remote) && name_or_delete(&remote)))
         escape_print_line(stderr,
-                          "Warning: Vhost '%s' of %s still has the policies, exchange and queue "
-                          "whose names begin "
-                          "with '" MIGRATION_DROPPED
+                          "Warning: Vhost '%s' of %s still has the policy, exchange and queue "
+                          "whose names begin with '" MIGRATION_DROPPED
                           "': %s. Delete them there, or run the last step of the move",
                           remote.vhost, side.shown, side.error);
     side_close(&side);

@@ -53,7 +53,7 @@ struct move {
     struct survey survey;
     struct move_record record;
     struct move_report report;
-    json_t *dropping_vhosts; /* Its keys are the vhosts that get a dead-letter queue (dropped.h). */
+    json_t *protected_queues; /* This index has the queues that dropped.h serves. */
 };
 
 static inline struct side *move_own_side(struct move *move)

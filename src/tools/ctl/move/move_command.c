@@ -201,6 +201,7 @@ static int delete_orphans(struct move *move)
     FOR_EACH_OBJECT (queue, move->survey.queues)
         if (!objects_find(move->survey.deleted_queues, queue, "name"))
             objects_put(queues, queue);
+    account_name_vanished(move);
     code = shovels_delete_others(move, queues, &(size_t){0});
     json_decref(queues);
     return code;
@@ -249,7 +250,7 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = dropped_begin(move);
     if (code == EXIT_SUCCESS)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
-    if (code == EXIT_SUCCESS && forwarding == EXIT_SUCCESS && !follows)
+    if (code == EXIT_SUCCESS && !follows)
         code = dropped_end(move);
     if (code == EXIT_SUCCESS)
         code = move_offsets(move, &account);
@@ -315,8 +316,7 @@ static int stop(struct move *move, struct invocation *invocation)
     move->survey.shovels = shovels_find(move, move->options.command);
     code = first_error(code, shovels_delete_others(move, NULL, &deleted));
     printf("%zu shovels deleted\n", deleted);
-    if (code == EXIT_SUCCESS)
-        dropped_stop(move);
+    dropped_stop(move);
     return code == EXIT_SUCCESS ? account_name_unproven(move) : code;
 }
 
@@ -331,7 +331,7 @@ int move_command(struct invocation *invocation, const struct command *command)
     if (code == EXIT_SUCCESS)
         code = invocation_option(invocation, "stop") ? stop(&move, invocation)
                                                      : run(&move, invocation);
-    json_decref(move.dropping_vhosts);
+    json_decref(move.protected_queues);
     pattern_fini(&move.mixed);
     move_report_fini(&move.report);
     record_fini(&move.record);

@@ -125,7 +125,7 @@ static void add_queue_keys(struct move *move, const json_t *queue, json_t *shove
     bool checks_each = shovels_check_each_message(move, queue);
 
     json_object_set(shovel, REMOTE_LIMITS, json_object_get(queue, REMOTE_LIMITS));
-    if (json_object_get(move->dropping_vhosts, json_string_in(queue, "vhost")))
+    if (json_object_get(move->protected_queues, json_string_in(queue, "vhost")))
         json_object_set_new(shovel, "management",
                             json_pack("{s:s}", "uri", move_remote_side(move)->management));
     if (checks_each)
