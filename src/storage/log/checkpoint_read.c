@@ -217,7 +217,7 @@ static int take_head(struct frame_reader *from, const struct frame_header *frame
     written_ms = cursor_u64(&in);
     if (version > LAYOUT_VERSION)
         return format_is_newer(from->error, from->name, version, "");
-    if (!cursor_is_done(&in))
+    if (!cursor_is_done(&in) || replay.offset % FORMAT_BLOCK != 0)
         return frame_error(from, "the head of the checkpoint is malformed");
     if (directory != log->directory_id)
         return frame_error(from, "the checkpoint belongs to another data directory");
