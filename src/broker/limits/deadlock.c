@@ -86,7 +86,8 @@ static struct deadlock_facts facts_of(const struct node *node, uint64_t unfinish
                                    .allows_pass = alarm_allows_pass(node)};
 }
 
-/* Returns true if this shard must refuse its largest holder. */
+/* Adds this shard's survey to those of the others. Returns true if a connection must be closed to end the memory
+ * alarm, and the one with the most unfinished bytes is on this shard. */
 static bool report_survey(struct broker_shard *here, struct survey own)
 {
     struct node_deadlock *all = here->node->services[SERVICE_DEADLOCK];

@@ -141,7 +141,8 @@ static void on_timer(struct timer *timer)
     struct stream *stream = &client->socket.stream;
     struct shard *shard = client->socket.shard;
 
-    /* After a pause of the node, the server's heartbeats must be read before the engine misses them. */
+    /* If this process was suspended, the server's heartbeats lie unread in the socket. Proton would report an idle
+     * timeout, so its tick is put off until they are read. */
     if (client->state == CLIENT10_CLOSING)
         drop(client);
     else if (!stream->is_paused && shard->now_ms > stream->last_received_ms + TICK_MIN_MS &&

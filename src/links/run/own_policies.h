@@ -21,8 +21,8 @@ double listed_policy_priority(const json_t *policy);
 bool listed_policy_has_any(const json_t *policy, const char *names);
 bool listed_policy_is_own(const json_t *policy);
 
-/* `policies` lists either the policies or the operator policies of a vhost. If `queue` is one of a migration, and one
- * of them could drop its messages, this returns a harmless policy that outranks them. The caller owns the result,
+/* `policies` lists either the policies or the operator policies of a vhost. If `queue` belongs to a migration, and one
+ * policy could drop its messages, this returns a harmless policy that outranks them. The caller owns the result,
  * which has a "name". Otherwise it returns NULL. */
 json_t *own_policy_needed(const json_t *policies, struct str queue);
 /* This returns that policy even if nothing harms the queue yet, or NULL if it is listed and up to date. */

@@ -303,7 +303,8 @@ static bool names_other_stream(struct disk *disk, const struct archive_file *fil
            load_u64(header + 8) != file->stream;
 }
 
-/* The header has no checksum, so the chunks must confirm what it says. */
+/* The stream id in a file's header has no checksum, so a wrong id may be mere damage. The file counts as another
+ * stream's only if its chunks also end at another position, offset or time than this stream has recorded. */
 bool archive_is_foreign(struct disk *disk, const struct archive_file *file, uint64_t end_offset,
                         uint64_t time_ms)
 {

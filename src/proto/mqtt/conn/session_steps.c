@@ -29,7 +29,8 @@
 #define CLAIM_POLL_MS 100U
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
-/* An expired session checks this often whether a migration still follows it. */
+/* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
+ * at the other broker. This is the interval at which the session looks for that shovel again. */
 #define FOLLOWED_POLL_MS 1000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
