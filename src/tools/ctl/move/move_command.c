@@ -250,10 +250,11 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = dropped_begin(move);
     if (code == EXIT_SUCCESS)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
-    if (code == EXIT_SUCCESS && !follows)
-        code = dropped_end(move);
-    if (code == EXIT_SUCCESS)
+    if (code == EXIT_SUCCESS) {
         code = move_offsets(move, &account);
+        if (!follows)
+            code = first_error(code, dropped_end(move));
+    }
     if (!follows && forwarding == EXIT_SUCCESS &&
         !(move->options.retained_file && move->options.with_definitions))
         code = first_error(code, retained_update(move));
