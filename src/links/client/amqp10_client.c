@@ -89,7 +89,7 @@ static void handle_events(struct amqp10_client *client)
     }
 }
 
-static void write_output(struct amqp10_client *client)
+void amqp10_client_flush(struct amqp10_client *client)
 {
     pn_bytes_t bytes = pn_connection_driver_write_buffer(&client->driver);
 
@@ -110,7 +110,7 @@ static void run_engine(struct amqp10_client *client)
     handle_events(client);
     if (!has_engine(client))
         return;
-    write_output(client);
+    amqp10_client_flush(client);
     handle_events(client);
     if (client->state == CLIENT10_OPEN)
         client->events->idle(client);
@@ -201,8 +201,11 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
     if (client->state == CLIENT10_CLOSING && frame.is_transfer)
         return frame.used;
     feed_engine(client, str_of(frame.head, frame.head_len));
-    feed_engine(client, frame.payload);
+    if (!frame.is_transfer)
+        feed_engine(client, frame.payload);
     handle_events(client);
+    if (frame.is_transfer && client->state == CLIENT10_OPEN)
+        client->events->transfer(client, frame.payload);
     set_idle_timeout(client);
     return frame.used;
 }

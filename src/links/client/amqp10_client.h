@@ -14,6 +14,9 @@ struct amqp10_client;
 /* All set. After `failed` or amqp10_client_close only `closed` comes. */
 struct amqp10_client_events {
     void (*event)(struct amqp10_client *client, pn_event_t *event);
+    /* The engine has read a transfer without its payload, because it would keep the memory for that until the
+     * connection ends. The payload is borrowed for the call. */
+    void (*transfer)(struct amqp10_client *client, struct str payload);
     /* The engine has no more events, or the socket has taken some output. */
     void (*idle)(struct amqp10_client *client);
     void (*failed)(struct amqp10_client *client, const char *reason);
@@ -53,6 +56,8 @@ MUST_CHECK int amqp10_client_start(struct amqp10_client *client, struct shard *s
                                    char why[TLS_ERROR_MAX]);
 /* The owner has called the engine: let it work at the end of the turn. */
 void amqp10_client_wake(struct amqp10_client *client);
+/* Moves the frames that the engine may send now to the socket. No event comes from this. */
+void amqp10_client_flush(struct amqp10_client *client);
 void amqp10_client_pause(struct amqp10_client *client, bool is_paused);
 /* Output that waits is still sent, if the server takes it within a few seconds. */
 void amqp10_client_close(struct amqp10_client *client);

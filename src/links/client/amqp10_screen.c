@@ -62,7 +62,6 @@ static void write_head(const struct fields *fields, struct screened_frame *out)
     for (i = 0; letters[i]; i++)
         put_field(&w, letters[i], &fields->at[i]);
     out->head_len = frame_end(&w, i).len;
-    store_u32(out->head, (uint32_t)(out->head_len + out->payload.len));
 }
 
 /* ---- checking ---- */

@@ -19,7 +19,7 @@ struct amqp10_screen {
     bool is_in_message;
 };
 
-/* What Proton gets of one frame: `head`, then `payload`. */
+/* Proton gets `head`, and `payload` unless it is that of a transfer. */
 struct screened_frame {
     size_t used; /* of the input */
     uint8_t head[SCREEN_HEAD_MAX];

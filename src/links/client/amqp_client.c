@@ -14,6 +14,8 @@
 #define PAYLOAD_MAX (512U * 1024U)
 /* Room for a method without a table. */
 #define SHORT_METHOD_BYTES 1024U
+/* So much waiting output may come from the shard's pool. */
+#define POOLED_BYTES_MAX (4U * 1024U * 1024U)
 
 /* ---- closing ---- */
 
@@ -95,6 +97,20 @@ void amqp_client_send(struct amqp_client *client, uint16_t channel, uint32_t met
         stream_commit(&client->socket.stream, writer_len(&w));
 }
 
+/* The shard never frees the chunks of its output pool, so the rest of a large message goes into blocks. */
+static void write_content(struct stream *stream, struct str bytes)
+{
+    struct block *block;
+
+    if (stream->out_bytes < POOLED_BYTES_MAX || bytes.len == 0) {
+        stream_write(stream, bytes.data, bytes.len);
+        return;
+    }
+    block = block_new(stream->shard, (uint32_t)bytes.len);
+    memcpy(block->data, bytes.data, bytes.len);
+    stream_write_block(stream, block, block->data, bytes.len);
+}
+
 /* Its payload is `head`, which is short, and `rest`. */
 static void send_frame(struct stream *stream, uint8_t type, uint16_t channel, struct str head,
                        struct str rest)
@@ -105,7 +121,7 @@ static void send_frame(struct stream *stream, uint8_t type, uint16_t channel, st
     amqp_frame_start(&w, type, channel, (uint32_t)(head.len + rest.len));
     writer_str(&w, head);
     stream_commit(stream, len);
-    stream_write(stream, rest.data, rest.len);
+    write_content(stream, rest);
     *stream_reserve(stream, 1) = AMQP_FRAME_END;
     stream_commit(stream, 1);
 }

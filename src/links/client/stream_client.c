@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #define READ_BYTES (256U * 1024U)
+/* After a large chunk, the input buffer shrinks if it has more spare room than this. */
+#define SPARE_BYTES_MAX (4U * 1024U * 1024U)
 #define GREETING_FRAME_MAX 65536U
 /* A server that delivers without reading our credits would fill the memory with them. */
 #define OUTPUT_BYTES_MAX (1024U * 1024U)
@@ -162,6 +164,12 @@ static void take_frame(struct stream_client *client, struct cursor fields)
         finish_step(client, key, fields);
 }
 
+static void fit_input(struct stream_client *client)
+{
+    client->input_room = 2 * client->input_len + READ_BYTES;
+    client->input = mem_resize(client->input, client->input_room);
+}
+
 static void parse(struct stream_client *client)
 {
     struct cursor in = cursor_of(client->input, client->input_len);
@@ -178,6 +186,8 @@ static void parse(struct stream_client *client)
     client->input_len = cursor_left(&in);
     if (in.pos != client->input)
         memmove(client->input, in.pos, client->input_len);
+    if (client->input_room > 2 * client->input_len + SPARE_BYTES_MAX)
+        fit_input(client);
 }
 
 static void on_failed(struct stream *stream, int error)
@@ -193,10 +203,8 @@ static void on_readable(struct stream *stream)
     struct stream_client *client = client_of(stream);
     long got;
 
-    if (client->input_len + READ_BYTES > client->input_room) {
-        client->input_room = 2 * client->input_len + READ_BYTES;
-        client->input = mem_resize(client->input, client->input_room);
-    }
+    if (client->input_len + READ_BYTES > client->input_room)
+        fit_input(client);
     got = stream_receive(stream, client->input + client->input_len, READ_BYTES);
     if (client->state == STREAM_CLIENT_CONNECTING && tls_is_ready(stream)) {
         client->state = STREAM_CLIENT_GREETING;

@@ -121,7 +121,7 @@ struct end {
     struct end_owner owner;
     struct list requests; /* oldest first */
     uint64_t answers;
-    uint64_t partial_bytes; /* A remote source has received so much of its next message. */
+    uint64_t partial_bytes; /* A remote source has received so much that it has not handed over. */
     bool is_local;          /* it is this broker */
     bool is_open;           /* it takes requests */
     bool is_asking;         /* the first request is under way */

@@ -42,10 +42,14 @@ static void on_event(struct amqp10_client *client, pn_event_t *event)
         pn_link_open(self->link);
     else if (pn_event_type(event) == PN_LINK_REMOTE_OPEN)
         on_attached(self);
-    else if (pn_event_type(event) == PN_DELIVERY && pn_link_is_receiver(self->link))
-        amqp10_end_receive(self);
-    else if (pn_event_type(event) == PN_DELIVERY)
+    else if (pn_event_type(event) == PN_DELIVERY && pn_link_is_sender(self->link))
         amqp10_end_take_outcome(self, pn_event_delivery(event));
+}
+
+static void on_transfer(struct amqp10_client *client, struct str payload)
+{
+    if (pn_link_is_receiver(of_client(client)->link))
+        amqp10_end_receive(of_client(client), payload);
 }
 
 static void on_idle(struct amqp10_client *client)
@@ -53,7 +57,7 @@ static void on_idle(struct amqp10_client *client)
     if (pn_link_is_receiver(of_client(client)->link))
         amqp10_end_give_credit(of_client(client));
     else
-        amqp10_end_update_flow(of_client(client));
+        amqp10_end_send(of_client(client));
 }
 
 static void on_failed(struct amqp10_client *client, const char *reason)
@@ -68,6 +72,8 @@ static void on_closed(struct amqp10_client *client)
     self->end.owner.site->outside_ends--;
     end_fini(&self->end);
     mem_free(self->unsettled.items);
+    mem_free(self->partial);
+    mem_free(self->unsent.items);
     mem_free(self);
 }
 
@@ -130,6 +136,7 @@ static void pause_source(struct end *end)
 
 static void close_end(struct end *end)
 {
+    amqp10_end_send_rest(amqp10_end_of(end));
     amqp10_client_close(&amqp10_end_of(end)->client);
 }
 
@@ -152,8 +159,10 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
         str_starts_with(address, STR("/exchange")) || str_starts_with(address, STR("/topic/"));
     self->is_presettled = definition_says(definition, "ack-mode", "no-ack") ||
                           (!is_source && definition_says(definition, "ack-mode", "on-publish"));
-    pn_link_set_snd_settle_mode(self->link,
-                                self->is_presettled ? PN_SND_SETTLED : PN_SND_UNSETTLED);
+    if (self->is_presettled)
+        pn_link_set_snd_settle_mode(self->link, is_source ? PN_SND_SETTLED : PN_SND_MIXED);
+    else
+        pn_link_set_snd_settle_mode(self->link, PN_SND_UNSETTLED);
 }
 
 struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
@@ -168,7 +177,8 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
         .pause = pause_source,
         .close = close_end,
     };
-    static const struct amqp10_client_events events = {on_event, on_idle, on_failed, on_closed};
+    static const struct amqp10_client_events events = {on_event, on_transfer, on_idle, on_failed,
+                                                       on_closed};
     struct amqp10_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);

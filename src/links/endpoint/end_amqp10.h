@@ -21,9 +21,13 @@ struct amqp10_end {
     struct ring unsettled; /* of pn_delivery_t *; NULL: it is settled */
     uint64_t settled;      /* deliveries before these */
     uint32_t prefetch;
+    char *partial; /* This heap buffer has the end.partial_bytes of a message of several frames. */
+    size_t partial_room;
 
     /* A destination. */
     struct amqp10_additions additions;
+    struct ring unsent; /* Each struct str is an encoded message on the heap. */
+    size_t sent_bytes;  /* The engine has got so much of the first one. */
     uint64_t published;
     bool is_exchange;
 };
@@ -34,7 +38,7 @@ static inline struct amqp10_end *amqp10_end_of(struct end *end)
 }
 
 /* end_amqp10_source.c */
-void amqp10_end_receive(struct amqp10_end *self);
+void amqp10_end_receive(struct amqp10_end *self, struct str payload);
 void amqp10_end_give_credit(struct amqp10_end *self);
 void amqp10_end_drain(struct end *end);
 void amqp10_end_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
@@ -42,6 +46,9 @@ void amqp10_end_settle(struct end *end, uint64_t tag, bool multiple, enum queue_
 /* end_amqp10_destination.c */
 void amqp10_end_publish(struct end *end, const struct parcel *parcel);
 void amqp10_end_take_outcome(struct amqp10_end *self, pn_delivery_t *delivery);
-void amqp10_end_update_flow(struct amqp10_end *self);
+/* Gives the engine as much of the unsent messages as the server takes now. */
+void amqp10_end_send(struct amqp10_end *self);
+/* Gives it all the rest, before the end closes. */
+void amqp10_end_send_rest(struct amqp10_end *self);
 
 #endif

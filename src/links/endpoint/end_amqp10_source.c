@@ -2,7 +2,7 @@
 /* A receiving link: transfers become parcels, and credit stands for the prefetch. */
 #include "links/endpoint/end_amqp10.h"
 
-#include "base/mem.h"
+#include "base/array.h"
 #include "links/endpoint/amqp10_parcel.h"
 
 static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
@@ -17,44 +17,56 @@ static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sec
     amqp10_parcel_fini(&made);
 }
 
-static void take_whole(struct amqp10_end *self, pn_delivery_t *delivery)
+static void take_whole(struct amqp10_end *self, pn_delivery_t *delivery, struct str bytes)
 {
-    size_t len = pn_delivery_pending(delivery);
-    char *bytes = mem_alloc(len + 1);
     struct amqp10_sections sections;
 
-    pn_link_recv(self->link, bytes, len);
     pn_link_advance(self->link);
     *RING_PUSH(&self->unsettled, pn_delivery_t *) = delivery;
-    if (amqp10_sections_parse(str_of(bytes, len), &sections) == 0)
+    if (amqp10_sections_parse(bytes, &sections) == 0)
         hand_over(self, &sections);
     else
         end_set_stuck(&self->end, "a message is malformed");
-    mem_free(bytes);
     if (self->is_presettled)
         amqp10_end_settle(&self->end, self->settled + 1, false, QUEUE_SETTLE_ACK);
 }
 
-void amqp10_end_receive(struct amqp10_end *self)
+/* Returns all that has come of the message. */
+static struct str add_to_partial(struct amqp10_end *self, struct str payload)
 {
-    pn_delivery_t *delivery;
+    size_t len = self->end.partial_bytes + payload.len;
 
-    while (!self->end.is_closed && (delivery = pn_link_current(self->link))) {
-        if (!end_admits(&self->end, pn_delivery_pending(delivery))) {
-            amqp10_client_pause(&self->client, true); /* the engine would keep all that follows */
-            return;
-        }
-        if (pn_link_credit(self->link) <= 0)
-            amqp10_client_fail(&self->client, "the server sent a message without credit");
-        else if (pn_delivery_aborted(delivery))
-            pn_delivery_settle(delivery);
-        else if (!pn_delivery_partial(delivery))
-            take_whole(self, delivery);
-        else
-            break;
+    ARRAY_RESERVE(self->partial, self->partial_room, len + 1, 1);
+    memcpy(self->partial + self->end.partial_bytes, payload.data, payload.len);
+    self->end.partial_bytes = len;
+    return str_of(self->partial, len);
+}
+
+static void drop_partial(struct amqp10_end *self)
+{
+    mem_free(self->partial);
+    self->partial = NULL;
+    self->end.partial_bytes = self->partial_room = 0;
+}
+
+/* Each delivery is taken at its last frame, so the payload belongs to the link's current one. */
+void amqp10_end_receive(struct amqp10_end *self, struct str payload)
+{
+    pn_delivery_t *delivery = pn_link_current(self->link);
+
+    if (!end_admits(&self->end, self->end.partial_bytes + payload.len)) {
+        amqp10_client_pause(&self->client, true); /* the engine would keep all that follows */
+    } else if (!delivery || pn_link_credit(self->link) <= 0) {
+        amqp10_client_fail(&self->client, "the server sent a message without credit");
+    } else if (pn_delivery_aborted(delivery)) {
+        pn_delivery_settle(delivery);
+    } else if (pn_delivery_partial(delivery)) {
+        add_to_partial(self, payload);
+        return;
+    } else {
+        take_whole(self, delivery, self->partial ? add_to_partial(self, payload) : payload);
     }
-    delivery = self->end.is_closed ? NULL : pn_link_current(self->link);
-    self->end.partial_bytes = delivery ? pn_delivery_pending(delivery) : 0;
+    drop_partial(self);
 }
 
 /* A server that does not read our outcomes gets no more credit. */

@@ -78,7 +78,10 @@ static void deliver_entry(struct stream_end *self)
 
 static void drop_chunk(struct stream_end *self)
 {
-    str_free(*RING_AT(&self->chunks, struct str, 0));
+    struct str chunk = *RING_AT(&self->chunks, struct str, 0);
+
+    self->end.partial_bytes -= chunk.len;
+    str_free(chunk);
     ring_pop(&self->chunks);
     self->entries = (struct cursor){0};
 }
@@ -88,10 +91,12 @@ static void deliver(struct stream_end *self)
     const struct end *end = &self->end;
     uint8_t bytes[STREAM_FRAME_MAX];
 
-    while (self->chunks.count > 0 && !end->is_paused && !end->is_stuck && !end->is_closed) {
+    while (self->chunks.count > 0 && !end->is_stuck && !end->is_closed) {
         if (!self->entries.pos) {
             begin_chunk(self, (const uint8_t *)RING_AT(&self->chunks, struct str, 0)->data);
         } else if (cursor_left(&self->entries) > 0) {
+            if (end->is_paused)
+                return;
             deliver_entry(self);
         } else {
             drop_chunk(self);
@@ -116,6 +121,7 @@ static void take_chunk(struct stream_end *self, struct cursor chunk)
     } else if (!is_intact(chunk)) {
         end_fail(&self->end, "the server sent a damaged chunk");
     } else {
+        self->end.partial_bytes += cursor_left(&chunk);
         *RING_PUSH(&self->chunks, struct str) = str_dup(cursor_str(&chunk, cursor_left(&chunk)));
         deliver(self);
     }
