@@ -161,6 +161,7 @@ sources += files(
   'session/deliver.c',
   'session/far.c',
   'session/itinerary.c',
+  'session/kept_routes.c',
   'session/ledger.c',
   'session/mail.c',
   'session/message_sizes.c',

@@ -190,6 +190,40 @@ def published_and_returned_in_one_commit(ch, ch2):
 
 
 @check
+def the_bindings_at_the_publish_count(ch):
+    exchange = ch.exchange(unique("e"), "fanout")
+    quorum = ch.queue(unique("q"), exclusive=False, durable=True, arguments={"x-queue-type": "quorum"})
+    queues = [ch.queue(), quorum, ch.queue()]
+    ch.rpc("tx.select")
+    for queue in queues:
+        ch.rpc("queue.bind", queue=queue, exchange=exchange)
+        ch.publish(exchange, "", "x", mandatory=True)
+    for queue in queues[:2]:
+        ch.rpc("queue.unbind", queue=queue, exchange=exchange)
+    ch.publish(exchange, "", "x")
+    ch.rpc("tx.commit")
+    eq([ch.count(queue) for queue in queues], [3, 2, 2])
+    ch.rpc("queue.delete", queue=quorum)
+
+
+@check
+def a_message_without_a_queue_is_routed_at_the_commit(ch):
+    exchange, queue = ch.exchange(unique("e"), "fanout"), ch.queue(unique("q"))
+    ch.rpc("tx.select")
+    ch.publish(exchange, "", "had no queue")
+    ch.rpc("queue.bind", queue=queue, exchange=exchange)
+    ch.rpc("tx.commit")
+    eq(ch.count(queue), by_target(0, 1))
+    ch.publish(exchange, "", "loses its queue")
+    ch.rpc("queue.delete", queue=queue)
+    ch.rpc("queue.bind", queue=ch.queue(queue), exchange=exchange)
+    if not TOKKI:
+        return ch.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+    ch.rpc("tx.commit")
+    eq(ch.get(queue).body, b"loses its queue")
+
+
+@check
 def a_full_queue_fails_the_commit(ch):
     queue = ch.queue(arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
     ch.rpc("tx.select")

@@ -120,14 +120,6 @@ static inline void return_if_unroutable(struct session *session,
         session->events->unroutable(session, message);
 }
 
-static bool is_routed_again(const struct route_cache *route)
-{
-    for (uint32_t i = 0; i < route->count; i++)
-        if (target_routes_again(&route->targets[i]))
-            return true;
-    return false;
-}
-
 /* Its targets may be more than queues, and those that route it again need the keys in BCC. */
 static void send_in_parts(struct session *session, const struct publication *publication,
                           struct message *message, const struct itinerary *itinerary)
@@ -136,7 +128,7 @@ static void send_in_parts(struct session *session, const struct publication *pub
     struct reply_address *replies = NULL;
     uint32_t reply_count =
         publication->has_replies ? publication_replies(publication, &replies) : 0;
-    bool routes_again = is_routed_again(session->route);
+    bool routes_again = route_is_routed_again(session->route);
     struct unrouted unrouted = {.delay_ms = publication->delay_ms, .itinerary = itinerary};
 
     publication_apply(session, publication, message);

@@ -323,6 +323,14 @@ static inline bool target_routes_again(const struct queue_ref *target)
     return target->slot == MEMORY_SLOT || target->slot == DELAY_SLOT;
 }
 
+static inline bool route_is_routed_again(const struct route_cache *route)
+{
+    for (uint32_t i = 0; i < route->count; i++)
+        if (target_routes_again(&route->targets[i]))
+            return true;
+    return false;
+}
+
 /* What such a target gets. */
 struct unrouted {
     struct message message; /* with its BCC header */

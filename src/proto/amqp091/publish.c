@@ -131,12 +131,12 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
                      enum publish_source source, struct intake *intake)
 {
     struct session *session = &channel->session;
-    bool is_deferred = channel->mode == CHANNEL_TX && source != PUBLISH_FROM_COMMIT;
+    bool is_deferred = channel->mode == CHANNEL_TX;
     enum intake_verdict verdict;
     struct refusal refusal;
 
     channel->conn->flow.has_published = true;
-    intake_init(intake, source == PUBLISH_FROM_COMMIT ? ORIGIN_COMMIT : ORIGIN_CLIENT, mandatory);
+    intake_init(intake, ORIGIN_CLIENT, mandatory);
     verdict = intake_check(session, intake, message, &refusal);
     if (UNLIKELY(verdict != INTAKE_ADMITTED)) {
         wait_or_refuse(channel, message, intake, verdict, &refusal);
@@ -157,10 +157,26 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
         session->broker->work += CONN_WORK_MAX; /* ends the parse */
     if (!is_deferred)
         return intake_is_repeatable(session, intake);
-    if (transaction_publish(channel, message, mandatory, &refusal) !=
-        0) /* the commit routes it again */
+    if (transaction_publish(channel, message, mandatory, &refusal) != 0)
         refuse_message(channel, message, intake, &refusal);
     return false;
+}
+
+void publish_committed(struct amqp_channel *channel, struct message *message, bool mandatory,
+                       struct kept_routes *routes, struct kept_route route)
+{
+    struct session *session = &channel->session;
+    struct refusal refusal;
+    struct intake intake;
+
+    channel->conn->flow.has_published = true;
+    intake_init(&intake, ORIGIN_COMMIT, mandatory);
+    if (intake_check(session, &intake, message, &refusal) != INTAKE_ADMITTED) {
+        refuse_message(channel, message, &intake, &refusal);
+        return;
+    }
+    kept_routes_restore(routes, route, session);
+    (void)intake_publish(session, &intake, message); /* The quotas have counted it already. */
 }
 
 void publish_message(struct amqp_channel *channel, struct message *message, bool mandatory,

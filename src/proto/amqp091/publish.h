@@ -4,6 +4,7 @@
 #define TOKKI_AMQP091_PUBLISH_H
 
 #include "broker/exchange/intake.h"
+#include "broker/session/kept_routes.h"
 #include "proto/amqp091/channel.h"
 
 /* Contents up to this are taken in place, as one run of bytes; larger ones are assembled in chunks. */
@@ -34,7 +35,6 @@ bool publish_wants_header(const struct amqp_channel *channel);
 enum publish_source {
     PUBLISH_FROM_INPUT, /* whole in the input: the frames can be parsed again, on another shard */
     PUBLISH_FROM_ASSEMBLY, /* gathered frame by frame */
-    PUBLISH_FROM_COMMIT,   /* kept by a transaction until now */
 };
 
 /* Check, route and send a complete message (takes its reference), or refuse the channel. */
@@ -43,6 +43,9 @@ void publish_message(struct amqp_channel *channel, struct message *message, bool
 /* The same; fills `intake`. True: the same method and properties may take the same way again. */
 bool publish_checked(struct amqp_channel *channel, struct message *message, bool mandatory,
                      enum publish_source source, struct intake *intake);
+/* Sends a message that a transaction has kept (takes its reference), or refuses the channel. */
+void publish_committed(struct amqp_channel *channel, struct message *message, bool mandatory,
+                       struct kept_routes *routes, struct kept_route route);
 /* session_events.unroutable */
 void publish_return(struct session *session, struct message *message);
 

@@ -11,6 +11,7 @@
 
 struct kept_publish {
     struct message message;
+    struct kept_route route;
     bool mandatory;
 };
 
@@ -24,6 +25,7 @@ struct transaction {
     struct kept_publish *publishes;
     size_t publish_count;
     size_t publish_capacity;
+    struct kept_routes routes;
     struct kept_settle *settles; /* taken out of the ledger already */
     size_t settle_count;
     size_t settle_capacity;
@@ -82,7 +84,8 @@ int transaction_publish(struct amqp_channel *channel, const struct message *mess
     disk_need_add(&tx->need, &channel->session, message);
     ARRAY_RESERVE(tx->publishes, tx->publish_capacity, tx->publish_count + 1, 16);
     channel->conn->base.safety.held_back += tx->publish_count == 0;
-    tx->publishes[tx->publish_count++] = (struct kept_publish){*message, mandatory};
+    tx->publishes[tx->publish_count++] =
+        (struct kept_publish){*message, kept_routes_add(&tx->routes, &channel->session), mandatory};
     return 0;
 }
 
@@ -96,7 +99,8 @@ void transaction_count_memory(const struct transaction *transaction, struct unfi
 {
     const struct block *last = NULL;
 
-    out->own_bytes += transaction->publish_count * sizeof *transaction->publishes;
+    out->own_bytes += transaction->publish_count * sizeof *transaction->publishes +
+                      transaction->routes.count * sizeof *transaction->routes.incarnations;
     for (size_t i = 0; i < transaction->publish_count; i++) {
         const struct message *message = &transaction->publishes[i].message;
         const struct block *block =
@@ -163,6 +167,7 @@ static void drop_publishes(struct amqp_channel *channel)
 
     for (size_t i = 0; i < count; i++)
         message_unref(broker->shard, &broker->queues.descriptors, &tx->publishes[i].message);
+    kept_routes_clear(&tx->routes);
 }
 
 static void restore_settles(struct amqp_channel *channel)
@@ -239,7 +244,7 @@ static uint64_t bytes_at_commit(const struct session *session, const struct vhos
     return entry_bytes(message) + share_growth_at_commit(message, copies, route->count);
 }
 
-/* The commit routes the messages again, so newly bound queues count too. Returns false after a refusal. */
+/* The commit may reach newly bound queues (kept_routes.h), so they count too. Returns false after a refusal. */
 static bool claim_new_routes(struct amqp_channel *channel)
 {
     const struct session *session = &channel->session;
@@ -281,6 +286,7 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
 {
     struct transaction *tx = channel->transaction;
     struct barrier barrier = {.session = &channel->session};
+    struct kept_routes routes;
     size_t count;
 
     (void)args;
@@ -288,11 +294,14 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
         return;
     /* A refusal in between ends the channel, which must not drop them twice. */
     count = take_publishes(channel);
+    routes = tx->routes;
+    tx->routes = (struct kept_routes){0};
     channel_begin_queue_operation(channel, &barrier.operation, on_committed);
     transaction_begin(&channel->session);
     for (size_t i = 0; i < count; i++)
-        publish_message(channel, &tx->publishes[i].message, tx->publishes[i].mandatory,
-                        PUBLISH_FROM_COMMIT);
+        publish_committed(channel, &tx->publishes[i].message, tx->publishes[i].mandatory, &routes,
+                          tx->publishes[i].route);
+    kept_routes_clear(&routes);
     if (count > 0 && tx->settle_count > 0 && transaction_settles_last(&channel->session))
         barrier.last_step = settle_if_published;
     else

@@ -105,6 +105,10 @@ class QueueProfile(Profile):
             for i in range(count)
         ]
 
+    def keep_queues(self):
+        """Only TokkiMQ's commit follows the queues that came or went since the publish (docs/differences.md)."""
+        self.weights = self.weights | {"declare": 0, "delete": 0}
+
     def publish(self):
         queue, props = self.queue(), {"delivery_mode": 2} if self.maybe(0.3) else {}
         first = self.publish_call(routing_key=queue, mandatory=self.maybe(0.2), props=props)

@@ -7,7 +7,10 @@ class Confirms(QueueProfile):
     weights = {**QueueProfile.weights, "select": 12, "commit": 0.5}
 
     def select(self):
-        return self.call("confirm.select" if self.maybe(0.6) else "tx.select")
+        if self.maybe(0.6):
+            return self.call("confirm.select")
+        self.keep_queues()
+        return self.call("tx.select")
 
     def commit(self):
         return self.call("tx.commit")

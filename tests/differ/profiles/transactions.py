@@ -8,6 +8,7 @@ class Transactions(QueueProfile):
     may_return = False  # a commit's publishes and returned messages come in another order (docs/differences.md)
 
     def select(self):
+        self.keep_queues()
         return self.call("confirm.select" if self.maybe(0.05) else "tx.select")
 
     def commit(self):
