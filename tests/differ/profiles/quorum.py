@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Quorum queues: priorities, drop-head, delivery limits and dead letters."""
+from player import is_level_4_2
 from profiles.common import QueueProfile
 from steps import Call, OneWrite
 
@@ -27,7 +28,10 @@ class Quorum(QueueProfile):
 
     def publish(self):
         props = {"priority": self.one_of([0, 4, 5, 9])} if self.maybe(0.8) else {}
-        return self.publish_call(routing_key=self.quorum_queue(), props=props)
+        call = self.publish_call(routing_key=self.quorum_queue(), props=props)
+        if not is_level_4_2():  # 3.13 reverses the dead letters that one larger message pushes out (differences.md).
+            call.body = call.body.ljust(3)
+        return call
 
     def consume(self):
         """One consumer for each queue, with one message. Several consumers take turns in another order, and several
