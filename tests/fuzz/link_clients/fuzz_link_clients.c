@@ -78,11 +78,14 @@ static void on_failed(void *context, struct end *failed, const char *reason)
 
 static void publish_some(void *context, const struct end_reply *reply)
 {
-    const struct parcel parcel = {.message = {STR("x"), STR("key"), STR("\0\0"), STR("body")}};
+    static const char several_frames[40000];
+    struct parcel parcel = {.message = {STR("x"), STR("key"), STR("\0\0"), STR("")}};
 
     (void)context, (void)reply;
-    for (int i = 0; i < 3 && end; i++)
+    for (int i = 0; i < 3 && end; i++) {
+        parcel.message.body = i == 1 ? str_of(several_frames, sizeof several_frames) : STR("body");
         end->ops->publish(end, &parcel);
+    }
 }
 
 static void open_end(struct end_site *site, uint8_t mode)
