@@ -6,6 +6,7 @@ sources += files(
   'client/amqp10_client.c',
   'client/amqp10_client_login.c',
   'client/amqp10_screen.c',
+  'client/amqp10_sender.c',
   'client/amqp_client.c',
   'client/amqp_client_login.c',
   'client/client_socket.c',

@@ -25,6 +25,7 @@ static bool has_engine(const struct amqp10_client *client)
 
 static void finish(struct amqp10_client *client)
 {
+    amqp10_sender_fini(&client->sender);
     client_socket_close(&client->socket);
     input_fini(&client->input, client->socket.shard);
     pn_connection_driver_destroy(&client->driver);
@@ -58,7 +59,6 @@ void amqp10_client_close(struct amqp10_client *client)
         return;
     }
     client->state = CLIENT10_CLOSING;
-    pn_connection_close(client->driver.connection);
     stream_resume(&client->socket.stream);
     timer_start(&shard->timers, &client->timer, shard->now_ms + CLOSE_MS);
     amqp10_client_wake(client);
@@ -89,7 +89,7 @@ static void handle_events(struct amqp10_client *client)
     }
 }
 
-void amqp10_client_flush(struct amqp10_client *client)
+static void write_output(struct amqp10_client *client)
 {
     pn_bytes_t bytes = pn_connection_driver_write_buffer(&client->driver);
 
@@ -110,7 +110,9 @@ static void run_engine(struct amqp10_client *client)
     handle_events(client);
     if (!has_engine(client))
         return;
-    amqp10_client_flush(client);
+    if (client->state == CLIENT10_CLOSING && client->sender.unsent.count == 0)
+        pn_connection_close(client->driver.connection);
+    write_output(client);
     handle_events(client);
     if (client->state == CLIENT10_OPEN)
         client->events->idle(client);
@@ -206,6 +208,9 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
     handle_events(client);
     if (frame.is_transfer && client->state == CLIENT10_OPEN)
         client->events->transfer(client, frame.payload);
+    else if (client->state == CLIENT10_OPEN ||
+             (has_engine(client) && client->sender.unsent.count > 0))
+        amqp10_sender_take_frame(&client->sender, &frame.original);
     set_idle_timeout(client);
     return frame.used;
 }
@@ -281,6 +286,7 @@ int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
 
     client->events = events;
     client->address = *address;
+    client->sender.stream = &client->socket.stream;
     timer_init(&client->timer, on_timer);
     if (client_socket_open(&client->socket, shard, &client->address, &socket_events, why) != 0)
         return ERR_USAGE;

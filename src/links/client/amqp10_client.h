@@ -5,6 +5,7 @@
 
 #include "io/input.h"
 #include "links/client/amqp10_screen.h"
+#include "links/client/amqp10_sender.h"
 #include "links/client/client_socket.h"
 
 #include <proton/connection_driver.h>
@@ -43,6 +44,7 @@ struct amqp10_client {
     struct client_socket socket;
     struct input input;
     struct amqp10_screen screen;
+    struct amqp10_sender sender;
     pn_connection_driver_t driver;
     struct timer timer; /* heartbeats, then the wait for the server's close */
     struct deferred work;
@@ -56,8 +58,6 @@ MUST_CHECK int amqp10_client_start(struct amqp10_client *client, struct shard *s
                                    char why[TLS_ERROR_MAX]);
 /* The owner has called the engine: let it work at the end of the turn. */
 void amqp10_client_wake(struct amqp10_client *client);
-/* Moves the frames that the engine may send now to the socket. No event comes from this. */
-void amqp10_client_flush(struct amqp10_client *client);
 void amqp10_client_pause(struct amqp10_client *client, bool is_paused);
 /* Output that waits is still sent, if the server takes it within a few seconds. */
 void amqp10_client_close(struct amqp10_client *client);

@@ -115,6 +115,7 @@ static int screen_body(struct amqp10_screen *screen, const struct frame *frame,
     enum composite kind = frame->fields.kind;
     struct frame_error error;
 
+    out->original = *frame;
     if (kind == UNKNOWN_COMPOSITE) {
         out->payload = AMQP10_EMPTY_FRAME;
         return 0;

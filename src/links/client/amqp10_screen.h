@@ -3,7 +3,7 @@
 #ifndef TOKKI_SRC_LINKS_AMQP10_SCREEN_H
 #define TOKKI_SRC_LINKS_AMQP10_SCREEN_H
 
-#include "base/cursor.h"
+#include "proto/amqp10/frame.h"
 
 #define SCREEN_FRAME_MAX 131072U
 #define SCREEN_HEAD_MAX 1200U
@@ -24,7 +24,8 @@ struct screened_frame {
     size_t used; /* of the input */
     uint8_t head[SCREEN_HEAD_MAX];
     size_t head_len;
-    struct str payload; /* in the input */
+    struct str payload;    /* in the input */
+    struct frame original; /* Its kind is UNKNOWN_COMPOSITE for the protocol header. */
     bool is_transfer;
     char reason[SCREEN_REASON_MAX];
 };

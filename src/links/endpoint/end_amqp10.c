@@ -42,8 +42,6 @@ static void on_event(struct amqp10_client *client, pn_event_t *event)
         pn_link_open(self->link);
     else if (pn_event_type(event) == PN_LINK_REMOTE_OPEN)
         on_attached(self);
-    else if (pn_event_type(event) == PN_DELIVERY && pn_link_is_sender(self->link))
-        amqp10_end_take_outcome(self, pn_event_delivery(event));
 }
 
 static void on_transfer(struct amqp10_client *client, struct str payload)
@@ -57,7 +55,7 @@ static void on_idle(struct amqp10_client *client)
     if (pn_link_is_receiver(of_client(client)->link))
         amqp10_end_give_credit(of_client(client));
     else
-        amqp10_end_send(of_client(client));
+        amqp10_end_update_flow(of_client(client));
 }
 
 static void on_failed(struct amqp10_client *client, const char *reason)
@@ -73,7 +71,6 @@ static void on_closed(struct amqp10_client *client)
     end_fini(&self->end);
     mem_free(self->unsettled.items);
     mem_free(self->partial);
-    mem_free(self->unsent.items);
     mem_free(self);
 }
 
@@ -136,7 +133,6 @@ static void pause_source(struct end *end)
 
 static void close_end(struct end *end)
 {
-    amqp10_end_send_rest(amqp10_end_of(end));
     amqp10_client_close(&amqp10_end_of(end)->client);
 }
 
@@ -159,10 +155,8 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
         str_starts_with(address, STR("/exchange")) || str_starts_with(address, STR("/topic/"));
     self->is_presettled = definition_says(definition, "ack-mode", "no-ack") ||
                           (!is_source && definition_says(definition, "ack-mode", "on-publish"));
-    if (self->is_presettled)
-        pn_link_set_snd_settle_mode(self->link, is_source ? PN_SND_SETTLED : PN_SND_MIXED);
-    else
-        pn_link_set_snd_settle_mode(self->link, PN_SND_UNSETTLED);
+    pn_link_set_snd_settle_mode(self->link,
+                                self->is_presettled ? PN_SND_SETTLED : PN_SND_UNSETTLED);
 }
 
 struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
@@ -188,6 +182,8 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
         return NULL;
     }
     make_link(self, definition, owner->events->delivered != NULL);
+    self->client.sender.settled = amqp10_end_take_outcome;
+    self->client.sender.is_presettled = self->is_presettled;
     self->additions = amqp10_additions_of(definition);
     owner->site->outside_ends++;
     return &self->end;

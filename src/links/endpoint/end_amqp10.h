@@ -26,9 +26,6 @@ struct amqp10_end {
 
     /* A destination. */
     struct amqp10_additions additions;
-    struct ring unsent; /* Each struct str is an encoded message on the heap. */
-    size_t sent_bytes;  /* The engine has got so much of the first one. */
-    uint64_t published;
     bool is_exchange;
 };
 
@@ -45,10 +42,7 @@ void amqp10_end_settle(struct end *end, uint64_t tag, bool multiple, enum queue_
 
 /* end_amqp10_destination.c */
 void amqp10_end_publish(struct end *end, const struct parcel *parcel);
-void amqp10_end_take_outcome(struct amqp10_end *self, pn_delivery_t *delivery);
-/* Gives the engine as much of the unsent messages as the server takes now. */
-void amqp10_end_send(struct amqp10_end *self);
-/* Gives it all the rest, before the end closes. */
-void amqp10_end_send_rest(struct amqp10_end *self);
+void amqp10_end_take_outcome(struct amqp10_sender *sender, uint64_t number, enum composite outcome);
+void amqp10_end_update_flow(struct amqp10_end *self);
 
 #endif

@@ -5,6 +5,9 @@
 #include "base/array.h"
 #include "links/endpoint/amqp10_parcel.h"
 
+/* RabbitMQ 3.13 does not subtract the messages in flight from new credit, so it may send a prefetch too many. */
+#define EXCESS_MAX UINT16_MAX
+
 static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
 {
     struct amqp10_parcel made;
@@ -56,7 +59,7 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
 
     if (!end_admits(&self->end, self->end.partial_bytes + payload.len)) {
         amqp10_client_pause(&self->client, true); /* the engine would keep all that follows */
-    } else if (!delivery || pn_link_credit(self->link) <= 0) {
+    } else if (!delivery || pn_link_credit(self->link) <= -EXCESS_MAX) {
         amqp10_client_fail(&self->client, "the server sent a message without credit");
     } else if (pn_delivery_aborted(delivery)) {
         pn_delivery_settle(delivery);
@@ -76,7 +79,7 @@ void amqp10_end_give_credit(struct amqp10_end *self)
     int64_t more = (int64_t)self->prefetch - self->unsettled.count - credit;
 
     self->end.owes_deliveries &= credit > 0;
-    if (credit < 0 || more <= 0 || more < credit ||
+    if (self->unsettled.count >= self->prefetch || more <= 0 || more < credit ||
         !(pn_link_state(self->link) & PN_REMOTE_ACTIVE) ||
         self->client.socket.stream.out_bytes > END_BUFFER_BYTES)
         return;
