@@ -214,13 +214,15 @@ def a_message_without_a_queue_is_routed_at_the_commit(ch):
     ch.rpc("queue.bind", queue=queue, exchange=exchange)
     ch.rpc("tx.commit")
     eq(ch.count(queue), by_target(0, 1))
+    survivor = ch.queue()
+    ch.bind(survivor, exchange, "")
     ch.publish(exchange, "", "loses its queue")
     ch.rpc("queue.delete", queue=queue)
     ch.rpc("queue.bind", queue=ch.queue(queue), exchange=exchange)
     if not TOKKI:
         return ch.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
     ch.rpc("tx.commit")
-    eq(ch.get(queue).body, b"loses its queue")
+    eq([ch.drain(queue), ch.drain(survivor)], [["loses its queue"]] * 2)
 
 
 @check

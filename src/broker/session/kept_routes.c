@@ -45,6 +45,21 @@ static void list_queues(struct id_map *queues, const struct vhost_view *view)
         id_map_add(queues, queue->ref.incarnation, (void *)(uintptr_t)&queue->ref);
 }
 
+/* Appends the current targets that are not among the first `count`. Returns the new count. */
+static uint32_t add_current(struct queue_ref *targets, uint32_t count,
+                            const struct route_cache *current)
+{
+    struct id_map kept = {0};
+
+    for (uint32_t i = 0; i < count; i++)
+        id_map_add(&kept, targets[i].incarnation, &targets[i]);
+    for (uint32_t i = 0; i < current->count; i++)
+        if (!id_map_find(&kept, current->targets[i].incarnation))
+            targets[count++] = current->targets[i];
+    mem_free(kept.slots);
+    return count;
+}
+
 void kept_routes_restore(struct kept_routes *routes, struct kept_route route,
                          struct session *session)
 {
@@ -59,7 +74,7 @@ void kept_routes_restore(struct kept_routes *routes, struct kept_route route,
         list_queues(&routes->queues, view);
         session->broker->work += routes->queues.count;
     }
-    targets = mem_alloc(route.count * sizeof *targets);
+    targets = mem_alloc(((size_t)route.count + session->route->count) * sizeof *targets);
     for (uint32_t i = 0; i < route.count; i++) {
         const struct queue_ref *queue =
             id_map_find(&routes->queues, routes->incarnations[route.first + i]);
@@ -68,6 +83,8 @@ void kept_routes_restore(struct kept_routes *routes, struct kept_route route,
             targets[count++] = *queue;
     }
     if (count > 0) {
+        if (count < route.count)
+            count = add_current(targets, count, session->route);
         session_count_route(session);
         session_set_route(session, session->vhost, targets, count);
     }

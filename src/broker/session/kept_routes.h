@@ -2,8 +2,8 @@
 /* The queues that the messages of an open transaction were routed to when they were published.
  *
  * As in RabbitMQ, those queues get the messages, even if the bindings change before the commit. The commit still routes
- * each message, and that route counts if none of the kept queues is left. No route is kept through an exchange that
- * routes later (target_routes_again), or while another broker shares the routing (outbox.h). */
+ * each message, and that route counts too if the message had no queue, or one of them is deleted. No route is kept
+ * through an exchange that routes later (target_routes_again), or while another broker shares the routing (outbox.h). */
 #ifndef TOKKI_BROKER_KEPT_ROUTES_H
 #define TOKKI_BROKER_KEPT_ROUTES_H
 
