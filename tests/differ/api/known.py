@@ -98,6 +98,9 @@ KNOWN = [
     # RabbitMQ keeps counters by name, so a new object may show those of the last program's. It also counts a confirm
     # for a publish over HTTP. The programs with a client compare the counters.
     r"^GET /(vhosts|queues|exchanges)\S* \S*\.message_stats(: missing|\.confirm: other value) \|",
+    # If such an old counter is that of empty gets, RabbitMQ shows the other counters of deliveries beside it.
+    r"^GET /vhosts\S* \S*\.message_stats\.get_empty(_details)?: missing \|",
+    r"^GET /vhosts\S* \S*\.message_stats\.(ack|(re)?deliver|get)\w*: missing \| (in \[.*\] )?(0|\{'rate': 0\.0\})$",
     # A trace has a channel and a consumer in RabbitMQ. Without a client there are no others.
     r"^GET /(consumers\S*|(vhosts/:vhost/)?channels) : other rows \| only RabbitMQ has",
     r"^GET /overview \.object_totals\.channels: other value \| \d+ against 0$",

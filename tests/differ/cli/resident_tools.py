@@ -6,6 +6,7 @@ a loop that hands each command line to the tools' main function.
 """
 import base64
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -34,6 +35,8 @@ for {:ok, line} <- Stream.take_while(Stream.repeatedly(fn -> :gen_tcp.recv(socke
 end
 System.halt()
 """
+# The process logs in the background, so a line may land in the output of any later command.
+LOG_LINE = re.compile(r"\n?^\d\d:\d\d:\d\d\.\d+ \[error\] .*\n", re.MULTILINE)
 
 
 def read_part(stream):
@@ -44,7 +47,7 @@ def read_part(stream):
         assert line, f"RabbitMQ's tools have ended: {data!r}"
         data += line
     text, _, code = data.partition(b"\0")
-    return text.decode(errors="replace"), int(code)
+    return LOG_LINE.sub("", text.decode(errors="replace")), int(code)
 
 
 class ResidentTools:
