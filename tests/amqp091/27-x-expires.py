@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # x-expires: a queue nobody uses goes after its time; consumers, gets and redeclares keep it.
 from harness import *
+from wire import THREE_NODES
 
 
 def exists(ch, name):
@@ -45,12 +46,13 @@ def consumer_keeps_it(ch):
 
 @check
 def gets_and_redeclares_keep_it(ch):
-    arguments = {"x-expires": int(1000 * SLOWNESS)}
+    lifetime = SLOWNESS * (4 if THREE_NODES else 1)  # A cluster needs an election for the quorum queue.
+    arguments = {"x-expires": int(1000 * lifetime)}
     names = got, declared, counted = [ch.queue(unique(), exclusive=False, arguments=arguments) for _ in range(3)]
     quorum = dict(queue=unique(), exclusive=False, durable=True, arguments={"x-queue-type": "quorum", **arguments})
     ch.publish("", ch.queue(**quorum), "kept")
     started = time.monotonic()
-    while time.monotonic() - started < 2 * SLOWNESS:
+    while time.monotonic() - started < 2 * lifetime:
         ch.get(got)
         ch.queue(**quorum)
         ch.queue(declared, exclusive=False, arguments=arguments)
