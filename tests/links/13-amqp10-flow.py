@@ -26,7 +26,8 @@ def serve(here, side, **shovel):
     server.sock.sendall(HEADER)
     server.send("open", container_id="server", max_frame_size=65536)
     server.wait("begin")
-    server.send("begin", remote_channel=Typed("ushort", 0), next_outgoing_id=0, incoming_window=WIDE, outgoing_window=WIDE)
+    windows = {"incoming_window": WIDE, "outgoing_window": WIDE}
+    server.send("begin", remote_channel=Typed("ushort", 0), next_outgoing_id=0, **windows)
     termini = {end: Fields(end, address="a") for end in ("source", "target")}
     server.send("attach", name=server.wait("attach").name, handle=0, role=side == "dest", count=0, **termini)
     return server
