@@ -25,6 +25,7 @@ MESSAGE_PROPERTIES = {
     "user": [[("state", "asked")], [("b", "1"), ("a", "2")], [("x-own", "1")]],
 }
 
+JOBS = 10  # These programs mostly wait.
 KNOWN = [
     Known(r"-opts: absent", "RabbitMQ 3.13 does not list the options.", level="3.13"),
     Known(r"/packet_max: 268435455", "max_message_size also holds for MQTT.", level="3.13"),

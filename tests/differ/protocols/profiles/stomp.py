@@ -49,6 +49,7 @@ SPELLINGS = {
     "empty value": lambda head: head[:-1] + b"empty:\n\n",
 }
 
+JOBS = 10  # These programs mostly wait.
 KNOWN = [
     Known(r"^service_\w+/answer: 'basic.nack'", "RabbitMQ refuses a message while a queue deletes itself."),
     Known(r"list_events/answer/channel\.", "RabbitMQ opens another channel to clean up after a refusal."),
