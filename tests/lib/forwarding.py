@@ -12,8 +12,12 @@ def forward(here, there, role="forwarding", login="guest:guest", http_port=None)
 
 
 def await_binding(site, queue, key):
-    path = f"/bindings/{site.vhost}"
-    until(lambda: (queue, key) in [(row["destination"], row["routing_key"]) for row in site.api.get(path)], key)
+    """The default exchange does not count, which binds each queue by its name."""
+
+    def is_wanted(row):
+        return row["source"] and (row["destination"], row["routing_key"]) == (queue, key)
+
+    until(lambda: any(map(is_wanted, site.api.get(f"/bindings/{site.vhost}"))), key)
 
 
 def subscribe(site, exchange, key):
