@@ -175,6 +175,21 @@ def auto_delete_notices_that_the_consumer_died_with_the_leader():
 
 
 @check
+def an_auto_delete_queue_that_is_ending_takes_no_consumer():
+    with b.visit() as channel:
+        queue = channel.queue("ha.ending", exclusive=False, durable=True, auto_delete=True)
+        channel.rpc("basic.consume", queue=queue, consumer_tag="last")
+        channel.send("basic.cancel", consumer_tag="last", nowait=True)
+        try:
+            channel.consume(queue, no_ack=True)
+        except Closed as refusal:
+            assert "NOT_FOUND" in str(refusal), refusal
+        else:  # A leader that was not serving has not begun the end, and keeps the queue for this consumer.
+            channel.publish("", queue, "kept")
+            eq(channel.delivery().body, b"kept")
+
+
+@check
 def all_nodes_stop_cleanly():
     for node in (a, b, c):
         if node.alive():

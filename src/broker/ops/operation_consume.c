@@ -174,6 +174,13 @@ static void begin_in_stream(struct consume *consume, struct consumer *consumer, 
         stream_reader_keep_turn(consumer);
 }
 
+/* A new consumer of a queue that is being deleted would be cancelled at once. It waits instead, and finds no queue. */
+static bool meets_ending_queue(const struct consume *consume, const struct queue *queue)
+{
+    return consume->standing.epoch == 0 && queue && queue->copy &&
+           replica_is_ending(replica_of(queue));
+}
+
 /* On the queue's shard. */
 static void consume_add(struct operation *operation, struct broker_shard *here)
 {
@@ -186,12 +193,14 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     struct queue_errand errand = consume_errand(consume);
     bool reads_copy = streams_read_copy(here, queue, consume->subscription->arguments);
     bool had_turn = consume->queue.type == QUEUE_STREAM && consume->standing.is_active;
+    bool is_held_back = claims_hold_consumer_back(here, queue, &consume->standing);
 
-    if (claims_hold_consumer_back(here, queue, &consume->standing)) {
+    if (is_held_back || meets_ending_queue(consume, queue)) {
         errand.takes_any_leader = false;
         errand.is_withdrawn = is_local ? errand.is_withdrawn : NULL;
-        operation->patient_until_ms = 0; /* the leader ends this wait by itself */
     }
+    if (is_held_back)
+        operation->patient_until_ms = 0; /* the leader ends this wait by itself */
     if (!reads_copy && failover_defers(here, queue, &errand))
         return;
     if (!queue && far_is_here(here)) {

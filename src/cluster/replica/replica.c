@@ -338,6 +338,11 @@ bool replica_end(struct replica *replica)
     return true;
 }
 
+bool replica_is_ending(const struct replica *replica)
+{
+    return replica->leader && replica->leader->wants_end;
+}
+
 void replica_free(struct replica *replica)
 {
     if (replica->leader)

@@ -111,6 +111,8 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
 /* The queue is to be deleted. True: its leader writes that into the group first, and `abandoned` follows. Else a leader that is
  * cut off could, much later, delete what its successor has confirmed. */
 bool replica_end(struct replica *replica);
+/* Returns true if this copy leads, and has begun to end its queue. */
+bool replica_is_ending(const struct replica *replica);
 
 /* Returns the round whose commit makes all changes safe that this leader has made so far. */
 lsn_t replica_commit_changes(struct replica *replica);
