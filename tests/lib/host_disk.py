@@ -61,6 +61,8 @@ class HostDisk:
             run("cp", "-a", "--sparse=always", f"{self.outside}/data", f"{self.outside}/snapshot")
         finally:
             self.host.thaw()
+        # The snapshot must outlast a power cut, and the node's own files must stay unsynced.
+        run("find", f"{self.outside}/snapshot", "-type", "f,d", "-exec", "sync", "{}", "+")
 
     def restore_snapshot(self):
         self.erase()
