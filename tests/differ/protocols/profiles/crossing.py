@@ -93,6 +93,7 @@ KNOWN = [
     Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000|ab)'", "STOMP gets more types"),
     Known(r"repeated .*/(x-)?(reply.to|correlation.id): absent", "a request of MQTT stays one"),
     Known(r"repeated .* to mqtt/response_topic: absent", "a reply address of AMQP 1.0 counts in every protocol"),
+    Known(r"repeated .* to mqtt/user/x-reply-to-topic: .* \| absent", "it is the response topic instead"),
     Known(r"repeated .*/(annotations/x-opt-deaths|headers/x-death): absent", "deaths are always converted"),
     # TokkiMQ leaves out what would mislead.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
