@@ -35,6 +35,7 @@ FULL_VHOST = "vhost", "max-queues", 1
 LISTINGS = ["list_queues", "list_bindings", "list_events", "list_consumer_events"]
 
 KNOWN = [
+    Known(r"^list_events/answer/binding\.deleted: 1 \| 2$", "RabbitMQ omits it for a deleted exchange", "4.2"),
     Known(r"(^list_consumer_events/answer/\d+|/consumer.created): absent", "RabbitMQ sends no event", "3.13"),
     Known(r"^command/answer: (2|16|17) \| (2|5|16|17)$", "of two reasons to refuse, each broker names another"),
     Known(r"/binding.deleted: absent", "RabbitMQ sends no event for the bindings of a deleted stream"),
