@@ -45,6 +45,7 @@ sources += files(
   'run/forwarding_requests.c',
   'run/forwarding_retries.c',
   'run/host.c',
+  'run/listed_limits.c',
   'run/migrated_message.c',
   'run/mover.c',
   'run/own_policies.c',

@@ -3,6 +3,7 @@
 #include "links/run/own_policies.h"
 
 #include "auth/user/pattern.h"
+#include "links/run/listed_text.h"
 
 /* The least priority also outranks most policies that are set later. A double holds the greatest one exactly. */
 #define PRIORITY_MIN 1e6
@@ -33,17 +34,10 @@ static const struct own_policy {
      "delivery-limit", FORWARDING_DELIVERY_LIMIT, "target-group-size member-placement-tag"},
 };
 
-static struct str member(const json_t *policy, const char *key)
-{
-    const char *text = json_string_value(json_object_get(policy, key));
-
-    return str_from_c(text ? text : "");
-}
-
 bool listed_policy_covers(const json_t *policy, struct str queue, struct str type)
 {
-    struct str source = member(policy, "pattern");
-    struct str kinds = member(policy, "apply-to");
+    struct str source = listed_text(policy, "pattern");
+    struct str kinds = listed_text(policy, "apply-to");
     struct pattern_prefix prefix = pattern_prefix_of(source);
     struct pattern pattern;
     char why[128];
@@ -68,10 +62,10 @@ double listed_policy_priority(const json_t *policy)
 
 bool listed_policy_is_own(const json_t *policy)
 {
-    if (str_equals(member(policy, "name"), STR(MIGRATION_DROPPED)))
+    if (str_equals(listed_text(policy, "name"), STR(MIGRATION_DROPPED)))
         return false; /* Its queue outlives the forwarding, so the command deletes it. */
     for (size_t i = 0; i < ARRAY_LEN(own_policies); i++)
-        if (str_equals(member(policy, "name"), str_from_c(own_policies[i].name)))
+        if (str_equals(listed_text(policy, "name"), str_from_c(own_policies[i].name)))
             return true;
     return false;
 }
@@ -142,9 +136,9 @@ static json_t *plan_policy(const struct own_policy *own, const json_t *policies,
     for (size_t i = 0; i < json_array_size(policies); i++) {
         const json_t *policy = json_array_get(policies, i);
 
-        if (str_equals(member(policy, "name"), str_from_c(own->name))) {
+        if (str_equals(listed_text(policy, "name"), str_from_c(own->name))) {
             present = policy;
-        } else if (!str_starts_with(member(policy, "name"), STR(MIGRATION_NAME ".")) &&
+        } else if (!str_starts_with(listed_text(policy, "name"), STR(MIGRATION_NAME ".")) &&
                    listed_policy_covers(policy, queue, str_from_c(own->type))) {
             highest = outranks(policy, highest) ? policy : highest;
             harmful = outranks(policy, harmful) && listed_policy_has_any(policy, HARMFUL_KEYS)

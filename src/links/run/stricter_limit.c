@@ -4,9 +4,7 @@
 
 #include "core/queue/model/queue.h"
 #include "core/table.h"
-
-/* The command caps the numbers that it reads at this value. No queue reaches it. */
-#define NEVER_REACHED (UINT64_C(1) << 48)
+#include "links/run/listed_limits.h"
 
 const char *stricter_limit_find(const struct queue_effective *local, struct str remote,
                                 bool is_source_local)
@@ -22,13 +20,13 @@ const char *stricter_limit_find(const struct queue_effective *local, struct str 
     };
 
     for (size_t i = 0; i < ARRAY_LEN(limits); i++) {
-        uint64_t here = MIN(limits[i].value, NEVER_REACHED);
+        uint64_t here = MIN(limits[i].value, (uint64_t)LISTED_NEVER_REACHED);
         uint64_t there;
         int64_t given;
 
         if (!table_find_integer(remote, str_from_c(limits[i].key), &given))
             continue;
-        there = MIN((uint64_t)given, NEVER_REACHED);
+        there = MIN((uint64_t)given, (uint64_t)LISTED_NEVER_REACHED);
         if (is_source_local ? there < here : here < there)
             return limits[i].key;
     }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/table.h"
 #include "links/run/forwarding_names.h"
+#include "links/run/listed_text.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -86,14 +87,6 @@ void binding_set_clear(struct binding_set *set)
 
 /* ---- reading listings ---- */
 
-static struct str text_in(const json_t *row, const char *key)
-{
-    const json_t *value = json_object_get(row, key);
-
-    return json_is_string(value) ? str_of(json_string_value(value), json_string_length(value))
-                                 : STR("");
-}
-
 /* This also compares objects, which begin with their name. */
 static int compare_names(const void *a, const void *b)
 {
@@ -112,15 +105,15 @@ static struct topology_object read_queue(const json_t *row)
                       !json_is_true(json_object_get(row, "exclusive"));
 
     return (struct topology_object){
-        .home = is_lasting ? text_in(row, "node") : STR(""),
+        .home = is_lasting ? listed_text(row, "node") : STR(""),
         .is_private = json_is_true(json_object_get(row, "exclusive")),
         .is_auto_delete = json_is_true(json_object_get(row, "auto_delete")),
-        .is_classic = !str_has_word(STR("quorum stream"), text_in(row, "type")),
-        .is_down = str_has_word(STR("down crashed stopped minority"), text_in(row, "state")),
+        .is_classic = !str_has_word(STR("quorum stream"), listed_text(row, "type")),
+        .is_down = str_has_word(STR("down crashed stopped minority"), listed_text(row, "state")),
         .may_expire = json_object_get(arguments, "x-expires") != NULL,
         .has_limit = json_object_get(arguments, "x-max-length") ||
                      json_object_get(arguments, "x-max-length-bytes"),
-        .rejects_overflow = rejects(text_in(arguments, "x-overflow")),
+        .rejects_overflow = rejects(listed_text(arguments, "x-overflow")),
     };
 }
 
@@ -136,7 +129,7 @@ static struct topology_object read_exchange(const json_t *row)
         json_object_get(arguments, "alternate-exchange"))
         return exchange;
     for (enum exchange_type type = EXCHANGE_DIRECT; type <= EXCHANGE_HEADERS; type++)
-        if (str_equals(text_in(row, "type"), str_from_c(exchange_type_name(type))))
+        if (str_equals(listed_text(row, "type"), str_from_c(exchange_type_name(type))))
             exchange.type_of_copy = exchange_type_name(type);
     return exchange;
 }
@@ -151,7 +144,7 @@ static bool read_objects(struct arena *arena, struct str json,
     out->all = arena_take(arena, (json_array_size(rows) + 1) * sizeof *out->all);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        struct str name = text_in(row, "name");
+        struct str name = listed_text(row, "name");
         if (name.len <= UINT8_MAX) {
             out->all[out->count] = read(row);
             out->all[out->count].home = arena_copy(arena, out->all[out->count].home);
@@ -208,7 +201,7 @@ bool topology_read_vhost(struct topology *topology, struct str json)
 
     for (size_t i = 0; i < nodes->count; i++)
         nodes->all[i].is_down =
-            !str_equals(text_in(states, nodes->all[i].name.data), STR("running"));
+            !str_equals(listed_text(states, nodes->all[i].name.data), STR("running"));
     json_decref(vhost);
     return is_object;
 }
@@ -223,9 +216,9 @@ static void apply_policy(struct topology_objects *queues, const json_t *policy)
     const json_t *keys = json_object_get(policy, "definition");
     bool has_limit =
         json_object_get(keys, "max-length") || json_object_get(keys, "max-length-bytes");
-    bool rejects_overflow = rejects(text_in(keys, "overflow"));
+    bool rejects_overflow = rejects(listed_text(keys, "overflow"));
     bool may_expire = json_object_get(keys, "expires") != NULL;
-    struct str source = text_in(policy, "pattern");
+    struct str source = listed_text(policy, "pattern");
     struct pattern pattern;
     char error[128];
     bool matches_all;
@@ -261,7 +254,7 @@ static void write_argument(struct writer *w, const json_t *arguments, struct str
     const json_t *value = json_object_get(arguments, name.data);
 
     if (json_is_string(value) && strcmp(json_string_value(value), "undefined") != 0)
-        table_put_longstr(w, name, text_in(arguments, name.data));
+        table_put_longstr(w, name, listed_text(arguments, name.data));
     else if (json_is_integer(value))
         table_put_i64(w, name, json_integer_value(value));
     else if (json_is_boolean(value))
@@ -288,10 +281,10 @@ static void read_binding(struct binding_set *set, const json_t *row)
     uint8_t arguments[ARGUMENTS_BYTES_MAX];
     struct writer w = writer_of(arguments, sizeof arguments);
     struct topology_binding binding = {
-        .source = text_in(row, "source"),
-        .destination = text_in(row, "destination"),
-        .key = text_in(row, "routing_key"),
-        .is_to_exchange = str_equals(text_in(row, "destination_type"), STR("exchange")),
+        .source = listed_text(row, "source"),
+        .destination = listed_text(row, "destination"),
+        .key = listed_text(row, "routing_key"),
+        .is_to_exchange = str_equals(listed_text(row, "destination_type"), STR("exchange")),
     };
 
     write_arguments(&w, json_object_get(row, "arguments"));

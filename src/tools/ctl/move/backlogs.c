@@ -2,42 +2,15 @@
 /* A queue confirms a message that its limit drops, so the limits of both brokers are compared beforehand. */
 #include "tools/ctl/move/backlogs.h"
 
-#include "links/run/own_policies.h"
+#include "links/run/listed_limits.h"
 #include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
 
-#include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 /* ---- the limits of a queue ---- */
-
-#define UNLIMITED LLONG_MAX
-#define LENGTH_RULE 0
-
-static const struct {
-    const char *key;
-    const char *argument;
-    const char *count; /* the member of a listed queue that it limits; NULL for a time */
-} rules[] = {
-    [LENGTH_RULE] = {"max-length", "x-max-length", "messages"},
-    {"max-length-bytes", "x-max-length-bytes", "message_bytes"},
-    {"message-ttl", "x-message-ttl", NULL},
-    {"expires", "x-expires", NULL},
-};
-
-struct queue_limits {
-    long long most[ARRAY_LEN(rules)];
-    bool asks_to_refuse; /* An argument and a policy may disagree about the overflow. */
-    bool asks_to_drop;
-    bool dead_letters_refusals;
-    bool has_delivery_limit;
-    bool lifts_delivery_limit;
-    bool delivers_once;
-    json_t *dead_letter_exchange; /* It is borrowed, or NULL. */
-    const json_t *max_age;        /* of a stream; borrowed, or NULL */
-};
 
 /* The policies of one broker, by vhost and name (objects.h). Freed by: policies_fini. */
 struct policy_indexes {
@@ -72,14 +45,6 @@ static void policies_fini(struct policy_indexes *policies)
     json_decref(policies->of_operators);
 }
 
-static bool applies_to(const json_t *policy, const json_t *queue)
-{
-    struct str type = str_from_c(json_string_in(queue, "type"));
-
-    return listed_policy_covers(policy, str_from_c(json_string_in(queue, "name")),
-                                type.len > 0 ? type : STR("classic"));
-}
-
 /* Returns the definition of the policy that the queue is expected to get, or NULL. */
 static const json_t *choose_policy(const json_t *index, const json_t *queue)
 {
@@ -91,93 +56,21 @@ static const json_t *choose_policy(const json_t *index, const json_t *queue)
     json_object_foreach(of_vhost, name, row)
     {
         const json_t *policy = json_object_get(row, "value") ? json_object_get(row, "value") : row;
-        if ((!best || listed_policy_priority(policy) > listed_policy_priority(best)) &&
-            applies_to(policy, queue))
-            best = policy;
+        best = listed_policy_prefer(best, policy, queue);
     }
     return json_object_get(best, "definition");
 }
 
-static void tighten(struct queue_limits *limits, const json_t *queue, const json_t *table,
-                    bool is_arguments)
-{
-    const char *overflow = json_string_in(table, is_arguments ? "x-overflow" : "overflow");
-    const json_t *max_age = json_object_get(table, is_arguments ? "x-max-age" : "max-age");
-    const json_t *returns =
-        json_object_get(table, is_arguments ? "x-delivery-limit" : "delivery-limit");
-    bool refuses =
-        strcmp(overflow, "reject-publish") == 0 ||
-        (strcmp(overflow, "reject-publish-dlx") == 0 && !object_says(queue, "type", "quorum"));
-
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
-        const char *key = is_arguments ? rules[i].argument : rules[i].key;
-        if (json_is_integer(json_object_get(table, key)))
-            limits->most[i] = MIN(limits->most[i], object_number(table, key));
-    }
-    if (max_age)
-        limits->max_age = max_age;
-    limits->has_delivery_limit |= json_is_integer(returns) && json_integer_value(returns) >= 0;
-    limits->lifts_delivery_limit |= json_integer_value(returns) < 0;
-    if (!limits->dead_letter_exchange) /* An argument comes first, and outranks a policy. */
-        limits->dead_letter_exchange = json_object_get(
-            table, is_arguments ? "x-dead-letter-exchange" : "dead-letter-exchange");
-    limits->delivers_once |= json_is_integer(returns) && json_integer_value(returns) == 0;
-    limits->asks_to_refuse |= refuses;
-    limits->dead_letters_refusals |= refuses && strcmp(overflow, "reject-publish-dlx") == 0;
-    limits->asks_to_drop |= overflow[0] && !refuses;
-}
-
 /* The broker's own choice of policies counts if the queue's row is current and shows it. */
-static struct queue_limits limits_of(const json_t *queue, const struct policy_indexes *policies,
-                                     bool is_current)
+static struct listed_limits limits_of(const json_t *queue, const struct policy_indexes *policies,
+                                      bool is_current)
 {
     const json_t *effective = json_object_get(queue, "effective_policy_definition");
-    struct queue_limits limits = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-        limits.most[i] = UNLIMITED;
-    tighten(&limits, queue, json_object_get(queue, "arguments"), true);
-    if (is_current && effective) {
-        tighten(&limits, queue, effective, false);
-    } else {
-        tighten(&limits, queue, choose_policy(policies->of_users, queue), false);
-        tighten(&limits, queue, choose_policy(policies->of_operators, queue), false);
-    }
-    return limits;
-}
-
-static bool refuses_overflow(const struct queue_limits *limits, size_t rule)
-{
-    return rules[rule].count && limits->asks_to_refuse && !limits->asks_to_drop;
-}
-
-/* Returns the length or age above which the queue drops messages. */
-static long long drop_limit(const struct queue_limits *limits, size_t rule)
-{
-    return refuses_overflow(limits, rule) ? UNLIMITED : limits->most[rule];
-}
-
-/* A queue that a shovel uses does not expire. */
-static bool acts_during_move(size_t rule)
-{
-    return strcmp(rules[rule].key, "expires") != 0;
-}
-
-/* The shovel compares these with the limits that our queue has at each moment (links/run/stricter_limit.h). */
-static json_t *describe_for_shovel(const struct queue_limits *remote)
-{
-    bool is_overflow_known = !(remote->asks_to_refuse && remote->asks_to_drop);
-    json_t *limits = json_object();
-
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-        if (acts_during_move(i) && (is_overflow_known || !rules[i].count))
-            json_object_set_new(
-                limits, rules[i].key,
-                json_integer(drop_limit(remote, i) == UNLIMITED ? -1 : drop_limit(remote, i)));
-    if (remote->dead_letters_refusals && is_overflow_known &&
-        remote->most[LENGTH_RULE] != UNLIMITED)
-        json_object_set_new(limits, "dead-letters-above", json_integer(remote->most[LENGTH_RULE]));
-    return limits;
+    if (is_current && effective)
+        return listed_limits_of(queue, effective, NULL);
+    return listed_limits_of(queue, choose_policy(policies->of_users, queue),
+                            choose_policy(policies->of_operators, queue));
 }
 
 /* ---- backlogs that the target would drop ---- */
@@ -201,7 +94,7 @@ struct backlog_verdict {
     enum backlog_risk risk;
     const char *key;
     long long limit;
-    struct queue_limits remote;
+    struct listed_limits remote;
 };
 
 struct backlog_check {
@@ -223,23 +116,25 @@ static bool exceeds(const json_t *queue, const json_t *present, const char *coun
 /* No length at the time of the check makes a stricter limit safe, because clients may still publish. Under equal
  * limits, a followed queue drops no more than one broker would. */
 static enum backlog_risk judge_rule(const struct move *move, const json_t *queue,
-                                    const json_t *present, const struct queue_limits *before,
-                                    const struct queue_limits *after, size_t rule)
+                                    const json_t *present, const struct listed_limits *before,
+                                    const struct listed_limits *after, enum listed_rule rule)
 {
     bool will_follow =
-        (move->options.follows || move->options.is_dry_run) && acts_during_move(rule);
+        (move->options.follows || move->options.is_dry_run) && listed_rule_acts_during_move(rule);
     bool is_followed = move->options.follows && objects_find(move->survey.shovels, queue, "name");
-    bool has_length_limit = rules[rule].count && after->most[rule] != UNLIMITED && !is_followed;
+    bool has_length_limit =
+        listed_rules[rule].count && after->most[rule] != LISTED_UNLIMITED && !is_followed;
 
-    if (drop_limit(after, rule) < drop_limit(before, rule))
-        return will_follow || exceeds(queue, NULL, "messages", UNLIMITED, 0) ? RISK_DROPPED
-                                                                             : RISK_STRICTER;
+    if (listed_limits_drop_above(after, rule) < listed_limits_drop_above(before, rule))
+        return will_follow || exceeds(queue, NULL, "messages", LISTED_UNLIMITED, 0) ? RISK_DROPPED
+                                                                                    : RISK_STRICTER;
     if (has_length_limit &&
-        exceeds(queue, present, rules[rule].count, before->most[rule], after->most[rule]))
-        return refuses_overflow(after, rule) ? RISK_REFUSED : RISK_DROPPED;
-    if (will_follow && drop_limit(after, rule) > drop_limit(before, rule))
+        exceeds(queue, present, listed_rules[rule].count, before->most[rule], after->most[rule]))
+        return listed_limits_refuse(after, rule) ? RISK_REFUSED : RISK_DROPPED;
+    if (will_follow &&
+        listed_limits_drop_above(after, rule) > listed_limits_drop_above(before, rule))
         return RISK_LOOSER;
-    return has_length_limit && !refuses_overflow(after, rule) ? RISK_FITS : RISK_NONE;
+    return has_length_limit && !listed_limits_refuse(after, rule) ? RISK_FITS : RISK_NONE;
 }
 
 /* `present` is the queue at the target, or NULL. */
@@ -247,18 +142,19 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
                                             const json_t *present, bool is_current)
 {
     const struct move *move = check->move;
-    struct queue_limits before = limits_of(queue, &check->of_source, true);
-    struct queue_limits after =
+    struct listed_limits before = limits_of(queue, &check->of_source, true);
+    struct listed_limits after =
         limits_of(present ? present : queue, &check->of_target, present && is_current);
     struct backlog_verdict worst = {
         .risk = RISK_NONE, .key = "", .remote = move->options.is_export ? after : before};
 
     if (survey_why_it_stays(move, queue) || object_says(queue, "type", "stream"))
         return worst;
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
+    for (enum listed_rule i = 0; i < LISTED_RULES; i++) {
         enum backlog_risk risk = judge_rule(move, queue, present, &before, &after, i);
         if (risk > worst.risk)
-            worst = (struct backlog_verdict){risk, rules[i].key, after.most[i], worst.remote};
+            worst =
+                (struct backlog_verdict){risk, listed_rules[i].key, after.most[i], worst.remote};
     }
     /* The listed length does not count, because it lags behind. */
     if (before.delivers_once && !objects_find(move->protected_queues, queue, "name") &&
@@ -273,14 +169,11 @@ static struct backlog_verdict judge_backlog(const struct backlog_check *check, c
 static void check_retention(const struct backlog_check *check, const json_t *stream)
 {
     const json_t *copy = objects_find(check->move->survey.target_queues, stream, "name");
-    struct queue_limits before = limits_of(stream, &check->of_source, false);
-    struct queue_limits after = limits_of(copy ? copy : stream, &check->of_target, false);
+    struct listed_limits before = limits_of(stream, &check->of_source, false);
+    struct listed_limits after = limits_of(copy ? copy : stream, &check->of_target, false);
     bool may_keep_less = after.max_age && !json_equal(after.max_age, before.max_age);
 
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-        may_keep_less |=
-            strcmp(rules[i].key, "max-length-bytes") == 0 && after.most[i] < before.most[i];
-    if (may_keep_less)
+    if (may_keep_less || after.most[LISTED_BYTES] < before.most[LISTED_BYTES])
         report_warn(&check->move->report, PART_LIMITS, stream,
                     "These streams have another retention at the new broker, so their copies may "
                     "keep fewer messages");
@@ -299,7 +192,7 @@ static void check_last_deliveries(const struct backlog_check *check)
     json_t *limited = json_array();
 
     FOR_EACH_OBJECT (queue, reads_remote ? move->survey.queues : NULL) {
-        struct queue_limits limits;
+        struct listed_limits limits;
 
         if (!object_says(queue, "type", "quorum") || survey_why_it_stays(move, queue))
             continue;
@@ -370,12 +263,13 @@ bool backlogs_policy_would_drop(const struct move *move, const json_t *row)
 
     json_object_foreach(queues, name, queue)
     {
-        for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
-            const char *count = rules[i].count ? rules[i].count : "messages";
-            long long room = rules[i].count ? object_number(keys, rules[i].key) : 0;
+        for (enum listed_rule i = 0; i < LISTED_RULES; i++) {
+            const char *count = listed_rules[i].count ? listed_rules[i].count : "messages";
+            long long room = listed_rules[i].count ? object_number(keys, listed_rules[i].key) : 0;
 
-            if (json_object_get(keys, rules[i].key) &&
-                exceeds(queue, NULL, count, UNLIMITED, room) && applies_to(policy, queue))
+            if (json_object_get(keys, listed_rules[i].key) &&
+                exceeds(queue, NULL, count, LISTED_UNLIMITED, room) &&
+                listed_policy_prefer(NULL, policy, queue))
                 return true;
         }
     }
@@ -398,7 +292,7 @@ static int judge_backlogs(const struct backlog_check *check, const json_t *queue
 
         *has_limits = *has_limits || verdict.risk != RISK_NONE ||
                       judge_backlog(check, queue, present, false).risk != RISK_NONE;
-        json_object_set_new(queue, REMOTE_LIMITS, describe_for_shovel(&verdict.remote));
+        json_object_set_new(queue, REMOTE_LIMITS, listed_limits_for_shovel(&verdict.remote));
         json_object_del(queue, "why");
         if (verdict.risk == RISK_UNREADABLE)
             json_object_set_new(queue, "why", json_string(UNREADABLE_REASON));
