@@ -179,6 +179,18 @@ def a_request_can_do_without_statistics():
 
 
 @check
+def a_queue_without_statistics_shows_its_policies():
+    with Configured("") as broker:
+        api = Api(broker.http_port())
+        api.put("/queues/%2F/q")
+        api.put("/policies/%2F/ttl", {"pattern": "q", "definition": {"message-ttl": 5}})
+        api.put("/operator-policies/%2F/cap", {"pattern": "q", "definition": {"max-length": 7}})
+        [row] = api.get("/queues?disable_stats=true")
+        shown = [row.get(name) for name in ("policy", "operator_policy", "effective_policy_definition")]
+        eq(shown, ["ttl", "cap", {"message-ttl": 5, "max-length": 7}])
+
+
+@check
 def the_request_for_a_websocket_has_limits():
     def status(path="/ws", **more):
         headers = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Host": "a"}

@@ -10,8 +10,9 @@
     "erlang_full_version,crypto_lib_version,disable_stats,default_queue_type,"                     \
     "is_op_policy_updating_enabled,enable_queue_totals,node,object_totals"
 #define QUEUE                                                                                      \
-    "name,vhost,type,node,state,arguments,auto_delete,durable,exclusive,leader,members,online"
-#define QUEUE_TOTALS QUEUE ",policy,messages,messages_ready,messages_unacknowledged"
+    "name,vhost,type,node,state,arguments,auto_delete,durable,exclusive,leader,members,online,"    \
+    "policy,operator_policy,effective_policy_definition"
+#define QUEUE_TOTALS QUEUE ",messages,messages_ready,messages_unacknowledged"
 #define EXCHANGE                                                                                   \
     "name,vhost,type,durable,auto_delete,internal,arguments,policy,user_who_performed_action"
 #define VHOST                                                                                      \
