@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
-# What --follow does about queues that expire, policies that are added later, and BCC.
+# What --follow does about queues that expire, policies that change later, and BCC.
 from forwarding import FORWARDING, TAP, await_binding, forward, subscribe
 from harness import check, eq, main, until
 from links import Cable, Site, numbers
@@ -100,6 +100,66 @@ def a_policy_that_no_snapshot_has_shown_drops_nothing():
     there.fill("k", numbers(5), "amq.direct")
     finish(here, there)
     eq((here.ch.drain("subscriber"), there.names("policies")), (numbers(5), ["all"]))
+
+
+@check
+def a_limit_that_changes_only_at_the_other_broker_drops_nothing():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    changes = {
+        "lifted": ("policies", "max-length", "classic"),
+        "lifted-ttl": ("policies", "message-ttl", "quorum"),
+        "lifted-cap": ("operator-policies", "max-length-bytes", "classic"),
+        "added": ("policies", "max-length", "classic"),
+    }
+
+    def limit(site, name):
+        kind, key, _ = changes[name]
+        policy = {"pattern": f"^{name}$", "apply-to": "queues", "definition": {key: 3}}
+        site.api.put(f"/{kind}/{site.vhost}/{name}", policy)
+
+    def lift(site, name):
+        site.api.delete(f"/{changes[name][0]}/{site.vhost}/{name}")
+
+    def await_refusals():
+        for name, (_, key, _) in changes.items():
+            new.status(f"import-from {name}", reason=f"stricter {key}", src_messages=20, forwarded=0)
+
+    lifted = [name for name in changes if name != "added"]
+    for name, (_, _, queue_type) in changes.items():
+        old.queue(name, x_queue_type=queue_type)
+    for name in lifted:
+        limit(old, name), limit(new, name)
+    # A classic queue ignores this policy, so it must not hold up the way back.
+    ignored = {"pattern": "^added$", "priority": -1, "definition": {"max-length": 1, "delivery-limit": 5}}
+    old.api.put(f"/policies/{old.vhost}/ignored", ignored)
+    consumer = old.channel()
+    consumer.rpc("basic.qos", prefetch_count=1)
+    consumer.consume("added")
+    move.run("--follow")
+    limit(old, "added")
+    for name in lifted:
+        lift(old, name)
+    for name, (_, key, _) in changes.items():
+        new.status(f"import-from {name}", reason=f"stricter {key}")
+        (new if name == "added" else old).fill(name, numbers(20))
+    await_refusals()
+    # A new forwarding has no snapshot, and the limits that the command has noted are outdated.
+    forward(new, old, login="guest:wrong")
+    for name in changes:
+        new.status(f"import-from {name}", reason="management API", src_messages=20, forwarded=0)
+    forward(new, old)
+    await_refusals()
+    finish(new, old)
+    for name in changes:
+        new.status(f"import-from {name}", reason="management API", src_messages=20, forwarded=0)
+    start(new, old)
+    lift(old, "added")
+    for name in lifted:
+        lift(new, name)
+        eq(new.bodies(name, 20), numbers(20))
+    until(lambda: old.ch.count("added") == 19)
+    move.run("--stop")
 
 
 @check

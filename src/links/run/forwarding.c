@@ -31,15 +31,28 @@
 static const char *const name_lists[] = {OUTBOX_REMOTE_QUEUES, OUTBOX_COMMON_EXCHANGES,
                                          OUTBOX_HISTORY};
 
-struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost)
+static struct forwarding *find_in_any_state(const struct bridge_host *host,
+                                            const struct vhost *vhost)
 {
     struct bridge *bridge = host_find(host, shovel_id(vhost->name, STR(MIGRATION_NAME)));
-    struct forwarding *self;
 
-    if (!bridge || bridge->plan.kind != &forwarding_kind || bridge->state != BRIDGE_RUNNING)
+    return bridge && bridge->plan.kind == &forwarding_kind ? forwarding_of(bridge) : NULL;
+}
+
+struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost)
+{
+    struct forwarding *self = find_in_any_state(host, vhost);
+
+    if (!self || self->bridge.state != BRIDGE_RUNNING)
         return NULL;
-    self = forwarding_of(bridge);
     return self->stage > FORWARDING_STARTS && self->stage < FORWARDING_DELETES_QUEUES ? self : NULL;
+}
+
+const struct topology *forwarding_last_snapshot(const struct bridge *carrier)
+{
+    const struct forwarding *self = find_in_any_state(carrier->host, carrier->plan.vhost);
+
+    return self && self->remote.ended_ms != 0 ? &self->remote : NULL;
 }
 
 static void set_stage(struct forwarding *self, enum forwarding_stage stage)

@@ -103,6 +103,9 @@ MUST_CHECK bool forwarding_want_unproven_queue(struct forwarding *self);
 /* Returns NULL unless the vhost has a forwarding that is ready for messages. */
 struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
 
+/* Returns the newest snapshot of the carrier's vhost, even while its forwarding reconnects, or NULL. */
+const struct topology *forwarding_last_snapshot(const struct bridge *carrier);
+
 /* Returns true if the outbox may have messages from before the last snapshots. */
 bool forwarding_has_old_messages(const struct forwarding *self);
 /* Returns true if a message from before the tap's last fence is not stored here yet. */

@@ -2,6 +2,7 @@
 /* The listings come from another machine, so they may have any shape. */
 #include "links/run/listed_limits.h"
 
+#include "broker/policy/argument_rules.h"
 #include "links/run/listed_text.h"
 #include "links/run/own_policies.h"
 
@@ -67,6 +68,52 @@ struct listed_limits listed_limits_of(const json_t *queue, const json_t *definit
     tighten(&limits, queue, definition, false);
     tighten(&limits, queue, operator_definition, false);
     return limits;
+}
+
+/* A queue ignores a policy that has a key for another type of queue. */
+static bool suits_type(const json_t *policy, const json_t *queue)
+{
+    unsigned type =
+        str_equals(listed_text(queue, "type"), STR("quorum")) ? TYPE_QUORUM : TYPE_CLASSIC;
+    json_t *definition = json_object_get(policy, "definition");
+
+    for (void *at = json_object_iter(definition); at; at = json_object_iter_next(definition, at)) {
+        const struct argument_rule *rule = rule_of_key(str_from_c(json_object_iter_key(at)));
+
+        if (rule && !(rule->policy_types & type))
+            return false;
+    }
+    return true;
+}
+
+/* The queue's own word counts, since RabbitMQ leaves open which of two equal policies wins. */
+static const json_t *find_definition(const json_t *policies, const json_t *queue,
+                                     const char *member)
+{
+    struct str name = listed_text(queue, member);
+    const json_t *best = NULL;
+
+    for (size_t i = 0; name.len > 0 && !best && i < json_array_size(policies); i++)
+        if (str_equals(listed_text(json_array_get(policies, i), "name"), name))
+            best = json_array_get(policies, i);
+    if (best)
+        return json_object_get(best, "definition");
+    for (size_t i = 0; i < json_array_size(policies); i++)
+        if (suits_type(json_array_get(policies, i), queue))
+            best = listed_policy_prefer(best, json_array_get(policies, i), queue);
+    return json_object_get(best, "definition");
+}
+
+/* Without statistics, RabbitMQ 3 does not list the effective definition. */
+struct listed_limits listed_limits_find(const json_t *queue, const json_t *policies,
+                                        const json_t *operator_policies)
+{
+    const json_t *effective = json_object_get(queue, "effective_policy_definition");
+
+    if (effective)
+        return listed_limits_of(queue, effective, NULL);
+    return listed_limits_of(queue, find_definition(policies, queue, "policy"),
+                            find_definition(operator_policies, queue, "operator_policy"));
 }
 
 bool listed_limits_refuse(const struct listed_limits *limits, enum listed_rule rule)

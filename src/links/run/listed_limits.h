@@ -39,6 +39,10 @@ const json_t *listed_policy_prefer(const json_t *best, const json_t *policy, con
 struct listed_limits listed_limits_of(const json_t *queue, const json_t *definition,
                                       const json_t *operator_definition);
 
+/* `queue` is a row without statistics, which are late. The two lists are those of its vhost. */
+struct listed_limits listed_limits_find(const json_t *queue, const json_t *policies,
+                                        const json_t *operator_policies);
+
 bool listed_limits_refuse(const struct listed_limits *limits, enum listed_rule rule);
 /* Returns the length or age above which the queue drops messages. */
 long long listed_limits_drop_above(const struct listed_limits *limits, enum listed_rule rule);

@@ -49,6 +49,8 @@ bool listed_policy_covers(const json_t *policy, struct str queue, struct str typ
         return true;
     if (!str_starts_with(queue, str_of(prefix.bytes, prefix.len)))
         return false;
+    if (prefix.is_sufficient)
+        return true;
     matches =
         pattern_init(&pattern, source, why, sizeof why) == 0 && pattern_matches(&pattern, queue);
     pattern_fini(&pattern);

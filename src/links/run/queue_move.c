@@ -36,8 +36,10 @@
 #define REMOTE_DELIVERY_LIMIT 20U
 
 #define STRICTER_LIMIT_REASON                                                                      \
-    "the destination has a stricter %s, and could drop messages. Raise that limit, and run the "   \
-    "command again"
+    "the destination has a stricter %s, and could drop messages. Raise that limit; without "       \
+    "--follow, run the command again"
+#define NO_SNAPSHOT_REASON                                                                         \
+    "it waits until the other broker's management API shows the queue's limits"
 
 enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
 
@@ -58,6 +60,7 @@ struct queue_move {
     bool must_share;         /* A connection of its own has failed to open. */
     enum course course;
     const char *stricter_limit; /* The shovel rests while the destination has one. */
+    bool awaits_snapshot;       /* It also rests while the limits cannot be compared. */
     uint64_t compared_version;  /* of the vhost, when the limits were compared */
     int64_t length;             /* of the source queue; -1: not known */
     uint32_t source_consumers;  /* without this shovel */
@@ -101,22 +104,46 @@ static const struct queue_record *find_queue(const struct queue_move *self,
     return queue;
 }
 
+/* Returns false if the limits may have changed since the command noted them, and no snapshot shows them. */
+static bool find_remote_limits(const struct queue_move *self, struct str *limits)
+{
+    const struct topology *snapshot = forwarding_last_snapshot(&self->bridge);
+    const struct topology_object *there =
+        snapshot ? topology_find(&snapshot->queues, self->queue) : NULL;
+
+    *limits = definition_bytes(self->bridge.plan.definition, "remote-limits");
+    if (!self->is_followed || limits->len == 0)
+        return true;
+    if (there && there->limits.len > 0)
+        *limits = there->limits;
+    return snapshot != NULL;
+}
+
 /* A queue confirms a message that its limit drops, so the shovel must not send it. */
 static void compare_limits(struct queue_move *self)
 {
     const struct bridge *bridge = &self->bridge;
+    bool is_source_local = bridge->mover.source->is_local;
     struct queue_effective effective = {0};
-    struct str remote = definition_bytes(bridge->plan.definition, "remote-limits");
     const char *key = NULL;
+    struct str remote;
+    bool is_current = find_remote_limits(self, &remote);
 
     if (find_queue(self, &effective))
-        key = stricter_limit_find(&effective, remote, bridge->mover.source->is_local);
-    self->room_limit = destination_room_limit(&effective, remote, bridge->mover.source->is_local);
-    if (key && !self->stricter_limit)
+        key = stricter_limit_find(&effective, remote, is_source_local);
+    self->room_limit = destination_room_limit(&effective, remote, is_source_local);
+    self->awaits_snapshot =
+        !is_current && (is_source_local || stricter_limit_is_possible(&effective));
+    if (key && is_current && !self->stricter_limit)
         log_to(LOG_DEFAULT, LOG_WARN, "Shovel '%.*s' in vhost '%.*s' waits: " STRICTER_LIMIT_REASON,
                STR_ARG(bridge->plan.name), STR_ARG(bridge->plan.vhost->name), key);
-    self->stricter_limit = key;
+    self->stricter_limit = is_current ? key : NULL;
     self->compared_version = catalog_view(bridge->plan.vhost)->version;
+}
+
+static bool may_drop_messages(const struct queue_move *self)
+{
+    return self->stricter_limit || self->awaits_snapshot;
 }
 
 static void on_room_counted(void *context, const struct end_reply *reply)
@@ -404,7 +431,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
     }
     if (self->compared_version != catalog_view(bridge->plan.vhost)->version)
         compare_limits(self);
-    if (self->stricter_limit) {
+    if (may_drop_messages(self)) {
         wind_down_end(bridge);
         bridge_stop(bridge, BRIDGE_SWITCHES);
         return;
@@ -505,7 +532,7 @@ static void steer(struct queue_move *self)
     else if (bridge->state != BRIDGE_RUNNING)
         return;
     compare_limits(self);
-    rests |= self->stricter_limit != NULL;
+    rests |= may_drop_messages(self);
     rests |= needs_quota(self) && !self->is_consuming && self->length <= 0;
     if (self->course == COURSE_REST && self->source_consumers > 0)
         self->has_passed_returns = false;
@@ -586,6 +613,7 @@ static void tick(struct bridge *bridge)
     bridge->mover.credit = 0; /* Other publishers may have taken the room. */
     yield_long_turn(self);
     if (has_turn(self)) {
+        compare_limits(self);
         if (is_turn_over(self))
             bridge_stop(bridge, BRIDGE_SWITCHES);
     } else if (self->awaits_turn) {
@@ -730,7 +758,9 @@ static void describe(const struct bridge *bridge, struct writer *row)
     char reason[END_ERROR_MAX];
 
     shovel_describe(bridge, row);
-    if (self->stricter_limit && !bridge_trouble(bridge)) {
+    if (self->awaits_snapshot && !bridge_trouble(bridge)) {
+        table_put_longstr(row, STR("reason"), STR(NO_SNAPSHOT_REASON));
+    } else if (self->stricter_limit && !bridge_trouble(bridge)) {
         snprintf(reason, sizeof reason, STRICTER_LIMIT_REASON, self->stricter_limit);
         table_put_longstr(row, STR("reason"), str_from_c(reason));
     }

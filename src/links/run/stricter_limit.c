@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* AMQP does not show the limits of a remote queue, so the command writes them into the shovel's definition. */
+/* AMQP does not show the limits of a remote queue. The command writes them into the shovel's definition, and the
+ * snapshots of a forwarding keep them current. */
 #include "links/run/stricter_limit.h"
 
 #include "core/queue/model/queue.h"
 #include "core/table.h"
 #include "links/run/listed_limits.h"
+
+bool stricter_limit_is_possible(const struct queue_effective *local)
+{
+    return local->ttl_ms != QUEUE_NO_TTL ||
+           (local->overflow == OVERFLOW_DROP_HEAD &&
+            (local->max_length != QUEUE_NO_LIMIT || local->max_bytes != QUEUE_NO_LIMIT));
+}
 
 const char *stricter_limit_find(const struct queue_effective *local, struct str remote,
                                 bool is_source_local)

@@ -7,6 +7,9 @@
 
 struct queue_effective;
 
+/* Returns true if the queue has a limit by which it drops messages. */
+bool stricter_limit_is_possible(const struct queue_effective *local);
+
 /* `remote` is the shovel's table "remote-limits", in which -1 means no limit. A key that it lacks is not compared.
  * Returns the policy key of a limit that is stricter at the destination, or NULL. */
 const char *stricter_limit_find(const struct queue_effective *local, struct str remote,

@@ -7,14 +7,15 @@
 #include "base/mem.h"
 #include "core/table.h"
 #include "links/run/forwarding_names.h"
+#include "links/run/listed_limits.h"
 #include "links/run/listed_text.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 #define ARGUMENTS_BYTES_MAX 16384U
 /* The shortest entry with an integer has 3 bytes, and 10 when it is widened. */
 #define WIDENING_MAX 4U
+#define LIMITS_BYTES_MAX 256U
 
 /* ---- sets of bindings ---- */
 
@@ -274,6 +275,29 @@ static void write_arguments(struct writer *w, json_t *arguments)
     for (size_t i = 0; i < count; i++)
         write_argument(w, arguments, names[i]);
     mem_free(names);
+}
+
+void topology_read_limits(struct topology *topology, const json_t *queues, const json_t *policies,
+                          const json_t *operator_policies)
+{
+    for (size_t i = 0; i < json_array_size(queues); i++) {
+        const json_t *row = json_array_get(queues, i);
+        const struct topology_object *queue =
+            topology_find(&topology->queues, listed_text(row, "name"));
+        uint8_t table[LIMITS_BYTES_MAX];
+        struct writer w = writer_of(table, sizeof table);
+        struct listed_limits limits;
+        json_t *described;
+
+        if (!queue || queue->is_private)
+            continue;
+        limits = listed_limits_find(row, policies, operator_policies);
+        described = listed_limits_for_shovel(&limits);
+        write_arguments(&w, described);
+        json_decref(described);
+        topology->queues.all[queue - topology->queues.all].limits =
+            arena_copy(&topology->arena, writer_text(&w));
+    }
 }
 
 static void read_binding(struct binding_set *set, const json_t *row)

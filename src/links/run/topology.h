@@ -5,6 +5,8 @@
 
 #include "base/arena.h"
 
+#include <jansson.h>
+
 struct topology_binding {
     struct str source;
     struct str destination;
@@ -40,7 +42,8 @@ struct topology_object {
     bool is_copy;
     const char *type_of_copy; /* static; NULL if it gets no copy */
     /* The rest is about queues. */
-    struct str home; /* the node of a queue that outlives a stop of that node; otherwise empty */
+    struct str home;   /* the node of a queue that outlives a stop of that node; otherwise empty */
+    struct str limits; /* a table (stricter_limit.h); empty for a queue that the listing lacks */
     bool is_classic;
     bool is_auto_delete;
     bool may_expire;
@@ -79,6 +82,10 @@ MUST_CHECK bool topology_read_nodes(struct topology *topology, struct str json);
 MUST_CHECK bool topology_read_vhost(struct topology *topology, struct str json);
 /* This reads policies or operator policies, after the queues. */
 MUST_CHECK bool topology_read_policies(struct topology *topology, struct str json);
+
+/* This takes the same three listings, and notes each queue's limits. */
+void topology_read_limits(struct topology *topology, const json_t *queues, const json_t *policies,
+                          const json_t *operator_policies);
 
 /* Adds queues that are down. Their strings belong to the topology's arena. */
 void topology_add_down_queues(struct topology *topology, const struct topology_objects *more);

@@ -16,6 +16,9 @@
 #define REQUEST_MS 60000U
 #define LISTING_BYTES_MAX (256U << 20)
 #define POLICY_COLUMNS "name,pattern,apply-to,priority,definition"
+#define QUEUE_COLUMNS                                                                              \
+    "name,exclusive,auto_delete,durable,node,type,state,arguments,policy,operator_policy,"         \
+    "effective_policy_definition"
 
 static const char *const policy_kinds[] = {"policies", "operator-policies"};
 
@@ -122,6 +125,18 @@ static bool get_policies(struct topology_fetch *self, json_t **policies)
     return true;
 }
 
+static bool get_queues(struct topology_fetch *self, json_t **policies)
+{
+    json_t *queues = NULL;
+    bool has_worked = get_rows(self, "queues", QUEUE_COLUMNS, topology_read_queues, &queues) &&
+                      get_policies(self, policies);
+
+    if (has_worked)
+        topology_read_limits(&self->topology, queues, policies[0], policies[1]);
+    json_decref(queues);
+    return has_worked;
+}
+
 /* The nodes come first, because a node on which the vhost runs has recovered its queues. */
 static bool get_all(struct topology_fetch *self, json_t **policies)
 {
@@ -129,9 +144,7 @@ static bool get_all(struct topology_fetch *self, json_t **policies)
            get(self, "vhosts", "name,cluster_state", topology_read_vhost) &&
            get(self, "bindings", "source,destination,destination_type,routing_key,arguments",
                topology_read_bindings) &&
-           get(self, "queues", "name,exclusive,auto_delete,durable,node,type,state,arguments",
-               topology_read_queues) &&
-           get_policies(self, policies) &&
+           get_queues(self, policies) &&
            get(self, "exchanges", "name,internal,type,durable,auto_delete,arguments",
                topology_read_exchanges);
 }

@@ -167,6 +167,7 @@ static void check_objects(const struct topology_objects *objects)
 static void check_topology(struct str vhost)
 {
     struct str rows = text_cut(&vhost, '\n');
+    json_t *listed = json_loadb(rows.data, rows.len, JSON_ALLOW_NUL, NULL);
     struct topology topology = {0};
 
     if (topology_read_queues(&topology, rows))
@@ -175,6 +176,11 @@ static void check_topology(struct str vhost)
                 !topology_read_nodes(&topology, rows) || !topology_read_policies(&topology, rows),
             "a list is refused");
     (void)!topology_read_vhost(&topology, vhost);
+    topology_read_limits(&topology, listed, listed, listed);
+    json_decref(listed);
+    for (size_t i = 0; i < topology.queues.count; i++)
+        BUG_ON(table_validate(topology.queues.all[i].limits) != 0,
+               "the limits of a queue are broken");
     check_objects(&topology.queues);
     check_objects(&topology.exchanges);
     for (uint32_t i = 0; i < topology.bindings.count; i++) {
