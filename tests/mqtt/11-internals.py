@@ -72,6 +72,24 @@ def packet_ids_meet_no_policy_and_no_limit():
 
 
 @check
+def system_topics_count_only_the_own_vhost():
+    def figures(login):
+        c = b.client(login=login).subscribe("$SYS/broker/#", 0)
+        return {m.topic.removeprefix("$SYS/broker/"): m.payload for m in (c.receive() for _ in range(8))}
+
+    busy, idle = new_vhost()[1], new_vhost()[1]
+    device = b.client(login=busy).subscribe("t")
+    for topic, payload in ("gone", "x"), ("gone", ""), ("t", "old"), ("t", "new"):
+        device.publish(topic, payload, retain=True)
+    device.gets("old", "new")
+    names = "clients/connected", "clients/total", "publish/messages/received", "publish/messages/sent"
+    for login, counts in (idle, [1, 1, 0, 0, 0]), (busy, [2, 2, 4, 2, 1]):
+        seen = figures(login)
+        eq([int(seen[name]) for name in (*names, "retained messages/count")], counts)
+        eq(int(seen["retained messages/bytes"]) > 0, login == busy)
+
+
+@check
 def the_buffer_of_a_clean_session_meets_no_policy():
     vhost, login = new_vhost()
     early = b.client(login=login).subscribe("t", 0)

@@ -311,7 +311,7 @@ static void on_ended(struct client *client)
 
     mqtt_outbox_fini(conn->outbox, client->broker);
     if (conn->is_connected)
-        mqtt_count(conn->shard, MQTT_CONNECTED, -1);
+        mqtt_count(conn->counts, MQTT_CONNECTED, -1);
     if (conn->session && !conn->is_connected)
         mqtt_session_drop_will(conn->session);
     if (conn->session)

@@ -11,6 +11,7 @@
 #include "proto/mqtt/conn/qos2.h"
 #include "proto/mqtt/conn/session.h"
 #include "proto/mqtt/store/filters.h"
+#include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/store/retained.h"
 
 /* A handler of a packet returns 0, or ERR_AGAIN after it has started something that the connection waits for. Then
@@ -44,6 +45,7 @@ struct mqtt_request {
 struct mqtt_conn {
     struct client client;
     struct mqtt_shard *shard;
+    struct mqtt_counts *counts;   /* of its vhost; NULL until it has claimed its session */
     struct session channel;       /* what the broker calls a session; open from the login on */
     struct mqtt_session *session; /* from its claim to its release */
     struct mqtt_request *request; /* or NULL */

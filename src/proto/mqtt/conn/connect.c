@@ -209,6 +209,8 @@ static int resume_session(struct mqtt_conn *conn, const struct mqtt_connect *con
     int rc = mqtt_qos2_load(conn);
 
     (void)connect;
+    if (!conn->counts)
+        conn->counts = mqtt_counts_of(conn->shard, conn->channel.vhost);
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1 && rc == 0; kind++)
         if (mqtt_queue_find(conn->session, kind))
             rc = mqtt_queue_consume(conn, kind);
@@ -249,7 +251,7 @@ static int send_connack(struct mqtt_conn *conn, const struct mqtt_connect *conne
 static void begin_service(struct mqtt_conn *conn)
 {
     conn->is_connected = true;
-    mqtt_count(conn->shard, MQTT_CONNECTED, 1);
+    mqtt_count(conn->counts, MQTT_CONNECTED, 1);
     client_set_heartbeat(&conn->client, conn->keepalive_s * 1500U, 0);
     mqtt_session_set_queues(conn->session, mqtt_subscription_queues(conn->session));
     mqtt_bindings_load(conn);

@@ -143,7 +143,7 @@ static bool write_packet(struct mqtt_conn *conn, const struct mqtt_publish *publ
     mqtt_output_end(conn, &w);
     client_write_body(&conn->client, message);
     flow_note_output(&conn->client.flow, &conn->client.stream);
-    mqtt_count(conn->shard, MQTT_SENT, 1);
+    mqtt_count(conn->counts, MQTT_SENT, 1);
     return true;
 }
 

@@ -153,7 +153,7 @@ static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, stru
         return reject(conn, publish, &refusal);
     if (publish->message.qos == 2)
         mqtt_qos2_note_published(conn, publish->id);
-    mqtt_count(conn->shard, MQTT_RECEIVED, 1);
+    mqtt_count(conn->counts, MQTT_RECEIVED, 1);
     return acknowledge(conn, publish, queues > 0 ? MQTT_SUCCESS : MQTT_NO_SUBSCRIBERS);
 }
 

@@ -26,7 +26,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
 
     (void)edit;
     timer_stop(&shard_of(session)->timers, &session->timer);
-    mqtt_count(session->shard, MQTT_SESSIONS, -1);
+    mqtt_count(mqtt_counts_of(session->shard, session->vhost), MQTT_SESSIONS, -1);
     str_free(session->record.user);
     str_free(session->record.will);
     str_free(session->record.will_id);
@@ -206,7 +206,7 @@ static struct mqtt_session *find_or_add(struct mqtt_shard *shard, struct vhost *
     session->vhost = vhost;
     timer_init(&session->timer, on_timer);
     hamt_put(&shard->sessions, &shard->edit, &session->item);
-    mqtt_count(shard, MQTT_SESSIONS, 1);
+    mqtt_count(mqtt_counts_of(shard, vhost), MQTT_SESSIONS, 1);
     return session;
 }
 

@@ -56,29 +56,30 @@ static void send_number(struct mqtt_conn *conn, const char *topic, uint64_t numb
     send_text(conn, topic, text);
 }
 
-static void send_count(struct mqtt_conn *conn, const char *topic, enum mqtt_count what)
+static void send_count(struct mqtt_conn *conn, const char *topic, const struct mqtt_usage *usage,
+                       enum mqtt_count what)
 {
-    const struct mqtt_service *service = conn->shard->service;
     uint64_t sum = 0;
 
-    for (uint16_t i = 0; i < service->shard_count; i++)
-        sum += atomic_load_explicit(&service->shards[i]->counts[what], memory_order_relaxed);
+    for (uint16_t i = 0; i < conn->shard->service->shard_count; i++)
+        sum += atomic_load_explicit(&usage->counts[i].of[what], memory_order_relaxed);
     send_number(conn, topic, sum, "");
 }
 
 /* The names are Mosquitto's. */
 static void send_figures(struct mqtt_conn *conn)
 {
-    const struct mqtt_service *service = conn->shard->service;
+    struct mqtt_service *service = conn->shard->service;
+    const struct mqtt_usage *usage = mqtt_usage_of(service, conn->channel.vhost);
 
     send_text(conn, "$SYS/broker/version", "TokkiMQ " TOKKIMQ_VERSION);
     send_number(conn, "$SYS/broker/uptime", node_uptime_s(service->node), " seconds");
-    send_count(conn, "$SYS/broker/clients/connected", MQTT_CONNECTED);
-    send_count(conn, "$SYS/broker/clients/total", MQTT_SESSIONS);
-    send_count(conn, "$SYS/broker/publish/messages/received", MQTT_RECEIVED);
-    send_count(conn, "$SYS/broker/publish/messages/sent", MQTT_SENT);
-    send_number(conn, "$SYS/broker/retained messages/count", service->retained.count, "");
-    send_number(conn, "$SYS/broker/retained messages/bytes", service->retained.bytes, "");
+    send_count(conn, "$SYS/broker/clients/connected", usage, MQTT_CONNECTED);
+    send_count(conn, "$SYS/broker/clients/total", usage, MQTT_SESSIONS);
+    send_count(conn, "$SYS/broker/publish/messages/received", usage, MQTT_RECEIVED);
+    send_count(conn, "$SYS/broker/publish/messages/sent", usage, MQTT_SENT);
+    send_number(conn, "$SYS/broker/retained messages/count", usage->retained_count, "");
+    send_number(conn, "$SYS/broker/retained messages/bytes", usage->retained_bytes, "");
 }
 
 static void on_timer(struct timer *timer)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The topics $SYS/broker/...: figures of this node, sent with QoS 0 to who subscribes to them. */
+/* The topics $SYS/broker/...: figures of the client's vhost on this node, sent with QoS 0 to who subscribes to them. */
 #ifndef TOKKI_MQTT_SYS_H
 #define TOKKI_MQTT_SYS_H
 

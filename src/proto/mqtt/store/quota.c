@@ -12,13 +12,18 @@ struct mqtt_usage *mqtt_usage_of(struct mqtt_service *service, const struct vhos
         for (usage = first; usage; usage = usage->next)
             if (usage->vhost == vhost)
                 return usage;
-        usage = mem_alloc_zero(sizeof *usage);
+        usage = mem_alloc_zero(sizeof *usage + service->shard_count * sizeof *usage->counts);
         usage->vhost = vhost;
         usage->next = first;
         if (atomic_compare_exchange_strong(&service->usages, &first, usage))
             return usage;
         mem_free(usage);
     }
+}
+
+struct mqtt_counts *mqtt_counts_of(const struct mqtt_shard *shard, const struct vhost *vhost)
+{
+    return &mqtt_usage_of(shard->service, vhost)->counts[shard->broker->shard->id];
 }
 
 void mqtt_usages_free(struct mqtt_service *service)

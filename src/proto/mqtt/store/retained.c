@@ -292,6 +292,7 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
 {
     const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
     uint64_t bytes_before = index->bytes;
+    uint64_t count_before = index->count;
     struct str long_key = long_key_of(&head, key);
     const struct retained_facts old =
         retained_index_set(index, vhost, long_key.data ? long_key : key, &head.facts);
@@ -299,6 +300,9 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
 
     str_free(long_key);
     count_change(index, here->node, vhost, bytes_before);
+    if (index->count != count_before)
+        mqtt_usage_of(CONTAINER_OF(index, struct mqtt_service, retained), vhost)->retained_count +=
+            index->count - count_before;
     if (here->follows_others || old.version == head.facts.version)
         return;
     for (uint64_t i = 1; i < piece_count(&old); i++)

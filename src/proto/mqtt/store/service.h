@@ -10,10 +10,7 @@
 
 struct mqtt_usage;
 
-/* For $SYS. */
-enum mqtt_count { MQTT_CONNECTED, MQTT_SESSIONS, MQTT_RECEIVED, MQTT_SENT, MQTT_COUNTS };
-
-/* Owner: the service. Thread: its shard; any thread reads the counts. Freed by: mqtt_service_fini. */
+/* Owner: the service. Thread: its shard. Freed by: mqtt_service_fini. */
 struct mqtt_shard {
     struct mqtt_service *service;
     struct broker_shard *broker;
@@ -23,7 +20,6 @@ struct mqtt_shard {
     struct edit edit;     /* of that map, which has no other reader */
     uint64_t last_token;  /* mqtt_marks.qos2_token */
     struct clock_follower clock;
-    _Atomic uint64_t counts[MQTT_COUNTS];
     uint8_t details[1024 + UINT16_MAX]; /* of the connection that was described last */
 };
 
@@ -52,14 +48,6 @@ static inline bool mqtt_is_in_cluster(const struct mqtt_shard *shard)
 static inline uint16_t mqtt_shard_for(const struct mqtt_service *service, struct str session_key)
 {
     return (uint16_t)(str_hash(session_key, service->node->token_secret) % service->shard_count);
-}
-
-/* Each count has one writer, so it needs no atomic addition. */
-static inline void mqtt_count(struct mqtt_shard *shard, enum mqtt_count what, int64_t more)
-{
-    uint64_t count = atomic_load_explicit(&shard->counts[what], memory_order_relaxed);
-
-    atomic_store_explicit(&shard->counts[what], count + (uint64_t)more, memory_order_relaxed);
 }
 
 #endif
