@@ -28,6 +28,7 @@ static const struct compatibility levels[COMPATIBILITY_LEVELS] = {
             .names_classic_type = true,
             .keeps_transient_exchanges = true,
             .modified_keeps_place = true,
+            .isolates_replies = true,
             .has_consumer_timeout = {[TIMED_AMQP091] = true},
             .quorum = {.delivery_limit = 20,
                        .priorities = PRIORITIES_WEIGHTED,
@@ -47,6 +48,7 @@ static const struct compatibility levels[COMPATIBILITY_LEVELS] = {
             .names_classic_type = true,
             .keeps_transient_exchanges = true,
             .modified_keeps_place = true,
+            .isolates_replies = true,
             .classic_counts_failures = true,
             .timeout_returns_messages = true,
             .has_consumer_timeout =

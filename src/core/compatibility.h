@@ -52,6 +52,8 @@ struct compatibility {
     bool modified_keeps_place; /* that outcome of AMQP 1.0 sends no message to the back */
     bool classic_counts_failures;  /* for the delivery-count of AMQP 1.0 */
     bool timeout_returns_messages; /* the channel stays, and only quorum queues have a timeout */
+    bool
+        isolates_replies; /* A direct reply-to address counts only in the vhost of its requester. */
     bool has_consumer_timeout[TIMED_PROTOCOLS];
     /* An exchange that is not durable outlives a restart, with its bindings. */
     bool keeps_transient_exchanges;

@@ -210,6 +210,22 @@ def a_message_may_have_16_mib():
     assert close.reply_code == 406 and "16777216" in close.reply_text, close
 
 
+@check
+def a_direct_reply_stays_in_its_vhost():
+    api.put(f"/vhosts/{(vhost := unique('v'))}")
+    ch = channel()
+    ch.consume("amq.rabbitmq.reply-to", no_ack=True)
+    ch.publish("", queue := ch.queue(), "question", {"reply_to": "amq.rabbitmq.reply-to"})
+    address = until(lambda: ch.get(queue)).props["reply_to"]
+    for stranger in [connect(port=port, vhost=vhost).channel() for _ in range(2)]:  # on both worker threads
+        stranger.publish("", address, "foreign")
+        missing = f"NOT_FOUND - no queue '{address}' in vhost '{vhost}'"
+        stranger.refused(404, missing, "queue.declare", queue=address, passive=True)
+    channel().publish("", address, "own")
+    eq(ch.delivery().body, b"own")
+    api.delete(f"/vhosts/{vhost}")
+
+
 @only("tokkimq")
 def it_stops_cleanly():
     eq(broker.stop(), [])

@@ -683,6 +683,7 @@ void reply_address_check_start(struct broker_shard *here, const struct reply_add
     operation_keep(operation, &check->address);
     if (reply_address_parse(check->address, &check->parsed) &&
         reply_address_shard(here->node, &check->parsed, &shard)) {
+        check->parsed.sender_vhost = reply_vhost_number(check->vhost);
         operation_send(operation, here, shard, reply_address_look);
         return;
     }

@@ -240,6 +240,7 @@ bool reply_address_parse(struct str address, struct reply_address *out)
         return false;
     out->session = (struct session_ref){(uint16_t)shard, (uint32_t)slot, (uint32_t)generation};
     out->home = (uint32_t)home;
+    out->sender_vhost = 0;
     return true;
 }
 
@@ -252,13 +253,20 @@ bool reply_address_shard(const struct node *node, const struct reply_address *ad
     return *shard < node->shards->count;
 }
 
+static bool is_of_other_vhost(const struct session *requester, const struct reply_address *address)
+{
+    return requester->vhost && address->sender_vhost != reply_vhost_number(requester->vhost) &&
+           address->sender_vhost != 0 &&
+           node_compatibility(requester->broker->node)->isolates_replies;
+}
+
 static struct subscription *find_requester(struct broker_shard *here,
                                            const struct reply_address *address)
 {
     const struct session *session =
         session_find(here, address->session.slot, address->session.generation);
 
-    if (!session)
+    if (!session || is_of_other_vhost(session, address))
         return NULL;
     if (session->reply && session->reply->reply_token == address->token)
         return session->reply;

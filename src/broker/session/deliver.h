@@ -44,6 +44,11 @@ MUST_CHECK bool reply_address_parse(struct str address, struct reply_address *ou
 /* The shard where to ask for it, and where replies go: of another node, the link shard. False: there is none. */
 MUST_CHECK bool reply_address_shard(const struct node *node, const struct reply_address *address,
                                     uint16_t *shard);
+/* The low bits of the incarnation tell a node's vhosts apart, and fit into a mail. */
+static inline uint32_t reply_vhost_number(const struct vhost *vhost)
+{
+    return (uint32_t)vhost->incarnation;
+}
 /* Does the requester, whose session is on this shard, still wait? */
 bool reply_address_lives(struct broker_shard *here, const struct reply_address *address);
 

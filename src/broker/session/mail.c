@@ -113,6 +113,7 @@ struct reply_mail {
     uint32_t home;
     uint64_t token;
     struct message message;
+    uint32_t sender_vhost;
     uint16_t session_shard;
 };
 
@@ -543,6 +544,7 @@ void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_ad
     mail->session_slot = to->session.slot;
     mail->session_generation = to->session.generation;
     mail->home = to->home;
+    mail->sender_vhost = to->sender_vhost;
     mail->token = to->token;
     mail->message = *message;
 }
@@ -553,6 +555,7 @@ static void on_reply(struct broker_shard *broker, const struct reply_mail *mail)
     struct reply_address to = {
         .session = {mail->session_shard, mail->session_slot, mail->session_generation},
         .home = mail->home,
+        .sender_vhost = mail->sender_vhost,
         .token = mail->token,
     };
 

@@ -136,8 +136,10 @@ static void send_in_parts(struct session *session, const struct publication *pub
         unrouted.message = message_reference(here->shard, message);
     if (publication->has_bcc)
         publication_hide_bcc(here, message);
-    for (uint32_t i = 0; i < reply_count; i++)
+    for (uint32_t i = 0; i < reply_count; i++) {
+        replies[i].sender_vhost = reply_vhost_number(session->vhost);
         session_reply(session, &replies[i], message);
+    }
     mem_free(replies);
     if (reply_count == 0)
         return_if_unroutable(session, publication, message);

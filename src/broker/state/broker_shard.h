@@ -27,7 +27,8 @@ struct session_ref {
 /* Where a direct reply goes (deliver.h). */
 struct reply_address {
     struct session_ref session;
-    uint32_t home; /* the number of its node (peers.h) */
+    uint32_t home;         /* the number of its node (peers.h) */
+    uint32_t sender_vhost; /* reply_vhost_number; 0: unknown, as for a reply from another node */
     uint64_t token;
 };
 
