@@ -169,7 +169,10 @@ def permissions():
     writer.declare(stream)
     writer.subscribe(stream, code=REFUSED)
     writer.stats(stream, REFUSED)
+    writer.store(stream, "name", 2)
     writer.sequence(stream, "name", REFUSED)
+    writer.publish([b"behind the offset"])
+    eq(reader.stored(stream, "name"), 1)
 
 
 with Server() as server:

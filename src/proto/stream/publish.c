@@ -209,8 +209,7 @@ void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *reques
                    "an offset is not stored: its name must have 1 to %u bytes", RSP_REFERENCE_MAX);
         return;
     }
-    if (rsp_find(conn, rsp_read_or_write(conn, "queue", request->stream), request->stream,
-                 &leader) != RSP_OK)
+    if (rsp_find(conn, PERMISSION_READ, request->stream, &leader) != RSP_OK)
         return;
     rsp_watch_stream(conn, request->stream, leader.incarnation);
     if (!share_lets_offset_pass(conn->session.vhost, request->stream, request->name))
