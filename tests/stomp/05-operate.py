@@ -143,6 +143,22 @@ def tls_and_websocket_behind_a_load_balancer():
 
 
 @check
+def a_connection_is_one_of_the_channels_of_its_user():
+    with Server("stomp.implicit_connect = true") as server:
+        api = Api(server.broker.http_port())
+        api.put("/user-limits/guest/max-channels", {"value": 1})
+        first = server.client()
+        for command in "CONNECT", "SEND":
+            refused = server.raw()
+            refused.send(command, login="guest", passcode="guest", destination="/queue/q")
+            refused.error("Processing error", "maximum allowed user limit of (1)")
+            refused.ends()
+        first.disconnect()
+        until(lambda: not api.get("/connections"), "the end of the connections")
+        server.client().publish("/queue/q", b"1")
+
+
+@check
 def every_step_waits_for_an_authorization_backend():
     service = LoginService(lambda _, fields: "deny" if "secret" in fields.values() else "allow")
     with Server("auth_backends.1 = http", service.settings()) as server:

@@ -136,19 +136,28 @@ void connection_check_end(struct broker_shard *broker, struct connection *connec
         connection->events->close(connection, "its user was deleted");
 }
 
-int connection_check_channels(const struct broker_shard *broker,
-                              const struct connection *connection, struct refusal *refusal)
+int connection_check_user_channels(const struct broker_shard *broker,
+                                   const struct connection *connection, struct refusal *refusal)
 {
     const struct identity *identity = &connection->identity;
     uint64_t limit = limit_of(catalog_settings(broker->node->catalog), SETTING_USER_LIMITS,
                               identity_name(identity), STR("max-channels"));
-    uint64_t of_node = node_limits(broker->node)->channels_max;
 
     if (atomic_load_explicit(&connection->user_usage->all_channels, memory_order_relaxed) >= limit)
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "number of channels opened for user '%s' has reached the maximum allowed "
                       "user limit of (%llu)",
                       identity_text(identity), (unsigned long long)limit);
+    return 0;
+}
+
+int connection_check_channels(const struct broker_shard *broker,
+                              const struct connection *connection, struct refusal *refusal)
+{
+    uint64_t of_node = node_limits(broker->node)->channels_max;
+
+    if (connection_check_user_channels(broker, connection, refusal) != 0)
+        return ERR_REFUSED;
     if (atomic_load_explicit(&broker->node->open_channels, memory_order_relaxed) >= of_node)
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "number of channels opened on node '%.*s' has reached the maximum allowed "

@@ -39,5 +39,9 @@ void connection_check_end(struct broker_shard *broker, struct connection *connec
 MUST_CHECK int connection_check_channels(const struct broker_shard *broker,
                                          const struct connection *connection,
                                          struct refusal *refusal);
+/* Only the user's limit, which RabbitMQ also applies to the one channel of a STOMP connection. */
+MUST_CHECK int connection_check_user_channels(const struct broker_shard *broker,
+                                              const struct connection *connection,
+                                              struct refusal *refusal);
 
 #endif

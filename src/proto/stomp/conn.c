@@ -219,7 +219,7 @@ static void on_end(struct client *client)
     struct stomp_conn *conn = STOMP_OF(client, client);
 
     stomp_abort_all(conn);
-    if (client->base.vhost)
+    if (client->base.session_count > 0)
         client_close_session(client, &conn->session);
 }
 

@@ -2,6 +2,7 @@
 /* CONNECT: version, heartbeats, who the user is; and what listings show of the result. */
 #include "auth/login/login.h"
 #include "broker/events/client_audit.h"
+#include "broker/limits/entry.h"
 #include "proto/stomp/conn.h"
 
 #include "base/text.h"
@@ -161,6 +162,12 @@ static void keep_details(struct stomp_conn *conn)
 
 static void open_session(struct stomp_conn *conn)
 {
+    struct refusal refusal;
+
+    if (connection_check_user_channels(conn->client.broker, &conn->client.base, &refusal) != 0) {
+        stomp_fail(conn, "Processing error", refusal.text);
+        return;
+    }
     conn->session_id = name_generate(STR("session-"), conn->session_text);
     keep_details(conn);
     client_open_session(&conn->client, &conn->session, &stomp_session_events);
