@@ -123,6 +123,24 @@ def a_paused_queue_is_no_internal_error():
 
 
 @check
+def max_connections_applies_to_publishing_and_getting():
+    user = unique("u")
+    api.put(f"/users/{user}", {"password": "p", "tags": "management"})
+    api.put(f"/permissions/{vhost}/{user}", {"configure": "", "write": ".*", "read": ".*"})
+    api.put(f"{Q}/limited", {"durable": True})
+    by, getting = api.as_user(user, "p"), {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+    for limit in f"/vhost-limits/{vhost}/max-connections", f"/user-limits/{user}/max-connections":
+        api.put(limit, {"value": 0})
+        assert publish("refused", key="limited", status=401, by=by)["reason"].startswith("Access refused.")
+        by.post(f"{Q}/limited/get", getting, 401)
+        api.put(limit, {"value": 100})
+        publish("taken", key="limited", by=by)
+        eq(by.post(f"{Q}/limited/get", getting)[0]["payload"], "taken")
+        api.delete(limit)
+    api.delete(f"/users/{user}")
+
+
+@check
 def clean_up():
     api.delete(f"/vhosts/{vhost}")
 

@@ -49,6 +49,15 @@ static int count_in(struct node *node, struct connection *connection, const stru
     return 0;
 }
 
+bool connection_would_fit(const struct node *node, const struct vhost *vhost, struct str user)
+{
+    return usage_connections(node->usage, USAGE_OF_VHOST, vhost->name) <
+               vhost_limit(catalog_view(vhost), STR("max-connections")) &&
+           usage_connections(node->usage, USAGE_OF_USER, user) <
+               limit_of(catalog_settings(node->catalog), SETTING_USER_LIMITS, user,
+                        STR("max-connections"));
+}
+
 static int check_access(const struct connection *connection, const struct vhost *vhost,
                         struct refusal *refusal)
 {

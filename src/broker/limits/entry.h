@@ -10,6 +10,8 @@
 /* The checks and limits of connection_enter (node/connections.h). */
 MUST_CHECK int connection_admit(struct broker_shard *broker, struct connection *connection,
                                 struct str name, struct refusal *refusal);
+/* Do the limits of the vhost and the user allow one more connection? Thread: any, under a pin of the catalog. */
+bool connection_would_fit(const struct node *node, const struct vhost *vhost, struct str user);
 /* The connection ends. */
 void connection_leave(struct broker_shard *broker, struct connection *connection);
 

@@ -7,6 +7,7 @@
 #include "admin/request/object_answer.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/entry.h"
 
 #include <stdio.h>
 
@@ -47,6 +48,25 @@ static bool read_count(struct request *request, const json_t *value, uint64_t *o
     }
     message_refuse(request, "not_integer", text);
     return false;
+}
+
+/* RabbitMQ opens a connection for each request, so max-connections applies. False: the request is refused. */
+static bool has_room_to_connect(struct request *request)
+{
+    const struct identity *identity = caller_identity(&request->caller);
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool has_room;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    has_room =
+        !identity || !vhost || connection_would_fit(request->node, vhost, identity_name(identity));
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (!has_room)
+        request_refuse(request, REQUEST_NOT_AUTHORISED,
+                       "Access refused. The vhost or the user has reached max-connections.");
+    return has_room;
 }
 
 /* ---- publish ---- */
@@ -152,7 +172,7 @@ static void post_message(struct request *request)
 
     if (!json_is_object(body))
         request_refuse(request, REQUEST_BAD, "not_json");
-    else if (has_keys(request, body, keys))
+    else if (has_keys(request, body, keys) && has_room_to_connect(request))
         publish(request, body);
     json_decref(body);
 }
@@ -236,7 +256,7 @@ static void get_messages(struct request *request)
     bool only_base64;
     int rc;
 
-    if (!read_taking(request, &taking, &only_base64))
+    if (!read_taking(request, &taking, &only_base64) || !has_room_to_connect(request))
         return;
     rc = messages_take(request->node, caller_identity(&request->caller), request->names[0], &taking,
                        &taken, &refusal);
