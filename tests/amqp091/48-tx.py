@@ -207,6 +207,24 @@ def the_bindings_at_the_publish_count(ch):
 
 
 @check
+def the_exchange_may_go_before_the_commit(ch):
+    exchange, queue, other = ch.exchange(unique("e")), ch.queue(), ch.queue()
+    ch.bind(queue, exchange, "a")
+    ch.bind(other, exchange, "b")
+    ch.rpc("tx.select")
+    ch.publish(exchange, "a", "one", mandatory=True)
+    ch.publish(exchange, "nobody", "returned", mandatory=True)
+    ch.publish("", queue, "two")
+    ch.publish(exchange, "a", "three", {"headers": {"BCC": ["b"]}})
+    ch.rpc("exchange.delete", exchange=exchange)
+    ch.rpc("tx.commit")
+    eq(ch.wait("basic.return").body, b"returned")
+    eq([ch.drain(queue), ch.drain(other)], [["one", "two", "three"], ["three"]])
+    ch.publish(exchange, "a", "too late")
+    ch.closed(404, f"NOT_FOUND - no exchange '{exchange}' in vhost '/'", "basic.publish")
+
+
+@check
 def a_message_without_a_queue_is_routed_at_the_commit(ch):
     exchange, queue = ch.exchange(unique("e"), "fanout"), ch.queue(unique("q"))
     ch.rpc("tx.select")

@@ -24,11 +24,13 @@ struct kept_route kept_routes_add(struct kept_routes *routes, const struct sessi
     /* The default exchange has no bindings that could change. */
     if (current->exchange_len == 0 || view->has_outbox || route_is_routed_again(current))
         return (struct kept_route){0};
+    if (current->count == 0)
+        return (struct kept_route){.is_kept = true};
     if (is_same(routes, routes->last, current))
         return routes->last;
     if (routes->count == 0)
         routes->version = current->version;
-    routes->last = (struct kept_route){routes->count, current->count};
+    routes->last = (struct kept_route){routes->count, current->count, true};
     ARRAY_RESERVE(routes->incarnations, routes->capacity, routes->count + current->count, 16);
     for (uint32_t i = 0; i < current->count; i++)
         routes->incarnations[routes->count++] = current->targets[i].incarnation;
@@ -89,6 +91,16 @@ void kept_routes_restore(struct kept_routes *routes, struct kept_route route,
         session_set_route(session, session->vhost, targets, count);
     }
     mem_free(targets);
+}
+
+bool kept_routes_restore_without_exchange(struct kept_routes *routes, struct kept_route route,
+                                          struct session *session)
+{
+    if (!route.is_kept)
+        return false;
+    session_set_route(session, session->vhost, NULL, 0);
+    kept_routes_restore(routes, route, session);
+    return route.count == 0 || session->route->count > 0;
 }
 
 void kept_routes_clear(struct kept_routes *routes)

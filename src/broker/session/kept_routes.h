@@ -7,6 +7,7 @@
 #ifndef TOKKI_BROKER_KEPT_ROUTES_H
 #define TOKKI_BROKER_KEPT_ROUTES_H
 
+#include "base/attr.h"
 #include "base/id_map.h"
 
 #include <stddef.h>
@@ -17,6 +18,7 @@ struct session;
 struct kept_route {
     size_t first;
     uint32_t count;
+    bool is_kept; /* With a count of 0, the message had no queue. */
 };
 
 /* It is empty when zeroed. Owner: a transaction. Thread: its shard. Freed by: kept_routes_clear. */
@@ -35,6 +37,10 @@ struct kept_route kept_routes_add(struct kept_routes *routes, const struct sessi
 /* Replaces the route that the commit has just computed. Call kept_routes_clear before the shard's turn ends. */
 void kept_routes_restore(struct kept_routes *routes, struct kept_route route,
                          struct session *session);
+/* The same if the commit found no exchange. False: the route was not kept, or all its queues are deleted. */
+MUST_CHECK bool kept_routes_restore_without_exchange(struct kept_routes *routes,
+                                                     struct kept_route route,
+                                                     struct session *session);
 void kept_routes_clear(struct kept_routes *routes);
 
 #endif

@@ -171,11 +171,13 @@ void publish_committed(struct amqp_channel *channel, struct message *message, bo
 
     channel->conn->flow.has_published = true;
     intake_init(&intake, ORIGIN_COMMIT, mandatory);
-    if (intake_check(session, &intake, message, &refusal) != INTAKE_ADMITTED) {
+    if (intake_check(session, &intake, message, &refusal) == INTAKE_ADMITTED) {
+        kept_routes_restore(routes, route, session);
+    } else if (refusal.code != REFUSAL_NOT_FOUND || /* Only a missing exchange has this code. */
+               !kept_routes_restore_without_exchange(routes, route, session)) {
         refuse_message(channel, message, &intake, &refusal);
         return;
     }
-    kept_routes_restore(routes, route, session);
     (void)intake_publish(session, &intake, message); /* The quotas have counted it already. */
 }
 
