@@ -85,6 +85,25 @@ def permissions():
 
 
 @check
+def line_breaks_are_dropped_from_new_names():
+    api.put(f"{Q}/two%0D%0Alines", {"durable": True}, 201)
+    api.put(f"{X}/two%0Alines", {"type": "fanout"}, 201)
+    api.post(f"{B}/e/two%0Alines/q/two%0Dlines", {}, 201)
+    eq([row["destination"] for row in api.get(f"{X}/twolines/bindings/source")], ["twolines"])
+    api.get(f"{Q}/two%0D%0Alines", 404)
+    for path in Q, X:
+        api.delete(f"{path}/twolines", 204)
+
+
+@only("tokkimq")
+def an_imported_name_keeps_its_line_break():
+    api.post(f"/definitions/{vhost}", {"queues": [{"name": "old\nname", "durable": True, "auto_delete": False}]})
+    api.put(f"{Q}/old%0Aname", {"durable": True}, 204)
+    api.post(f"{B}/e/amq.fanout/q/old%0Aname", {}, 201)
+    api.delete(f"{Q}/old%0Aname", 204)
+
+
+@check
 def clean_up():
     api.delete(f"/vhosts/{vhost}")
 

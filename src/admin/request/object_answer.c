@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/state/names.h"
 #include "core/catalog/catalog.h"
 
 #define ARGUMENTS_MAX 65536U
@@ -13,7 +14,7 @@ struct str exchange_of_path(struct str name)
     return str_equals(name, STR("amq.default")) ? STR("") : name;
 }
 
-bool object_is_there(const struct request *request, bool is_queue)
+bool object_exists(const struct request *request, struct str name, bool is_queue)
 {
     const struct vhost *vhost;
     struct reclaim_pin pin;
@@ -22,11 +23,25 @@ bool object_is_there(const struct request *request, bool is_queue)
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
     if (vhost && is_queue)
-        is = view_find_queue(catalog_view(vhost), request->names[1]) != NULL;
+        is = view_find_queue(catalog_view(vhost), name) != NULL;
     else if (vhost)
-        is = view_find_exchange(catalog_view(vhost), request->names[1]) != NULL;
+        is = view_find_exchange(catalog_view(vhost), name) != NULL;
     reclaim_unpin(request->node->reclaim, &pin);
     return is;
+}
+
+bool object_is_there(const struct request *request, bool is_queue)
+{
+    return object_exists(request, request->names[1], is_queue);
+}
+
+struct str object_name_meant(const struct request *request, struct str name, bool is_queue,
+                             char buffer[256])
+{
+    if (!name_has_line_break(name) || name.len > UINT8_MAX || !caller_identity(&request->caller) ||
+        object_exists(request, name, is_queue))
+        return name;
+    return name_without_line_breaks(name, buffer);
 }
 
 bool object_arguments_read(struct request *request, struct str *out)

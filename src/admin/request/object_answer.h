@@ -10,6 +10,13 @@ struct str exchange_of_path(struct str name);
 
 /* Does the vhost names[0] have a queue, or else an exchange, that is called names[1]? */
 bool object_is_there(const struct request *request, bool is_queue);
+/* The same for any name. */
+bool object_exists(const struct request *request, struct str name, bool is_queue);
+
+/* As in AMQP 0-9-1, a declaration or a binding drops the line breaks from a name. Definitions can bring objects that have
+ * them, so the name of an existing object stays as it is. So does a name from the local tools, which restore such objects. */
+struct str object_name_meant(const struct request *request, struct str name, bool is_queue,
+                             char buffer[256]);
 
 /* The body's "arguments" as a table; the caller's (heap). False: they are none, and the request is refused. */
 bool object_arguments_read(struct request *request, struct str *out);

@@ -52,6 +52,18 @@ bool name_has_line_break(struct str name)
     return name.len > 0 && (memchr(name.data, '\n', name.len) || memchr(name.data, '\r', name.len));
 }
 
+struct str name_without_line_breaks(struct str name, char buffer[256])
+{
+    size_t n = 0;
+
+    if (!name_has_line_break(name))
+        return name;
+    for (size_t i = 0; i < name.len && n < 255; i++)
+        if (name.data[i] != '\r' && name.data[i] != '\n')
+            buffer[n++] = name.data[i];
+    return str_of(buffer, n);
+}
+
 int name_check_queue(struct str name, struct refusal *refusal)
 {
     if (name.len == 0)

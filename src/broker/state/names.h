@@ -17,6 +17,8 @@ struct str name_of_bits(struct str prefix, const uint8_t bytes[NAME_BYTES],
 
 /* AMQP 0-9-1 drops line breaks from names, so its clients could not use one that has them. */
 bool name_has_line_break(struct str name);
+/* Returns `name` itself, or a copy in `buffer` without CR and LF. */
+struct str name_without_line_breaks(struct str name, char buffer[256]);
 /* May a client give a new queue this name? ERR_REFUSED: 403 for "amq.", else 406. */
 MUST_CHECK int name_check_queue(struct str name, struct refusal *refusal);
 

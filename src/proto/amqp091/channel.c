@@ -479,18 +479,6 @@ void channel_frame(struct amqp_channel *channel, const struct amqp_frame *frame)
 
 /* ---- names ---- */
 
-struct str channel_clean_name(struct str name, char buffer[256])
-{
-    size_t n = 0;
-
-    if (name.len == 0 || (!memchr(name.data, '\r', name.len) && !memchr(name.data, '\n', name.len)))
-        return name;
-    for (size_t i = 0; i < name.len && n < 255; i++)
-        if (name.data[i] != '\r' && name.data[i] != '\n')
-            buffer[n++] = name.data[i];
-    return str_of(buffer, n);
-}
-
 bool channel_queue_name(struct amqp_channel *channel, struct str *name, uint32_t id)
 {
     if (name->len > 0)

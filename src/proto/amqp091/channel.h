@@ -157,9 +157,6 @@ void channel_tx_select(struct amqp_channel *channel, union amqp_args *args, uint
 void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 void channel_tx_rollback(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 
-/* Names from the wire: RabbitMQ strips CR and LF from queue and exchange names. Fills `buffer` when
- * something had to go. */
-struct str channel_clean_name(struct str name, char buffer[256]);
 /* An empty queue name means the last declared one; without one the channel is refused (404, for
  * method `id`) and the result false. */
 MUST_CHECK bool channel_queue_name(struct amqp_channel *channel, struct str *name, uint32_t id);

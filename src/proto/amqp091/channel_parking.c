@@ -4,6 +4,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "broker/ops/operation_exchange.h"
+#include "broker/state/names.h"
 #include "proto/amqp091/publish.h"
 
 /* An operation counts so much towards CONN_WORK_MAX. One read can hold 20,000 declarations. */
@@ -85,7 +86,7 @@ static bool method_may_follow(const struct amqp_channel *channel, struct cursor 
     struct str name;
 
     (void)cursor_u16(&in);
-    name = channel_clean_name(cursor_shortstr(&in), clean);
+    name = name_without_line_breaks(cursor_shortstr(&in), clean);
     switch (id) {
     case AMQP_QUEUE_DECLARE:
         return queue_may_follow(channel, name);
@@ -93,8 +94,9 @@ static bool method_may_follow(const struct amqp_channel *channel, struct cursor 
         return !pipeline_declares(&channel->pipeline, PIPELINE_EXCHANGE, name);
     case AMQP_QUEUE_BIND:
     case AMQP_EXCHANGE_BIND: /* an empty name means the queue of the last answer */
-        return name.len > 0 && bind_may_follow(broker_view(session->broker, session->vhost),
-                                               channel_clean_name(cursor_shortstr(&in), clean));
+        return name.len > 0 &&
+               bind_may_follow(broker_view(session->broker, session->vhost),
+                               name_without_line_breaks(cursor_shortstr(&in), clean));
     default:
         return false;
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Methods of class exchange. */
 #include "broker/ops/operation_exchange.h"
+#include "broker/state/names.h"
 #include "proto/amqp091/channel.h"
 
 /* The operation has ended: refuse, or answer with the empty `reply` unless nowait. */
@@ -28,7 +29,7 @@ void channel_exchange_declare(struct amqp_channel *channel, union amqp_args *arg
     struct exchange_declare request = {
         .operation.nowait = declare->nowait,
         .vhost = channel->session.vhost,
-        .name = channel_clean_name(declare->exchange, name),
+        .name = name_without_line_breaks(declare->exchange, name),
         .type = declare->type,
         .arguments = declare->arguments,
         .passive = declare->passive,
@@ -56,7 +57,7 @@ void channel_exchange_delete(struct amqp_channel *channel, union amqp_args *args
     struct exchange_delete request = {
         .operation.nowait = delete->nowait,
         .vhost = channel->session.vhost,
-        .name = channel_clean_name(delete->exchange, name),
+        .name = name_without_line_breaks(delete->exchange, name),
         .if_unused = delete->if_unused,
     };
 
@@ -85,8 +86,8 @@ static void start_bind(struct amqp_channel *channel, const struct amqp_exchange_
     struct bind request = {
         .operation.nowait = bind->nowait,
         .vhost = channel->session.vhost,
-        .source = channel_clean_name(bind->source, source),
-        .destination = channel_clean_name(bind->destination, destination),
+        .source = name_without_line_breaks(bind->source, source),
+        .destination = name_without_line_breaks(bind->destination, destination),
         .routing_key = bind->routing_key,
         .arguments = bind->arguments,
         .is_to_exchange = true,

@@ -152,7 +152,7 @@ void channel_queue_declare(struct amqp_channel *channel, union amqp_args *args, 
     struct amqp_queue_declare *declare = &args->queue_declare;
     char clean[256];
     char generated[GENERATED_NAME_MAX];
-    struct str name = channel_clean_name(declare->queue, clean);
+    struct str name = name_without_line_breaks(declare->queue, clean);
     bool is_server_named = name.len == 0 && !declare->passive;
     uint16_t home;
 
@@ -203,10 +203,10 @@ static void start_bind(struct amqp_channel *channel, const struct amqp_queue_bin
      * queue.bind). */
     bool is_both_empty = args->queue.len == 0 && args->routing_key.len == 0;
 
-    request.destination = channel_clean_name(args->queue, queue);
+    request.destination = name_without_line_breaks(args->queue, queue);
     if (!channel_queue_name(channel, &request.destination, id))
         return;
-    request.source = channel_clean_name(args->exchange, exchange);
+    request.source = name_without_line_breaks(args->exchange, exchange);
     request.routing_key = is_both_empty ? request.destination : args->routing_key;
     if (!is_unbind)
         channel_add_to_pipeline(channel, &request.operation, PIPELINE_BINDING, request.source);
@@ -282,7 +282,7 @@ void channel_queue_delete(struct amqp_channel *channel, union amqp_args *args, u
     struct queue_delete request = {
         .operation.nowait = delete->nowait,
         .vhost = channel->session.vhost,
-        .name = channel_clean_name(delete->queue, clean),
+        .name = name_without_line_breaks(delete->queue, clean),
         .if_unused = delete->if_unused,
         .if_empty = delete->if_empty,
     };

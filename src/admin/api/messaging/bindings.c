@@ -327,12 +327,14 @@ static void add(struct request *request, enum destination_kind kind)
 {
     char key[BINDING_KEY_MAX];
     char quoted[3 * BINDING_KEY_MAX];
-    struct object_change change = {.kind = BIND,
-                                   .source = exchange_of_path(request->names[1]),
-                                   .name = request->names[2],
-                                   .routing_key =
-                                       json_text(json_object_get(request->body, "routing_key")),
-                                   .is_to_exchange = kind == DESTINATION_EXCHANGE};
+    char source[256];
+    char name[256];
+    struct object_change change = {
+        .kind = BIND,
+        .source = object_name_meant(request, exchange_of_path(request->names[1]), false, source),
+        .name = object_name_meant(request, request->names[2], kind == DESTINATION_QUEUE, name),
+        .routing_key = json_text(json_object_get(request->body, "routing_key")),
+        .is_to_exchange = kind == DESTINATION_EXCHANGE};
     char encoded[3 * UINT8_MAX];
     struct writer destination = writer_of(encoded, sizeof encoded);
     struct str shown;
@@ -347,7 +349,7 @@ static void add(struct request *request, enum destination_kind kind)
         shown = binding_key(change.routing_key, change.arguments, key);
         request->status = 201;
         shown = binding_key_in_path(shown, quoted);
-        percent_encode(&destination, request->names[2]);
+        percent_encode(&destination, change.name);
         request_add_header(request, "Location", "%.*s/%.*s", STR_ARG(writer_text(&destination)),
                            STR_ARG(shown));
     }

@@ -22,9 +22,11 @@ static bool finds(struct request *request, bool is_queue)
 
 static void declare(struct request *request, struct object_change *change, bool is_queue)
 {
-    bool was_there = object_is_there(request, is_queue);
+    char name[256];
+    bool was_there;
 
-    change->name = request->names[1];
+    change->name = object_name_meant(request, request->names[1], is_queue, name);
+    was_there = object_exists(request, change->name, is_queue);
     if (!object_flag_read(request, "durable", &change->durable) ||
         !object_flag_read(request, "auto_delete", &change->auto_delete) ||
         !object_flag_read(request, "internal", &change->internal) ||
