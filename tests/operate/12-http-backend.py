@@ -29,7 +29,7 @@ def rules(kind, f):
         if user == "hangs":
             hangs.wait()
             return "deny"
-        return {"nonsense": "<html>", "error": (500, "allow"), "almost": "allowed"}.get(
+        return {"nonsense": "<html>", "error": (500, "allow"), "almost": "allowed", "tab": "allow\tmanagement"}.get(
             user, "allow administrator" if user == "stuck" or f.get("password") == "right&=+ ü" else "deny wrong password"
         )
     if kind == "vhost":
@@ -100,6 +100,7 @@ def internal_users_ask_nobody():
 @check
 def wrong_and_strange_answers_refuse():
     refused(password="wrong")
+    enter("tab").close()
     for user in ("nonsense", "error", "almost"):
         refused(user=user)
     refused(vhost="nowhere")

@@ -127,7 +127,7 @@ static void read_body(const struct question *question, char *body, bool disclose
                       struct answer *answer)
 {
     char *text = text_trim_in_place(body);
-    char *more = text + strcspn(text, " ");
+    char *more = text + strcspn(text, " \t");
     bool has_more = *more != '\0';
 
     *more = '\0';
