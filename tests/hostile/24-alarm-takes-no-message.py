@@ -16,6 +16,7 @@ import stream_client
 from broker import free_port
 from harness import TOKKI, check, connect, eq, main, skip, until
 from management import Api
+from tenants import Tenant, fill
 
 if not TOKKI:
     skip("starts a TokkiMQ with all protocols")
@@ -336,6 +337,27 @@ def clients_that_left_are_limited_and_keep_nobody_out():
         eq(site.broker.log().count(GIVEN_UP), 2)
         site.clear_alarm()
         until(lambda: site.taken() == 100, "the messages of as many clients as a quarter of the open files")
+
+
+@check
+def a_full_vhost_leaves_room_for_the_clients_that_left_another():
+    with Site() as site:
+        resource.prlimit(site.broker.pid, resource.RLIMIT_NOFILE, (240, 240))  # This leaves room for 60.
+        first, second = tenants = [Tenant(site.broker) for _ in range(2)]
+        queues = {tenant: tenant.queue() for tenant in tenants}
+        fillers = {tenant: tenant.channel() for tenant in tenants}  # These stay connected.
+        for tenant in tenants:
+            fill(fillers[tenant], "", queues[tenant])
+        for count, tenant in enumerate([first] * 31 + [second], 1):
+            ch = tenant.channel(None)
+            ch.publish("", queues[tenant], "cron")
+            ch.c.wait(0, "connection.blocked")
+            ch.c.sock.close()
+            until(lambda count=count: site.broker.log().count(DEPARTED) + site.broker.log().count(GIVEN_UP) == count)
+        eq(site.broker.log().count(GIVEN_UP), 1)
+        second.set_limit(-1)
+        ch = second.channel(None)
+        until(lambda: b"cron" in [got.body for got in iter(lambda: ch.get(queues[second]), None)], "its message")
 
 
 @check

@@ -10,16 +10,18 @@
 /* Departed publishers take at most this part of the limit of open files. */
 #define DESCRIPTORS_PART 4U
 
-/* Without an alarm, publishers are blocked by the limit of their own vhost. They get only half of the room, so that one
- * tenant cannot take what the others need in an alarm. */
-static uint64_t departed_limit(const struct node *node)
+/* Without an alarm, publishers are blocked by the limit of their own vhost. A vhost then gets only half of the room that
+ * the others leave, so that it cannot take what they need in an alarm, or at their own limits. */
+static uint64_t departed_limit(const struct node *node, const struct connection *connection)
 {
     struct rlimit files;
     uint64_t limit = DEPARTED_MAX;
 
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
         limit = MIN(limit, (uint64_t)files.rlim_cur / DESCRIPTORS_PART);
-    return node_alarms(node) != 0 ? limit : limit / 2;
+    if (node_alarms(node) != 0 || !connection->vhost_usage)
+        return limit;
+    return limit - MIN(limit, (uint64_t)usage_departed(node->usage, connection->vhost_usage));
 }
 
 static void count_in_usage(struct node *node, const struct connection *connection, bool is_added)
@@ -34,7 +36,7 @@ bool departed_add(struct broker_shard *broker, struct connection *connection)
 {
     struct node *node = broker->node;
 
-    if (atomic_fetch_add(&node->departed_connections, 1) >= departed_limit(node)) {
+    if (atomic_fetch_add(&node->departed_connections, 1) >= departed_limit(node, connection)) {
         atomic_fetch_sub(&node->departed_connections, 1);
         return false;
     }

@@ -121,6 +121,16 @@ void usage_count_departed(struct usage_table *table, struct usage *usage, bool i
     pthread_mutex_unlock(&table->mutex);
 }
 
+uint32_t usage_departed(struct usage_table *table, const struct usage *usage)
+{
+    uint32_t count;
+
+    pthread_mutex_lock(&table->mutex);
+    count = usage->departed;
+    pthread_mutex_unlock(&table->mutex);
+    return count;
+}
+
 void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more)
 {
     pthread_mutex_lock(&table->mutex);

@@ -53,6 +53,7 @@ MUST_CHECK struct usage *usage_take(struct usage_table *table, enum usage_kind k
                                     struct str name, uint64_t limit);
 void usage_give(struct usage_table *table, struct usage *usage);
 void usage_count_departed(struct usage_table *table, struct usage *usage, bool is_added);
+uint32_t usage_departed(struct usage_table *table, const struct usage *usage);
 /* `more` UINT32_MAX: one less. */
 void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more);
 /* Returns the connections on all nodes. */
