@@ -192,6 +192,18 @@ def definitions_take_at_most_half_of_the_limit():
     tenant.await_usage(definitions=0)
 
 
+@check
+def priority_levels_count_as_definitions():
+    tenant = Tenant(broker)
+    channel, levels = tenant.channel(), {"x-max-priority": 255}
+    queues = [tenant.queue(levels) for _ in range(6)]
+    until(lambda: tenant.usage()["definitions"] > 400 * KIB, "what is beyond the free megabyte")
+    channel.refused(406, re.compile("take their part of max-bytes"), "queue.declare", queue="new", arguments=levels)
+    for queue in queues:
+        channel.rpc("queue.delete", queue=queue)
+    tenant.await_usage(definitions=0)
+
+
 def fanout_to_streams(tenant, count):
     exchange, channel = tenant.exchange("fanout", {}), tenant.channel(None)
     for _ in range(count):

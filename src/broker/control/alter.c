@@ -35,8 +35,8 @@ static int check_limits(const struct node *node, const struct vhost *vhost,
 {
     const struct queue_record *queue = request->queue;
     enum queue_type type = queue_arguments_type(command->arguments);
-    size_t old_bytes = queue->arguments.len + queue->former_arguments.len;
-    size_t new_bytes = command->arguments.len + command->former_arguments.len;
+    uint64_t old_bytes = queue_arguments_bytes(queue->arguments) + queue->former_arguments.len;
+    uint64_t new_bytes = queue_arguments_bytes(command->arguments) + command->former_arguments.len;
 
     if (peers_have_older(node, PEER_VERSION_0_12))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,

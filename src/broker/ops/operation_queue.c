@@ -80,7 +80,8 @@ static int check_room(struct queue_declare *declare, const struct node *node)
 
     if (queue_name_is_hidden(declare->name) || view_find_queue(view, declare->name))
         return 0;
-    if (share_check_definition(declare->vhost, view, declare->name.len + declare->arguments.len,
+    if (share_check_definition(declare->vhost, view,
+                               declare->name.len + queue_arguments_bytes(declare->arguments),
                                &declare->operation.refusal) != 0)
         return ERR_REFUSED;
     if (is_within_limit(declare, view, limit)) {

@@ -68,6 +68,9 @@ struct vhost {
 struct catalog;
 struct replica_group;
 
+/* What a queue's arguments add to definition_bytes: their length, and the memory of the priority levels that they ask for. */
+uint64_t queue_arguments_bytes(struct str arguments);
+
 /* The vhost's present view. Valid until this reader's next quiescent point. Thread: any reader. */
 static inline const struct vhost_view *catalog_view(const struct vhost *vhost)
 {

@@ -232,7 +232,8 @@ void journal_queue_alter(const struct catalog *catalog, const struct vhost *vhos
 
 static inline uint64_t queue_definition_bytes(const struct queue_record *queue)
 {
-    return DEFINITION_BYTES + queue->name.len + queue->arguments.len + queue->former_arguments.len;
+    return DEFINITION_BYTES + queue->name.len + queue_arguments_bytes(queue->arguments) +
+           queue->former_arguments.len;
 }
 
 #endif

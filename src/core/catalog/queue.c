@@ -7,6 +7,9 @@
 #include "core/mqtt_names.h"
 #include "core/table.h"
 
+/* A classic queue allocates a lane of about this size for each further priority. */
+#define PRIORITY_LEVEL_BYTES 1024U
+
 static const struct {
     const char *name;
     const char *module;
@@ -15,6 +18,16 @@ static const struct {
     [QUEUE_QUORUM] = {"quorum", "rabbit_quorum_queue"},
     [QUEUE_STREAM] = {"stream", "rabbit_stream_queue"},
 };
+
+uint64_t queue_arguments_bytes(struct str arguments)
+{
+    int64_t priority;
+
+    if (!table_find_integer(arguments, STR("x-max-priority"), &priority) || priority < 0 ||
+        priority > UINT8_MAX)
+        return arguments.len;
+    return arguments.len + (uint64_t)priority * PRIORITY_LEVEL_BYTES;
+}
 
 enum queue_type queue_arguments_type(struct str arguments)
 {
