@@ -30,6 +30,16 @@ def a_client_id_is_taken_over_from_another_node():
 
 
 @check
+def a_session_avoids_the_queue_that_its_rival_declared_during_the_takeover():
+    a.lasting("rivals").disconnect()
+    with a.visit() as rival:  # It stands for a clean connection that has not heard of the takeover yet.
+        rival.queue("mqtt-subscription-rivalsqos1", exclusive=True)
+        b.lasting("rivals").subscribe("rivals").disconnect()
+    a.client().publish("rivals", "kept")
+    c.lasting("rivals").gets("kept")
+
+
+@check
 def long_client_ids_move_between_nodes():
     heir = c.client().subscribe("long/will")
     for number, id in enumerate(["x" * 231, "x" * 232, "\u20ac" * 21000]):

@@ -204,6 +204,16 @@ static int claim_session(struct mqtt_conn *conn, const struct mqtt_connect *conn
     return ERR_AGAIN;
 }
 
+/* The connection that had the session on another node may have declared its queue while this node took over. */
+static int check_queue_names(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    (void)connect;
+    if (!mqtt_avoid_foreign_queues(conn->session))
+        return 0;
+    mqtt_session_save(conn->session);
+    return ERR_AGAIN;
+}
+
 static int resume_session(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     int rc = mqtt_qos2_load(conn);
@@ -263,8 +273,8 @@ static void begin_service(struct mqtt_conn *conn)
 static int take_steps(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     static int (*const steps[])(struct mqtt_conn *, const struct mqtt_connect *) = {
-        check_cluster, prepare_will,  check_queues,   check_bindings,
-        check_shares,  claim_session, resume_session, send_connack};
+        check_cluster, prepare_will,      check_queues,   check_bindings, check_shares,
+        claim_session, check_queue_names, resume_session, send_connack};
     struct mqtt_request *request = conn->request ? conn->request : mqtt_request_begin(conn, 0);
 
     for (; request->step < ARRAY_LEN(steps); request->step++) {

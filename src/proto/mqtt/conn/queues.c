@@ -80,6 +80,27 @@ void mqtt_choose_queue_names(struct mqtt_session *session)
         session->record.variant++;
 }
 
+static bool has_exclusive_queue(const struct mqtt_session *session)
+{
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue = mqtt_queue_find(session, kind);
+        if (queue && queue->exclusive)
+            return true;
+    }
+    return false;
+}
+
+bool mqtt_avoid_foreign_queues(struct mqtt_session *session)
+{
+    uint32_t variant = session->record.variant;
+
+    if (!has_exclusive_queue(session) || mqtt_any_durable_queue(session))
+        return false;
+    mqtt_choose_queue_names(session);
+    session->is_dirty |= session->record.variant != variant;
+    return session->record.variant != variant;
+}
+
 /* ---- queues ---- */
 
 void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,

@@ -23,6 +23,9 @@ struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_q
                            struct mqtt_name *out);
 /* For a new session: avoid the names of exclusive queues that a node which is down still has. */
 void mqtt_choose_queue_names(struct mqtt_session *session);
+/* Before CONNACK, an exclusive queue with one of the session's names belongs to another connection. A session without
+ * queues then chooses other names. Returns true if it has, and the record must be saved. */
+bool mqtt_avoid_foreign_queues(struct mqtt_session *session);
 /* These return NULL when there is none. */
 const struct queue_record *mqtt_queue_find(const struct mqtt_session *session,
                                            enum mqtt_queue kind);
