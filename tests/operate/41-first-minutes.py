@@ -178,6 +178,23 @@ def root_recovers_as_the_user_of_the_service_and_may_still_start_as_root():
 
 
 @check
+def root_and_the_user_are_told_how_to_give_the_data_back():
+    options = "--data-dir", home(ANNA) / "borrowed"
+    with Started(ANNA, options) as broker:
+        eq(broker.halt(), [])
+    with Started(0, options) as broker:
+        eq(broker.halt(), [])
+        warning = broker.log().decode()
+    error = tool("tokkimq", "--port", "0", *options, user=ANNA, code=1)
+    assert "belongs to the user root" in error, error
+    (command,) = re.findall("chown -R .*", error)
+    assert command in warning, warning
+    run("sh", "-c", command)
+    with Started(ANNA, options) as broker:
+        assert b"chown" not in broker.log()
+
+
+@check
 def the_data_of_an_earlier_host_name_is_named():
     with installed_data() as (data, user):
         earlier = data.rename(data.with_name("rabbit@earlier"))

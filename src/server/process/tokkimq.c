@@ -63,7 +63,10 @@ static int serve(struct configuration *configuration, int detached, struct lines
     start_check_log(&configuration->settings);
     renamed_host_report(configuration->node_name, configuration->settings.data_dir);
     raise_descriptor_limit();
-    return program_run(configuration, detached, complaints);
+    rc = program_run(configuration, detached, complaints);
+    if (rc != 0)
+        service_user_explain_failure(configuration->settings.data_dir, complaints);
+    return rc;
 }
 
 static void print_setting(void *context, const struct setting_row *row)
