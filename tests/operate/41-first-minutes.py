@@ -195,6 +195,14 @@ def root_and_the_user_are_told_how_to_give_the_data_back():
 
 
 @check
+def the_tools_name_the_local_data_of_a_stopped_broker():
+    with installed_data(), Started(0) as broker:
+        eq(broker.halt(), [])
+        assert "'./data'" in tool("rabbitmqctl", "status", cwd=home(0), code=69)
+        assert "./data" not in tool("rabbitmqctl", "status", code=69)
+
+
+@check
 def the_data_of_an_earlier_host_name_is_named():
     with installed_data() as (data, user):
         earlier = data.rename(data.with_name("rabbit@earlier"))

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #define LOCAL_SOCKET "data/admin.sock"
+#define LOCAL_FORMAT_FILE "data/tokkimq.format"
 #define HOW_TO_START                                                                               \
     "To start a node, run 'tokkimq', or for an installed package 'systemctl start "                \
     "rabbitmq-server'."
@@ -129,6 +130,12 @@ static void tell_no_socket(const struct invocation *invocation, const struct cli
                  "no broker runs with the data directory '%s'; one that another user runs, such as "
                  "the user %u, must be named with --data-dir\n" HOW_TO_START,
                  place->data_dir, user);
+    else if (!is_named && access(LOCAL_FORMAT_FILE, F_OK) == 0 && access(LOCAL_SOCKET, F_OK) != 0 &&
+             !is_local(place->data_dir))
+        snprintf(error, cap,
+                 "no broker runs with the data directory './data' or '%s'; name another with "
+                 "--data-dir or $TOKKI_DATA_DIR\n" HOW_TO_START,
+                 place->data_dir);
     else
         snprintf(error, cap,
                  "no broker runs with the data directory '%s'; name another with --data-dir or "
