@@ -12,7 +12,7 @@ import stream_client
 import streams
 from backups import back_up, ctl, fingerprint
 from broker import answers
-from harness import check, eq, main, until
+from harness import PATIENCE, check, eq, main, until
 from replicated import PERSISTENT, QUORUM, bodies, empty, fill, numbers
 from standby import Site, Standby
 
@@ -249,6 +249,22 @@ def directories_of_brokers_and_standbys_are_not_mixed_up():
         assert "data directory of a standby" in standby.refused()
         node.options = ["--standby=relative"]
         assert "absolute path" in node.refused()
+
+
+@check
+def a_mistyped_place_stops_only_a_standby_that_has_no_backup():
+    with tempfile.TemporaryDirectory() as place, Standby(place) as standby:
+        eq(standby.halt(), [])
+        options = standby.options
+        for wrong in f"{place}-typo", f"s3://{s3.BUCKET}-typo/site":
+            standby.options = [*options, f"--standby={wrong}"]
+            assert f"'{wrong}' does not exist" in standby.refused(PATIENCE)
+    with Site() as node, Standby(place := store.place()) as standby:
+        pass_on(node, place, standby)
+        eq(standby.halt(), [])
+        standby.options = [*standby.options, f"--standby={wrong}"]
+        standby.start()
+        until(lambda: b"NoSuchBucket" in standby.log(), "the warning")
 
 
 @check

@@ -141,6 +141,8 @@ static int code_of(const struct s3_call *call, const char *code)
 
     if (strcmp(code, "NoSuchKey") == 0)
         return call->expected ? ERR_EXISTS : -ENOENT;
+    if (strcmp(code, "NoSuchBucket") == 0)
+        return -ENXIO;
     if (status == 412)
         return ERR_EXISTS;
     if (status == 501)

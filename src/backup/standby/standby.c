@@ -11,10 +11,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #define LOOK_MIN_MS 250U
 #define LOOK_MAX_MS 10000U
 #define LOOKS_PER_BACKUP 10U
 #define FORCED_PATIENCE_MS 2000U
+#define START_PATIENCE_MS 2000U
 
 struct standby {
     struct standby_settings settings;
@@ -237,6 +241,23 @@ int standby_complete_promotion(const char *data_dir, struct claim *claim,
 
 /* ---- life ---- */
 
+/* A store that does not answer may be down, and an empty place may get its first backup later. */
+static bool is_place_missing(struct standby *standby)
+{
+    uint64_t until_ms = clock_mono_ms() + START_PATIENCE_MS;
+    struct backup_index index = {0};
+    struct backup_failure failure;
+    int rc;
+
+    if (!place_is_s3(standby->settings.place))
+        return access(standby->settings.place, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR);
+    standby->repository.patience = patience_until(&until_ms);
+    rc = index_read(&standby->repository, &index, &failure);
+    standby->repository.patience = (struct patience){0};
+    index_fini(&index);
+    return rc == -ENXIO;
+}
+
 int standby_open(const struct standby_settings *settings, const struct standby_marker *marker,
                  struct standby **out, struct backup_failure *failure)
 {
@@ -252,6 +273,12 @@ int standby_open(const struct standby_settings *settings, const struct standby_m
         (struct backup_facts){.role = BACKUP_ROLE_STANDBY, .since_ms = clock_wall_ms()};
     if (rc == 0)
         rc = repository_open(&standby->repository, failure);
+    /* A standby that has a backup must start without its place, because it may have to be promoted. */
+    if (rc == 0 && marker->number == 0 && is_place_missing(standby))
+        rc = backup_fail(failure, ERR_NOT_FOUND,
+                         "the standby's place '%s' does not exist; correct --standby, or make the "
+                         "%s if the first backup is still to come",
+                         settings->place, place_is_s3(settings->place) ? "bucket" : "directory");
     if (rc == 0)
         rc = merge_open(&standby->merge, failure);
     *out = rc == 0 ? standby : NULL;

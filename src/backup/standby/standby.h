@@ -21,7 +21,8 @@ struct standby_settings {
 /* It has a thread of its own. Thread: one. Freed by: standby_free. */
 struct standby;
 
-/* Locks the data directory, which has this marker. The place need not be reachable. */
+/* Locks the data directory, which has this marker. The place need not be reachable.
+ * ERR_NOT_FOUND: the standby has no backup yet, and the place's directory or bucket does not exist. */
 MUST_CHECK int standby_open(const struct standby_settings *settings,
                             const struct standby_marker *marker, struct standby **out,
                             struct backup_failure *failure);
