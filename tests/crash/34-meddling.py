@@ -2,6 +2,7 @@
 # Other programs remove, swap, protect or freeze a node's files. timeout: 240
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import streams
@@ -38,6 +39,24 @@ def paging_goes_on_when_its_directory_is_removed():
             until(lambda: list(directory.glob("segment-*")), "a new segment")
             fill(ch, name)
             assert_whole(ch, name)
+
+
+@check
+def a_link_in_place_of_a_segment_is_named_and_costs_no_message():
+    with TokkiMQ(options=OPTIONS) as broker, tempfile.TemporaryDirectory() as elsewhere:
+        fill(connect(port=broker.port).channel(), "q", PERSISTENT)
+        eq(broker.halt(), [])
+        segment = sorted(Path(broker.data).glob("segment-*"))[2]
+        segment.symlink_to(moved := shutil.move(segment, elsewhere))
+        for more in [], ["--recover"]:
+            broker.options = [*OPTIONS, *more]
+            said = broker.refused(PATIENCE)
+            assert f"{segment.name} is a symbolic link" in said and "missing" not in said, said
+        segment.unlink()
+        shutil.move(moved, segment)
+        broker.options = OPTIONS
+        broker.start()
+        assert_whole(connect(port=broker.port).channel(), "q")
 
 
 @check

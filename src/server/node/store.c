@@ -87,11 +87,49 @@ static void complain_of_room(const struct settings *settings, struct lines *erro
                   (unsigned long long)(settings->limits.disk_free_bytes / 1000000));
 }
 
+struct link_search {
+    const char *data_dir;
+    struct lines *errors;
+    bool has_found;
+};
+
+static void complain_of_link(void *context, const char *name)
+{
+    struct link_search *search = context;
+    struct str text = str_from_c(name);
+    char path[PATH_MAX];
+    struct stat file;
+
+    if (!(str_starts_with(text, STR("segment-")) || str_starts_with(text, STR("cold-")) ||
+          str_starts_with(text, STR("checkpoint-")) || str_equals(text, STR(FORMAT_FILE))) ||
+        snprintf(path, sizeof path, "%s/%s", search->data_dir, name) >= PATH_MAX ||
+        lstat(path, &file) != 0 || !S_ISLNK(file.st_mode) || stat(path, &file) != 0)
+        return;
+    search->has_found = true;
+    lines_add(search->errors, "data directory '%s': the file %s is a symbolic link",
+              search->data_dir, name);
+}
+
+/* The store reuses its files, so it would write new messages to wherever a link leads. It therefore ignores links, and
+ * --recover would drop the messages behind them. Returns whether there is a link that leads to a file. */
+static bool complain_of_links(const struct settings *settings, struct lines *errors)
+{
+    struct link_search search = {settings->data_dir, errors, false};
+
+    (void)!directory_each(settings->data_dir, complain_of_link, &search);
+    if (search.has_found)
+        lines_add(errors, "nothing was changed. Replace each link with the file itself; to use "
+                          "another disk, move the whole data directory");
+    return search.has_found;
+}
+
 void store_complain(const struct settings *settings, const struct log_error *error, int code,
                     struct lines *errors)
 {
     char offset[40] = "";
 
+    if (code == ERR_CORRUPT && complain_of_links(settings, errors))
+        return;
     if (error->offset > 0)
         snprintf(offset, sizeof offset, ", offset %llu", (unsigned long long)error->offset);
     lines_add(errors, "data directory '%s'%s%s%s: %s", settings->data_dir,
@@ -263,6 +301,8 @@ int store_open(const struct settings *settings, uint16_t streams, struct log **o
     struct disk *disk = NULL;
     int rc = check_is_no_backup(settings, errors);
 
+    if (rc == 0 && settings->recovers && complain_of_links(settings, errors))
+        rc = ERR_REFUSED;
     if (rc == 0)
         rc = open_disk(settings, &disk, errors);
     if (rc != 0)
