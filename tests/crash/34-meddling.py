@@ -104,6 +104,20 @@ def the_file_of_another_stream_is_not_delivered():
 
 
 @check
+def files_that_are_swapped_while_the_node_runs_are_not_delivered():
+    with TokkiMQ() as broker:
+        own, other = (first_file_of_new_stream(broker, name) for name in "ab")
+        right = own.read_bytes()
+        shutil.copy(other, own)
+        ch = connect(port=broker.port).channel()
+        streams.subscribe(ch, "a", "first")
+        eq(ch.wait("basic.deliver", "basic.cancel").name, "basic.cancel")
+        until(lambda: b"belongs to another stream" in broker.log(), "the reason")
+        own.write_bytes(right)
+        eq(streams.read(ch, "a", "first", 1)[0][1][:1], b"a")
+
+
+@check
 def a_hung_write_of_streams_is_logged():
     with TokkiMQ() as broker:
         first_file_of_new_stream(broker, "a")

@@ -74,6 +74,9 @@ enum archive_seek { SEEK_POSITION, SEEK_OFFSET, SEEK_TIME };
 struct archive_read {
     struct archive_job job;
     struct archive_file file;
+    uint64_t
+        end_offset; /* The file's chunks end at this offset and time. Only the reader's thread checks that. */
+    uint64_t end_ms;
     enum archive_seek seek; /* by offset or time it sets `position`: shortly before `target` */
     uint64_t target;
     uint64_t position;

@@ -24,14 +24,23 @@ struct archive_worker {
     _Atomic uint64_t busy_since_ms; /* It has finished no job since then. 0: it has none. */
 };
 
+/* What the reader has found out about a file whose header names another stream. */
+struct file_verdict {
+    uint64_t stream;
+    uint64_t number;
+    uint64_t named;
+    bool is_foreign;
+};
+
 struct archive {
     struct archive_settings settings;
     pthread_mutex_t mutex; /* of the workers and all inboxes */
     struct archive_worker workers[ARCHIVE_JOB_KINDS];
     _Atomic bool is_stopping;
     _Atomic uint64_t lacks_room_until_ms;
-    int failure;     /* of a sync; only the copier uses it */
-    uint8_t *buffer; /* the copier's; NULL until the first pass */
+    int failure;                 /* of a sync; only the copier uses it */
+    uint8_t *buffer;             /* the copier's; NULL until the first pass */
+    struct file_verdict verdict; /* the reader's */
 };
 
 static inline uint64_t block_below(uint64_t offset)

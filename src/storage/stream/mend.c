@@ -285,7 +285,7 @@ int archive_find_surplus(struct disk *disk, struct archive_surplus *surplus)
 
 /* ---- the file of another stream ---- */
 
-static bool names_other_stream(struct disk *disk, const struct archive_file *file)
+uint64_t archive_named_stream(struct disk *disk, const struct archive_file *file)
 {
     uint8_t header[FILE_HEADER_BYTES];
     struct disk_file *open = NULL;
@@ -298,9 +298,9 @@ static bool names_other_stream(struct disk *disk, const struct archive_file *fil
     if (rc == 0)
         rc = disk_read(open, header, sizeof header, 0, &got);
     disk_close(open);
-    return rc == 0 && got == sizeof header &&
-           str_starts_with(str_of(header, got), STR(FILE_MAGIC)) &&
-           load_u64(header + 8) != file->stream;
+    if (rc != 0 || got != sizeof header || !str_starts_with(str_of(header, got), STR(FILE_MAGIC)))
+        return file->stream;
+    return load_u64(header + 8);
 }
 
 /* The stream id in a file's header has no checksum, so a wrong id may be mere damage. The file counts as another
@@ -311,7 +311,7 @@ bool archive_is_foreign(struct disk *disk, const struct archive_file *file, uint
     struct archive_surplus found = {.file = *file};
 
     found.file.end = file->start;
-    return names_other_stream(disk, file) &&
+    return archive_named_stream(disk, file) != file->stream &&
            read_surplus(disk, &found, archive_file_offset(file, file->end)) == 0 &&
            (found.file.end != file->end || found.end_offset != end_offset ||
             found.time_ms != time_ms);

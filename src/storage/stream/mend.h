@@ -36,6 +36,8 @@ struct archive_surplus {
 /* Finds them, and makes them durable. A missing file has none. Errors: -errno. */
 MUST_CHECK int archive_find_surplus(struct disk *disk, struct archive_surplus *surplus);
 
+/* Returns the stream that the file's header names, or file->stream if there is no readable header. */
+uint64_t archive_named_stream(struct disk *disk, const struct archive_file *file);
 /* Returns true if the file belongs to another stream. The right one ends at `end_offset` with a chunk of `time_ms`. */
 bool archive_is_foreign(struct disk *disk, const struct archive_file *file, uint64_t end_offset,
                         uint64_t time_ms);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reader: whole, checked chunks from a stream's file. */
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/shortage.h"
 #include "storage/stream/archive_internal.h"
 #include "storage/stream/chunk.h"
+#include "storage/stream/mend.h"
 
 #include <errno.h>
 
@@ -121,6 +123,13 @@ static int read_chunks(struct archive_read *read, struct disk_file *file)
     return rc == 0 ? check_chunks(read, window) : rc;
 }
 
+static int seek_and_read(struct archive_read *read, struct disk_file *file)
+{
+    int rc = read->seek != SEEK_POSITION ? seek(read, file) : 0;
+
+    return rc == 0 ? read_chunks(read, file) : rc;
+}
+
 int archive_read_from(struct disk *disk, struct archive_read *read)
 {
     struct disk_file *file = NULL;
@@ -129,17 +138,39 @@ int archive_read_from(struct disk *disk, struct archive_read *read)
 
     archive_file_name(&read->file, name);
     rc = disk_open(disk, name, DISK_READ_ONLY | (read->is_cached ? 0 : DISK_DIRECT), &file);
-    if (rc == -ENOENT && read->skips_damage)
-        rc = 0;
-    if (rc == 0 && read->seek != SEEK_POSITION)
-        rc = seek(read, file);
-    if (rc == 0)
-        rc = read_chunks(read, file);
+    if (rc == 0 || (rc == -ENOENT && read->skips_damage))
+        rc = seek_and_read(read, file);
     disk_close(file);
     return rc;
 }
 
+/* To tell a swapped file from a damaged header takes a read of all its chunks, so the last verdict is kept. */
+static bool is_foreign(struct archive *archive, const struct archive_read *read)
+{
+    const struct archive_file *file = &read->file;
+    struct file_verdict *last = &archive->verdict;
+    struct disk *disk = archive->settings.disk;
+    uint64_t named = archive_named_stream(disk, file);
+    char name[DISK_NAME_MAX];
+
+    if (named == file->stream)
+        return false;
+    if (last->stream == file->stream && last->number == file->number && last->named == named)
+        return last->is_foreign;
+    *last = (struct file_verdict){file->stream, file->number, named,
+                                  archive_is_foreign(disk, file, read->end_offset, read->end_ms)};
+    archive_file_name(file, name);
+    if (last->is_foreign)
+        log_error("a file of a stream belongs to another stream, and is not delivered. Put the "
+                  "right file back",
+                  "file=%s", name);
+    return last->is_foreign;
+}
+
 int archive_do_read(struct archive *archive, struct archive_job *job)
 {
-    return archive_read_from(archive->settings.disk, CONTAINER_OF(job, struct archive_read, job));
+    struct archive_read *read = CONTAINER_OF(job, struct archive_read, job);
+
+    return is_foreign(archive, read) ? seek_and_read(read, NULL)
+                                     : archive_read_from(archive->settings.disk, read);
 }
