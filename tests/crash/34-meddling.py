@@ -42,6 +42,18 @@ def paging_goes_on_when_its_directory_is_removed():
 
 
 @check
+def no_message_is_paged_into_a_removed_segment():
+    with TokkiMQ(options=[*OPTIONS, "--log-segment-size", "64MiB"]) as broker:
+        ch, directory = connect(port=broker.port).channel(), Path(broker.data, "transient")
+        fill(ch, "filler")
+        until(lambda: list(directory.glob("segment-*")), "a segment")
+        ch.rpc("queue.delete", queue="filler")
+        until(lambda: subprocess.call(["rm", "-r", directory]) == 0, "the removal")
+        fill(ch, "q")
+        assert_whole(ch, "q")
+
+
+@check
 def a_link_in_place_of_a_segment_is_named_and_costs_no_message():
     with TokkiMQ(options=OPTIONS) as broker, tempfile.TemporaryDirectory() as elsewhere:
         fill(connect(port=broker.port).channel(), "q", PERSISTENT)

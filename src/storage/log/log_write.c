@@ -8,6 +8,7 @@
 #include "base/thread.h"
 #include "storage/log/batch.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define ZERO_AHEAD_BYTES (128U * 1024U)
@@ -171,12 +172,28 @@ static int write_at_position(struct log *log, uint32_t bytes)
     return rc;
 }
 
+/* The reader opens segments by their names, so it cannot find what goes into a removed one. A durable log learns of
+ * a removal from its sync, but the transient one has no syncs. */
+static bool is_transient_segment_removed(struct log *log)
+{
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    int rc;
+
+    if (!log->room.is_transient)
+        return false;
+    segment_name(log->position.segment, name);
+    rc = disk_open(log->disk, name, DISK_READ_ONLY, &file);
+    disk_close(file);
+    return rc == -ENOENT;
+}
+
 /* A segment that is larger than the setting is left early, but only for a file that is ready. */
 static bool must_roll(struct log *log, uint64_t end)
 {
     bool has_spare;
 
-    if (end > log->current->header.bytes)
+    if (end > log->current->header.bytes || is_transient_segment_removed(log))
         return true;
     if (LIKELY(end <= log->settings.segment_bytes))
         return false;
