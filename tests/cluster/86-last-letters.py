@@ -4,7 +4,7 @@
 from beyond import BACKLOG, OPTIONS
 from harness import check, eq, main, until
 from last_letters import KEPT, bind_target, unsent
-from replicated import PERSISTENT, QUORUM, bodies, empty, fill, in_sync, mirror, numbers, three_nodes
+from replicated import PERSISTENT, QUORUM, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes, tool
 from slow_disk import hung_disk
 
 a, b, c = three_nodes(*OPTIONS)
@@ -42,6 +42,20 @@ def an_operator_discards_them_on_all_nodes():
     delete_with_unsent("discarded", numbers(0, 5))
     c.ctl("forget_deleted_queue", "discarded")
     until(lambda: not unsent(b, "discarded"), "the end of the letters")
+
+
+@check
+def a_deletion_keeps_its_count_when_the_leader_moves():
+    for asked in a, b, c:
+        a.declare(queue := f"moving-{asked.name[0]}", {**KEPT, **QUORUM})
+        until(lambda: in_sync(a, queue) == "abc", "the replicas")
+        fill(a, queue, numbers(0, 5))
+        with asked.visit() as ch:
+            ch.send("queue.delete", queue=queue)
+            shows(a, queue, messages_ready=0)  # The deletion now waits for a target of its letters.
+            tool(a, "queues", "transfer_leadership", queue, b.name)
+            eq(sorted(arrive(queue, numbers(0, 5))), numbers(0, 5))
+            eq(ch.wait("queue.delete-ok").message_count, 5)
 
 
 @check

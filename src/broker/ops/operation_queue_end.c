@@ -210,11 +210,11 @@ static const char *find_objection(const struct queue_delete *delete, const struc
     return NULL;
 }
 
-static void count_messages(struct queue_delete *delete, const struct queue *queue)
+/* The first count stays. A request may be repeated, also at the next leader, when the messages are dead letters or gone. */
+static void note_count(struct queue_delete *delete, uint64_t ready)
 {
-    /* The request comes here again while a replicated queue sends its last dead letters. */
     if (delete->message_count == 0)
-        delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
+        delete->message_count = (uint32_t)MIN(ready, (uint64_t)UINT32_MAX);
 }
 
 static void delete_decide(struct operation *operation, struct broker_shard *here);
@@ -230,7 +230,7 @@ static void delete_at_copy(struct operation *operation, struct broker_shard *her
     } else if (agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
     } else {
-        count_messages(delete, queue);
+        note_count(delete, queue_count(queue).ready);
         delete_decided(delete, here, queue);
     }
 }
@@ -269,10 +269,10 @@ static void deleted_far(struct operation *operation, struct broker_shard *here,
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
     const struct queue_errand errand = delete_errand(delete);
 
-    if (failover_retries_far(here, answer, &errand))
-        return;
-    delete->message_count = answer->messages;
-    operation_return(operation, here);
+    /* A leader that has lost the lead during the deletion answers "gone", with its count. */
+    note_count(delete, answer->messages);
+    if (!failover_retries_far(here, answer, &errand))
+        operation_return(operation, here);
 }
 
 /* The name must fit into the tag of a question to another node. */
@@ -334,7 +334,7 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
-    count_messages(delete, queue);
+    note_count(delete, queue_count(queue).ready);
     if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
         replica_of(queue)->had_consumer)
         audit_unused_queue(here, queue); /* its last consumer left while the leader changed */
