@@ -55,7 +55,9 @@ def forgotten_offline():
     a.kill()
     place = "--data-dir", b.data
     assert "not in the cluster" in b.ctl(*place, "forget_cluster_node", "--offline", "nobody@localhost", code=69)
-    eq(b.ctl(*place, "forget_cluster_node", "--offline", a.name), f"Removing node {a.name} from the cluster\n")
+    code, out, error = b.tool(*place, "forget_cluster_node", "--offline", a.name)
+    eq((code, out), (0, f"Removing node {a.name} from the cluster\n"))
+    assert f"delayed messages that only {a.name} stores" in error, error
     b.start()
     eq(b.nodes(), ("bc", "b"))
     c.start()

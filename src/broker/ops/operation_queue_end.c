@@ -561,11 +561,21 @@ static void add_lost(struct broker_shard *here, struct lost_delete *lost,
     lost->count = 0;
 }
 
-static void log_given_up(const struct vhost *vhost, struct str queue)
+/* Nobody knows the name of a hidden queue, so its exchange is named. */
+static void log_given_up(const struct vhost *vhost, struct str name)
 {
-    log_warn("a queue is given up with its messages, because the last node that had it is removed "
-             "from the cluster; declare it again if you need it",
-             "vhost='%.*s' queue='%.*s'", STR_ARG(vhost->name), STR_ARG(queue));
+    const struct vhost_view *view = catalog_working_view(vhost);
+    const struct queue_record *queue = view_find_any_queue(view, name);
+    const struct exchange *exchange = hidden_queue_exchange(view, name, queue->arguments);
+
+    if (exchange)
+        log_warn("what an exchange has stored is given up, because the last node that had it is "
+                 "removed from the cluster; publish its delayed messages again if you can",
+                 "vhost='%.*s' exchange='%.*s'", STR_ARG(vhost->name), STR_ARG(exchange->name));
+    else
+        log_warn("a queue is given up with its messages, because the last node that had it is "
+                 "removed from the cluster; declare it again if you need it",
+                 "vhost='%.*s' queue='%.*s'", STR_ARG(vhost->name), STR_ARG(name));
 }
 
 /* Of this node: the queue did not survive the restart. Of another `home`: all are lost. */

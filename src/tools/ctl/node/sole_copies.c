@@ -37,6 +37,16 @@ void sole_copies_print(const struct invocation *invocation, const json_t *rows, 
     }
 }
 
+void sole_copies_warn_offline(const struct invocation *invocation, const char *node)
+{
+    if (!invocation->is_silent)
+        escape_print_line(stderr,
+                          "Warning: The next start gives up the queues and delayed messages that "
+                          "only %s stores. Delayed messages have no replicas until every node has "
+                          "run 0.12.0. If you need them, keep that node's data directory.",
+                          node);
+}
+
 int run_node_removal(struct invocation *invocation, const struct command *command)
 {
     int code = begin_command(invocation, command);

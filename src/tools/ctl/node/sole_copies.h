@@ -9,6 +9,8 @@
 void sole_copies_add_warnings(const struct invocation *invocation, json_t *warnings);
 /* Prints the warnings among the broker's `rows` that concern `node`, or all of them if `node` is NULL. */
 void sole_copies_print(const struct invocation *invocation, const json_t *rows, const char *node);
+/* Without a broker nobody can name the exchanges, so this warns of all that only the forgotten `node` may have. */
+void sole_copies_warn_offline(const struct invocation *invocation, const char *node);
 /* Warns, and then runs a command that takes away the node in its argument, or else the target node. */
 int run_node_removal(struct invocation *invocation, const struct command *command);
 

@@ -93,7 +93,11 @@ static int forget_offline(struct invocation *invocation, const struct command *c
     roll_fini(&roll);
     if (rc != 0)
         return complain_of(place.data_dir, err_text(rc));
-    return code == EXIT_SUCCESS ? force_start(place.data_dir, &forgotten) : code;
+    if (code == EXIT_SUCCESS)
+        code = force_start(place.data_dir, &forgotten);
+    if (code == EXIT_SUCCESS)
+        sole_copies_warn_offline(invocation, name);
+    return code;
 }
 
 int forget_node(struct invocation *invocation, const struct command *command)
