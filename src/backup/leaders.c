@@ -50,6 +50,23 @@ json_t *leaders_sample(const struct node *node)
     return sample;
 }
 
+bool leaders_have_changed(const struct node *node, json_t *sample)
+{
+    json_t *now = leaders_sample(node);
+    bool has_changed = false;
+    const char *key;
+    json_t *role;
+
+    json_object_foreach(sample, key, role)
+    {
+        const json_t *later = json_object_get(now, key);
+
+        has_changed |= later && !json_equal(role, later);
+    }
+    json_decref(now);
+    return has_changed;
+}
+
 /* A sample that lacks the queue says nothing against this node. */
 static json_int_t role_in(const json_t *sample, const char *key)
 {

@@ -9,6 +9,8 @@
 
 /* Who leads each durable queue now, as this node sees it. The caller's. Thread: any that is no shard. */
 json_t *leaders_sample(const struct node *node);
+/* Has a queue of this sample got another leader since it was taken? Thread: as above. */
+bool leaders_have_changed(const struct node *node, json_t *sample);
 
 /* Adds `left_out`, `epochs` and `known_epochs` to what the manifest is about. The samples are from before and after the pin. */
 void leaders_choose(const json_t *before, const json_t *after, const struct contents *contents,

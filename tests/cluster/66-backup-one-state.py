@@ -24,7 +24,7 @@ from backups import (
 )
 from cluster import Node
 from harness import check, eq, main, skip, until
-from replicated import PERSISTENT, QUORUM, fill, shows, three_nodes
+from replicated import PERSISTENT, QUORUM, await_all_in_sync, fill, shows, three_nodes
 
 a, b, c = three_nodes("--log-segment-size=4MiB")
 
@@ -68,6 +68,20 @@ def a_pause_that_runs_out_leads_to_a_try_with_another_id():
     sets = [json.loads(file.read_text())["about"]["set"] for file in Path(path).glob("*/manifest.*")]
     assert len(sets) == 3 and len(set(sets)) == 1 and first not in sets, (first, sets)
     eq([row["messages"] for row in listing(path)], [3])
+
+
+@check
+def a_change_of_leader_leads_to_another_try():
+    path = f"{a.directory}/moved"
+    a.declare("moved", QUORUM)
+    await_all_in_sync(a, "moved")
+    fill(a, "moved", [b"kept"])
+    with only_one_ready(path, b, c) as (backup, _):
+        eq(a.tool("transfer_leadership", "moved", b.name, tool="rabbitmq-queues")[0], 0)
+    finish(backup)
+    a.await_log("queue 'moved' in vhost '/' had no leader")
+    eq([row["messages"] for row in listing(path) if row["name"] == "moved"], [1])
+    a.ctl("delete_queue", "moved")
 
 
 @check

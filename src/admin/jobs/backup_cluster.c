@@ -18,7 +18,7 @@
 
 #define PIN_PATH BACKUP_PART_PATH "/pin"
 #define LOOK_NS 100000000
-/* A pause may run out on a machine that is busy for a moment. */
+/* A pause may run out on a machine that is busy for a moment, and a queue may change its leader. */
 #define TRIES 3
 /* The id of a try is that of the backup, a dot and its number. */
 #define ID_MAX 64U
@@ -41,6 +41,7 @@ struct coordinator {
     json_t *older;         /* and of those that do not wait, because they run 0.9.0 */
     bool may_be_paused;    /* those that wait */
     bool was_too_slow;     /* a node has not pinned in time, or a pause has run out */
+    bool has_met_move;     /* no part has a queue, and a leader has changed during this try */
     bool has_other_failed; /* `failure` names that node */
     json_t *claims;
     struct backup_failure *failure;
@@ -336,6 +337,7 @@ static int take_own_part(struct coordinator *self, struct node *node)
 
 static int take_parts(struct coordinator *self, struct node *node)
 {
+    json_t *leaders = leaders_sample(node);
     const char *missing;
     int rc = start_others(self);
 
@@ -344,6 +346,8 @@ static int take_parts(struct coordinator *self, struct node *node)
     for (size_t i = 1; i < self->started && rc == 0; i++)
         rc = await_part(self, name_at(self->order->nodes, i), false);
     missing = rc == 0 ? leaders_find_missing(self->claims) : NULL;
+    self->has_met_move = missing && leaders_have_changed(node, leaders);
+    json_decref(leaders);
     if (!missing)
         return rc;
     return backup_fail(self->failure, ERR_NOT_FOUND,
@@ -389,7 +393,7 @@ static void settle(struct coordinator *self, bool keeps)
     }
 }
 
-/* ERR_AGAIN: the nodes were too slow. */
+/* ERR_AGAIN: the nodes were too slow, or a leader has changed. */
 static int try_once(struct coordinator *self, struct node *node)
 {
     const struct backup_order *order = self->order;
@@ -410,7 +414,7 @@ static int try_once(struct coordinator *self, struct node *node)
         settle(self, rc == 0);
     json_decref(self->request);
     json_decref(self->waiting);
-    if (self->was_too_slow)
+    if (self->was_too_slow || self->has_met_move)
         return ERR_AGAIN;
     return rc == ERR_AGAIN ? ERR_REFUSED : rc;
 }
