@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 120
+# timeout: 180
 # Sessions, client ids and retained messages belong to the whole cluster.
 from mqtt_accounting import account
 from mqtt_brokers import *
@@ -125,6 +125,19 @@ def a_client_of_a_dead_node_goes_to_another():
 @check
 def qos_2_is_exactly_once_when_nodes_are_killed():
     account([c, b, a], 2, int(os.environ.get("MQTT_KILLS", "2")))
+
+
+@check
+def the_wills_of_a_forgotten_node_are_published_once():
+    lost = MqttNode(SETTINGS, "d", options=["--shards=1"])
+    lost.join(a)
+    heir = b.client().subscribe("forgotten")
+    client = lost.client(will=("forgotten", "its node is gone", 1, False, {}))
+    lost.power_off()
+    client.drop()
+    until(lambda: a.tool("forget_cluster_node", lost.name)[0] == 0, "the removal", 60)
+    heir.gets("its node is gone")
+    heir.quiet()
 
 
 run(c, b, a)

@@ -49,7 +49,7 @@ struct user_notice {
     struct str user;
 };
 
-static void on_user_ended(struct operation *operation, struct broker_shard *here)
+static void on_all_visited(struct operation *operation, struct broker_shard *here)
 {
     (void)operation;
     calls_release(here->shard);
@@ -68,7 +68,7 @@ static void send_user_notice(struct broker_shard *here, struct mqtt_service *ser
                              struct str user)
 {
     const struct user_notice request = {
-        .operation.done = on_user_ended, .service = service, .user = user};
+        .operation.done = on_all_visited, .service = service, .user = user};
     struct user_notice *notice;
 
     if (!calls_try_hold(here->shard))
@@ -76,6 +76,46 @@ static void send_user_notice(struct broker_shard *here, struct mqtt_service *ser
     notice = operation_new(here, &request, sizeof request, user.len);
     operation_keep(&notice->operation, &notice->user);
     operation_send(&notice->operation, here, 0, end_user);
+}
+
+static void load_sessions(struct mqtt_shard *shard, struct vhost *vhost)
+{
+    const struct setting *setting;
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, catalog_view(vhost)->settings, SETTING_MQTT_SESSION);
+    while ((setting = setting_next(&iter)))
+        if (mqtt_shard_for(shard->service, setting->name) == shard->broker->shard->id)
+            mqtt_session_check(shard, vhost, setting->name, false);
+}
+
+/* It visits all shards when a node has been removed from the cluster. */
+struct removal_notice {
+    struct operation operation;
+    struct mqtt_service *service;
+};
+
+static void adopt_sessions(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_service *service =
+        CONTAINER_OF(operation, struct removal_notice, operation)->service;
+    struct hamt_iter iter;
+    struct vhost *vhost;
+
+    hamt_iter_init(&iter, catalog_vhosts(here->node->catalog));
+    while (here->shard->id < service->shard_count && (vhost = catalog_next_vhost(&iter)))
+        load_sessions(service->shards[here->shard->id], vhost);
+    operation_next_shard(operation, here, adopt_sessions);
+}
+
+/* Only the node that removes another one takes over its sessions, so that each will is published once. */
+static void send_removal_notice(struct broker_shard *here, struct mqtt_service *service)
+{
+    const struct removal_notice request = {.operation.done = on_all_visited, .service = service};
+
+    if (!here->follows_others && service->has_loaded && calls_try_hold(here->shard))
+        operation_after_commit(operation_new(here, &request, sizeof request, 0), here,
+                               adopt_sessions);
 }
 
 /* A request that precedes this node's own record was meant for the session's former home. If it closed the connection
@@ -101,6 +141,8 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
         retained_follow(&service->retained, here, vhost, setting->name);
     else if (setting->kind == SETTING_USER && change->is_deletion)
         send_user_notice(here, service, setting->name);
+    else if (setting->kind == SETTING_CLUSTER_NODE && change->is_deletion)
+        send_removal_notice(here, service);
     else if (setting->kind == SETTING_MQTT_SESSION && here->follows_others)
         send_notice(here,
                     &(struct session_notice){.service = service,
@@ -116,17 +158,6 @@ struct loading {
     struct mqtt_service *service;
 };
 
-static void load_sessions(struct mqtt_shard *shard, struct vhost *vhost)
-{
-    const struct setting *setting;
-    struct hamt_iter iter;
-
-    settings_iter_init(&iter, catalog_view(vhost)->settings, SETTING_MQTT_SESSION);
-    while ((setting = setting_next(&iter)))
-        if (mqtt_shard_for(shard->service, setting->name) == shard->broker->shard->id)
-            mqtt_session_check(shard, vhost, setting->name, false);
-}
-
 static void load_shard(struct call *call, struct shard *here)
 {
     struct mqtt_service *service = CONTAINER_OF(call, struct loading, call)->service;
@@ -139,6 +170,8 @@ static void load_shard(struct call *call, struct shard *here)
             retained_load(&service->retained, broker_of(here), vhost);
         load_sessions(service->shards[here->id], vhost);
     }
+    if (here->id == CATALOG_SHARD)
+        service->has_loaded = true;
     call_end(call, 0);
 }
 

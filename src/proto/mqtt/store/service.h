@@ -30,6 +30,7 @@ struct mqtt_service {
     struct retained_index retained;
     _Atomic(struct mqtt_usage *) usages; /* quota.h */
     _Atomic uint64_t session_bytes;      /* of all usages */
+    bool has_loaded; /* The start has read the catalog. Thread: the catalog shard. */
     uint16_t shard_count;
     struct mqtt_shard *shards[SHARDS_MAX];
 };
