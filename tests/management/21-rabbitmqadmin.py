@@ -6,10 +6,13 @@ import os
 import shutil
 import subprocess
 import tempfile
+from pathlib import Path
+from urllib.parse import quote
 
 from configured import run_tool
 from harness import *
 from management import Api
+from saved_forms import SAVED_FORMS
 
 DEBIANS = os.environ.get("RABBITMQADMIN") or shutil.which("rabbitmqadmin")
 OURS = os.path.join(os.path.dirname(os.environ.get("TOKKI_BIN", "")), "rabbitmqadmin")
@@ -154,6 +157,22 @@ def an_unwritable_payload_file_costs_no_message(ch):
         with open(f"{directory}/file") as file:
             eq(file.read(), "kept")
     api.delete(f"/queues/%2F/{queue}")
+
+
+@only("tokkimq")
+def the_configuration_is_read_as_editors_save_it():
+    text = f'[default]\nhostname = "127.0.0.1"\nport = {api.port}\nvhost = "가게"\n'
+    api.put("/vhosts/" + (escaped := quote("가게")))
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, "admin.conf")
+        tool = "rabbitmqadmin", "--config", str(path)
+        for form, encode in SAVED_FORMS.items():
+            path.write_bytes(encode(text))
+            run_tool(*tool, "queues", "declare", "--name", form)
+            api.delete(f"/queues/{escaped}/{quote(form)}")
+            run_tool(*tool, "config_file", "add_node", "--node", "other", "--host", "example.org")
+            assert path.read_text().startswith(text), form
+    api.delete(f"/vhosts/{escaped}")
 
 
 @only("tokkimq")

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* getopt_long knows options as Python's optparse does: in any place, and shortened. */
+#include "base/bug.h"
+#include "base/err.h"
 #include "base/escape.h"
+#include "base/saved_text.h"
 #include "base/spelling.h"
 #include "base/text.h"
 #include "tools/rabbitmqadmin/options.h"
 
 #include <curl/curl.h>
+#include <errno.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <stdarg.h>
@@ -13,6 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#define CONFIG_BYTES_MAX (16U << 20)
 
 #define LONG_ONLY 1000 /* getopt's code of an option is this and its place in the table */
 
@@ -265,13 +271,43 @@ bool options_read_section(FILE *file, const char *name, struct admin_options *ou
     return is_found;
 }
 
+/* Returns a stream in memory, or NULL with errno set. */
+static FILE *copy_normalized(FILE *file)
+{
+    struct saved_text text;
+    FILE *copy = NULL;
+    int rc = saved_text_read(file, CONFIG_BYTES_MAX, &text);
+
+    if (rc == 0 && saved_text_normalize(&text))
+        rc = -EILSEQ;
+    if (rc == 0) {
+        copy = fmemopen(NULL, text.len + 1, "w+");
+        BUG_ON(!copy || (text.len > 0 && fwrite(text.data, text.len, 1, copy) != 1),
+               "out of memory");
+        rewind(copy);
+    }
+    saved_text_fini(&text);
+    errno = rc == ERR_TOO_BIG ? EFBIG : -rc;
+    return copy;
+}
+
 FILE *options_open_file(const struct admin_options *options, char *path, size_t cap)
 {
     const char *named = options->value[OPTION_CONFIG];
     const char *home = getenv("HOME");
+    FILE *file;
+    FILE *copy;
+    int error;
 
     snprintf(path, cap, "%s%s", named || !home ? "" : home, named ? named : "/.rabbitmqadmin.conf");
-    return fopen(path, "re");
+    file = fopen(path, "re");
+    if (!file)
+        return NULL;
+    copy = copy_normalized(file);
+    error = errno;
+    (void)fclose(file);
+    errno = error;
+    return copy;
 }
 
 static bool read_file(struct admin_options *out)

@@ -71,7 +71,7 @@ MUST_CHECK bool options_complete(struct admin_options *options);
 void options_fini(struct admin_options *options);
 bool option_is_on(const struct admin_options *options, enum admin_option option);
 
-/* Opens the configuration file for reading, and gives its path. NULL: errno says why. */
+/* Opens the configuration file for reading, as UTF-8 with plain line ends, and gives its path. NULL: errno says why. */
 FILE *options_open_file(const struct admin_options *options, char *path, size_t cap);
 /* Returns the name of the section that a line of the file begins, or NULL. It is cut out of `line`. */
 const char *options_section_name(char *line);
