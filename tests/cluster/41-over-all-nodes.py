@@ -164,6 +164,9 @@ def a_node_that_is_gone_does_not_count():
     tenant = new_tenant("last")
     api.put("/vhost-limits/last/max-connections", {"value": 1})
     first = connect(port=b.port, **tenant)
+    a.declare("source")
+    a.publish("source", b"stays")
+    b.declare("down")
     eq(a.halt(), [])
     a.start()
     until(lambda: "limit" in refusal(a, tenant), "the count of the other node")
@@ -171,6 +174,13 @@ def a_node_that_is_gone_does_not_count():
     until(lambda: not refusal(a, tenant), "room")
     first.close()
     eq(Api(a.http_port()).get("/nodes?columns=running"), [{"running": True}, {"running": False}])
+
+
+@check
+def a_move_to_a_queue_that_is_down_fails():
+    code, _, said = a.tool("move_messages", "source", "down")
+    assert code == 69 and "queue 'down' is unavailable" in said, (code, said)
+    eq(a.ctl("list_jobs", "-s", "state", "messages_done", "messages_left").split(), ["failed", "0", "1"])
 
 
 main()

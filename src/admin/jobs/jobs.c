@@ -5,6 +5,7 @@
 #include "admin/jobs/sponsor.h"
 #include "admin/json/json.h"
 #include "admin/request/relayed_user.h"
+#include "admin/views/copies.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -400,6 +401,21 @@ static int find_undone(const struct job *job, struct queue_ref *out)
     return rc;
 }
 
+/* A queue that is down refuses messages as a full one does, but then the job has failed. Returns 0 or ERR_REFUSED. */
+static int check_destination(const struct job *job, struct refusal *refusal)
+{
+    const json_t *name = json_object_get(job->order, "to_queue");
+    struct copies copies;
+
+    if (!name ||
+        !copies_find(job->node, json_text(json_object_get(job->order, "vhost")), json_text(name), &copies) ||
+        copies_serve(&copies))
+        return 0;
+    return refuse(refusal, REFUSAL_NOT_FOUND,
+                  "queue '%.*s' is unavailable; the messages that it has not taken are where they were",
+                  STR_ARG(json_text(name)));
+}
+
 static int work(struct job *job, struct refusal *refusal)
 {
     struct browsing browsing;
@@ -420,6 +436,8 @@ static int work(struct job *job, struct refusal *refusal)
         *refusal = job->refusal;
         rc = ERR_REFUSED;
     }
+    if (rc == 0 && job->left > 0)
+        rc = check_destination(job, refusal);
     if (rc == 0 && job->choice.action == JOB_UNDO)
         rc = undo_forget(job->node, browsing.queue, FORGET_IF_EMPTY);
     browse_end(&browsing);
