@@ -45,9 +45,15 @@ def permissions_hold_and_the_disk_comes_first():
         api.put("/vhosts/v")
         eq(api.get("/deleted-queues/v"), [])
 
+        api.put("/queues/%2F/last", {"durable": True})
+        eq((node.tool("purge_queue", "last")[2], api.get("/queues/%2F/last").get("undo_suspended")), ("", None))
         node.ctl("set_disk_free_limit", "1000000GB")
         node.await_log("the undo window shrinks")
         until(lambda: api.get("/deleted-queues") == [])
+        eq(api.get("/queues/%2F/last").get("undo_suspended"), True)
+        for command in "purge_queue", "delete_queue":
+            code, _, said = node.tool(command, "last")
+            assert code == 0 and "cannot be undone" in said, (command, code, said)
 
 
 @check

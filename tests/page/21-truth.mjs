@@ -251,4 +251,14 @@ check("queues that a user may not see are not called empty", async ({ open, api 
   await section(page, "Longest queues").getByText("you have no permissions").waitFor();
 });
 
+check("a purge during a disk alarm says that it is final", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/final", { durable: true });
+  await publish(api, "final");
+  const page = await open();
+  await amend(page, "queues/%2F/final?*", (queue) => ({ ...queue, undo_suspended: true }));
+  await page.goto("/#/queues/%2F/final");
+  await button(page, "Purge").click();
+  await button(page, "Purge 1 message. This cannot be undone.").waitFor();
+});
+
 await main();

@@ -342,6 +342,7 @@ export default {
   "virtual host {name}": "가상 호스트 {name}",
   "Purge": "비우기",
   "Purge {n} {n:message|messages}": "메시지 {n}개 지우기",
+  "Purge {n} {n:message|messages}. This cannot be undone.": "메시지 {n}개 비우기. 되돌릴 수 없습니다.",
   "Purged {n} {n:message|messages} from {queue}": "{queue} 큐에서 메시지 {n}개를 지웠습니다",
   "Delete {queue}": "{queue} 삭제",
   "Delete with {n} {n:message|messages}": "메시지 {n}개와 함께 삭제",

@@ -54,6 +54,9 @@ function lossByDeleting(queue) {
   return queue.messages ? t("Delete with {n} {n:message|messages}", { n: queue.messages }) : t("Delete {queue}", { queue: queue.name });
 }
 
+const lossByPurging = (queue, n) =>
+  (queue.undo_suspended ? t("Purge {n} {n:message|messages}. This cannot be undone.", { n }) : t("Purge {n} {n:message|messages}", { n }));
+
 function Actions({ queue, refresh, onPublish }) {
   const may = rightsOf(queue);
   const where = path`queues/${queue.vhost}/${queue.name}`;
@@ -66,7 +69,7 @@ function Actions({ queue, refresh, onPublish }) {
   return (
     <div class="acts">
       <button class="btn" disabled={!may.publish || isUnavailable(queue)} onClick={onPublish}>{t("Publish message")}</button>
-      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: purged })} onArm={refresh} disabled={!purged || !may.purge || isUnavailable(queue)} onClick={purge} />}
+      {!isStream(queue) && <Danger title={t("Purge")} loss={lossByPurging(queue, purged)} onArm={refresh} disabled={!purged || !may.purge || isUnavailable(queue)} onClick={purge} />}
       <Danger title={t("Delete")} loss={lossByDeleting(queue)} onArm={refresh} disabled={!may.drop} onClick={drop} />
     </div>
   );

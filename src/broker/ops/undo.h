@@ -11,6 +11,9 @@ void undo_init(struct node *node);
 
 /* queue_host_events.undo_window_ms: what is configured, or less while the room is needed. */
 uint64_t undo_window_ms(const struct queue_host *host);
+/* Returns whether undo is configured, but node `home` keeps nothing now for lack of room. Of another node only the disk alarm
+ * is known. Thread: any, under a pin. */
+bool undo_is_suspended(const struct node *node, uint32_t home);
 /* Shrink or restore the window. Thread: the disk watch, after each look. */
 void undo_adapt_window(struct node *node);
 

@@ -5,6 +5,7 @@
 #include "broker/ops/undo.h"
 #include "broker/ops/undo_internal.h"
 #include "broker/state/memory_use.h"
+#include "broker/state/peers.h"
 #include "storage/log/room.h"
 
 /* The window shrinks when the disk is this close to its alarm: the log needs a checkpoint before it gives files back. */
@@ -38,6 +39,12 @@ uint64_t undo_window_ms(const struct queue_host *host)
         return window_ms;
     log_warn_rarely(SHRINKS, "seconds=0 short_of=memory shard=%u", (unsigned)host->shard->id);
     return 0;
+}
+
+bool undo_is_suspended(const struct node *node, uint32_t home)
+{
+    return node_limits(node)->undo_window_ms > 0 &&
+           (peer_has_disk_alarm(node, home) || (home == node->home && window_of(node) == 0));
 }
 
 /* Kept messages leave memory like others. They cause an alarm only where the watermark is near the queue memory. */

@@ -2,9 +2,11 @@
 /* Queues and exchanges are declared and deleted, and queues emptied; names are vhost and object. */
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
+#include "admin/views/copies.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/exchange/delayed.h"
+#include "broker/ops/undo.h"
 #include "core/catalog/catalog.h"
 
 /* For AMQP it is no error to delete what is not there. An administrator may have mistyped the name. */
@@ -58,15 +60,37 @@ static void put_exchange(struct request *request)
 
 /* ---- delete ---- */
 
+/* The leader undoes a purge, and any member undoes a deletion. */
+static bool is_final(const struct request *request, const struct object_change *change)
+{
+    struct reclaim_pin pin;
+    struct copies copies;
+    bool is;
+
+    if (!copies_find(request->node, request->names[0], change->name, &copies))
+        return false;
+    reclaim_pin(request->node->reclaim, &pin);
+    is = undo_is_suspended(request->node, copies.group.leader);
+    for (uint32_t i = 0; change->kind == QUEUE_DELETE && i < copies.group.count; i++)
+        is = is && undo_is_suspended(request->node, copies.group.members[i].node);
+    reclaim_unpin(request->node->reclaim, &pin);
+    return is;
+}
+
 /* The tools print how many messages went. */
 static void end_queue_change(struct request *request, const struct object_change *change)
 {
+    const char *warning =
+        is_final(request, change)
+            ? "this cannot be undone, because the queue's node is short of disk space or memory"
+            : NULL;
     uint64_t dropped;
 
     if (!object_change_make(request, change, &dropped))
         return;
     if (request->caller.is_local)
-        request_answer(request, json_pack("{s:I}", "count", (json_int_t)dropped));
+        request_answer(request,
+                       json_pack("{s:I, s:s*}", "count", (json_int_t)dropped, "warning", warning));
     else
         request_end(request, 0);
 }

@@ -20,8 +20,11 @@ static void print_done(const struct invocation *invocation, const struct command
                        const json_t *answer)
 {
     const char *settings = json_string_value(json_object_get(answer, "needs_restart"));
+    const char *warning = json_string_value(json_object_get(answer, "warning"));
 
     print_result(invocation, command);
+    if (warning)
+        escape_print_line(stderr, "Warning: %s", warning);
     if (settings) /* admin/api/node/node.c */
         escape_print_line(stderr, "Warning: these settings take effect only after a restart: %s",
                           settings);
