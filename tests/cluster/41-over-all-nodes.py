@@ -50,6 +50,20 @@ def refusal(node, tenant):
 
 
 @check
+def findings_fail_as_soon_as_a_node_hangs():
+    def findings():
+        return a.tool("findings", "--critical", tool="rabbitmq-diagnostics")
+
+    until(lambda: findings()[0] == 0, "no critical finding", 30)
+    b.freeze()
+    try:
+        code, out, said = findings()
+    finally:
+        b.thaw()
+    assert code == 69 and "no findings" not in out, (code, out, said)
+
+
+@check
 def figures_are_the_clusters():
     tenant = new_tenant("shop")
     stranger = connect(port=b.port).channel()

@@ -11,6 +11,7 @@
 struct answer {
     long status;      /* of HTTP; 0: the node was not reached */
     bool is_late;     /* it was silent for longer than --timeout */
+    bool lacks_nodes; /* some nodes of the cluster have not answered */
     json_t *body;     /* the caller's; NULL for none */
     char *rows;       /* the caller's: an answer that is a list of arrays, as it came (rows.h) */
     char error[5000]; /* it may name a path */

@@ -25,11 +25,19 @@ static void print_finding(const json_t *finding)
 
 int show_findings(struct invocation *invocation, const struct command *command)
 {
+    struct answer answer;
     json_t *findings;
-    int code = ask_node(invocation, command, &findings);
+    int code = begin_command(invocation, command);
 
     if (code != EXIT_SUCCESS)
         return code;
+    client_request(invocation, command->method, command->path, NULL, false, &answer);
+    findings = answer.body;
+    if (answer.status != 200 || answer.error[0]) {
+        code = refuse_answer(invocation, command, &answer);
+        json_decref(findings);
+        return code;
+    }
     for (size_t i = json_array_size(findings);
          invocation_option(invocation, "critical") && i-- > 0;)
         if (strcmp(json_string_in(json_array_get(findings, i), "severity"), "critical") != 0)
@@ -37,13 +45,16 @@ int show_findings(struct invocation *invocation, const struct command *command)
     if (invocation->format == FORMAT_JSON) {
         json_print(stdout, findings, JSON_COMPACT);
         putchar('\n');
+    } else if (json_array_size(findings) == 0 && answer.lacks_nodes) {
+        print_error("not all nodes have answered, so their findings are unknown");
     } else if (json_array_size(findings) == 0) {
         print_result(invocation, command);
     } else {
         for (size_t i = 0; i < json_array_size(findings); i++)
             print_finding(json_array_get(findings, i));
     }
-    code = json_array_size(findings) > 0 ? EXIT_UNAVAILABLE : EXIT_SUCCESS;
+    /* A node that has just stopped answering is not found to be down for some seconds. */
+    code = json_array_size(findings) > 0 || answer.lacks_nodes ? EXIT_UNAVAILABLE : EXIT_SUCCESS;
     json_decref(findings);
     return code;
 }
