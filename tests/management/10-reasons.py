@@ -11,7 +11,7 @@ if not TOKKI:
 
 api = Api()
 vhost = unique("v")
-ROWS = {"no_consumers", "silent", "slow", "gets_all", "healthy", "drains"}
+ROWS = {"no_consumers", "silent", "slow", "gets_all", "healthy", "drains", "polled"}
 
 
 class Traffic(threading.Thread):
@@ -50,6 +50,7 @@ class Traffic(threading.Thread):
             self.slow.ack(self.slow.deliveries(1)[0].delivery_tag)
             self.fast.deliveries(3)
             self.drain.get("drains")
+            self.drain.get("polled")
 
     def stop(self):
         self.stopping.set()
@@ -99,6 +100,7 @@ def why_queues_grow():
         "gets_all": "no_acks",
         "healthy": None,
         "drains": None,
+        "polled": "slow_consumers",
     }
 
     def as_wanted():
@@ -115,6 +117,7 @@ def why_queues_grow():
     }.items():
         assert reasons[name].endswith(words), reasons
     eq((reasons["healthy"], reasons["drains"]), (None, None))
+    eq({name for name, row in rows.items() if row["polled"]}, {"drains", "polled"})
 
 
 @check
@@ -123,11 +126,11 @@ def views():
         page = api.get(f"/queues/{vhost}?page=1&sort=name&view={view}")
         return [row["name"] for row in page["items"]], page["views"]
 
-    growing = ["gets_all", "no_consumers", "silent", "slow"]
+    growing = ["gets_all", "no_consumers", "polled", "silent", "slow"]
     found = until(lambda: (found := names("growing"))[0] == growing and found, "the growing ones", 20)
-    eq(found[1], {"all": 6, "growing": 4, "no-consumers": 2, "attention": 4}, "how many are in each view")
-    eq(names("no-consumers")[0], ["drains", "no_consumers"])
-    eq(len(names("all")[0]), 6)
+    eq(found[1], {"all": 7, "growing": 5, "no-consumers": 3, "attention": 5}, "how many are in each view")
+    eq(names("no-consumers")[0], ["drains", "no_consumers", "polled"])
+    eq(len(names("all")[0]), 7)
     assert "views" not in api.get(f"/queues/{vhost}?page=1"), "RabbitMQ's answer has no such member"
     api.get(f"/queues/{vhost}?page=1&view=strange", 400)
 

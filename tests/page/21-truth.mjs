@@ -261,4 +261,14 @@ check("a purge during a disk alarm says that it is final", async ({ open, api })
   await button(page, "Purge 1 message. This cannot be undone.").waitFor();
 });
 
+check("a queue that is polled is not said to lack a consumer", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/polled", { durable: true });
+  await publish(api, "polled");
+  const page = await open();
+  const mark = (queue) => ({ ...queue, polled: true, growth_cause: undefined }); // A sample may have seen the message arrive.
+  await amend(page, "queues?*", (list) => ({ ...list, items: list.items.map(mark) }));
+  await page.goto("/#/queues");
+  assert.doesNotMatch(await words(page.getByRole("row").filter({ hasText: "polled" })), /no consumer/);
+});
+
 await main();

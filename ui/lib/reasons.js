@@ -7,6 +7,8 @@ import { t } from "./text.js";
 // A stream is meant to grow, also without consumers.
 export const isStream = (queue) => queue.type === "stream";
 export const isUnavailable = (queue) => queue.state === "down" || queue.state === "minority";
+// A client that polls with basic.get is no consumer for the API.
+export const isUnread = (queue) => queue.consumers === 0 && !queue.polled;
 export const incoming = (queue) => rateOf(queue.message_stats, "publish");
 export const outgoing = (queue) => rateOf(queue.message_stats, "deliver_get");
 // Without acknowledgements a message is finished when it is sent.
@@ -26,7 +28,7 @@ export function shortCause(queue) {
     rate_limit: t("rate limit"),
   };
   if (queue.growth_cause) return causes[queue.growth_cause];
-  return !isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
+  return !isStream(queue) && isUnread(queue) && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
 }
 
 // So many more of the same speed would finish what arrives.
@@ -36,7 +38,7 @@ const CAUSES = {
   no_consumers: () => t("Messages are arriving, but nothing consumes them."),
   no_acks: () => t("Its consumers are not acknowledging."),
   slow_consumers: ({ consumers }) =>
-    t("Messages arrive faster than {n:the consumer|the {n} consumers} can process them.", { n: consumers }),
+    t("Messages arrive faster than {n:the consumer|the {n} consumers} can process them.", { n: consumers || 1 }),
   slow_network: () => t("Its consumers are not reading from the network fast enough."),
   stopped_by_client: () => t("Its consumers have paused delivery."),
   delivery_paused: () => t("Delivery from this queue is paused."),
@@ -61,8 +63,8 @@ export function tellQueue(queue) {
   if (queue.messages === 0 && !incoming(queue)) return t("Empty");
   if (isStream(queue)) return t("A stream keeps its messages");
   if (queue.delivery_paused) return CAUSES.delivery_paused();
-  if (queue.without_consumers_since) return t("No consumer since {time}", { time: time(queue.without_consumers_since) });
-  if (queue.consumers === 0) return t("No consumer");
+  if (queue.without_consumers_since && !queue.polled) return t("No consumer since {time}", { time: time(queue.without_consumers_since) });
+  if (isUnread(queue)) return t("No consumer");
   if (queue.growth_cause) return tellCause(queue);
   if (growth(queue) < 0 && queue.seconds_to_drain > 0) return t("Draining, empty in {time}", { time: duration(queue.seconds_to_drain) });
   // Only a queue whose consumers finish about as much as arrives is said to keep up.

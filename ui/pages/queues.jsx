@@ -5,7 +5,7 @@ import { inVhost, isInVhost } from "../lib/chosen_vhost.js";
 import { allFindings, flowTrouble } from "../lib/findings.js";
 import { bytes, duration, number, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
-import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
+import { growth, incoming, isStream, isUnread, outgoing, shortCause } from "../lib/reasons.js";
 import { hidesSome } from "../lib/rights.js";
 import { changeQuery, link } from "../lib/route.js";
 import { levels, rateOf, sampleQuery } from "../lib/samples.js";
@@ -44,7 +44,7 @@ export function State({ queue, findings }) {
   const trouble = replicaTrouble(queue) || pauseChip(queue);
   if (trouble) return trouble;
   if (cause) return <Chip kind="watch">{cause}</Chip>;
-  if (!isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;
+  if (!isStream(queue) && isUnread(queue) && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;
   return queue.idle_since ? <span class="zero">{t("idle")}</span> : <span class="quiet">{t(queue.state)}</span>;
 }
 

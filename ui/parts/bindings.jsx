@@ -80,7 +80,7 @@ const escape = (name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 // Only these, and no mistake when one is gone. The API's patterns end at 1,000 bytes.
 const named = (where, names) => {
   const pattern = `^(${[...names].sort().map(escape).join("|")})$`;
-  const columns = "name,type,state,messages,messages_ready,consumers,growth_cause,message_stats";
+  const columns = "name,type,state,messages,messages_ready,consumers,polled,growth_cause,message_stats";
   return names.length && new TextEncoder().encode(pattern).length < 900
     ? optional(`${where}?page=1&page_size=${2 * MOST_BOXES}&use_regex=true&name=${encodeURIComponent(pattern)}&columns=${columns}`) : null;
 };

@@ -123,6 +123,8 @@ static void add_standstill(struct listing *symptoms, const struct queue *queue,
         type = FINDING_STUCK_UNACKED;
     else if (settings->is_paused)
         type = FINDING_STUCK_PAUSED;
+    else if (queue_is_polled(queue))
+        return;
     else if (queue->consumer_count == 0)
         type = FINDING_NO_CONSUMER;
     else if (settings->rate_limit != 0 && counts->unacked == 0)

@@ -36,7 +36,7 @@ static unsigned views_of(const struct queue_trend *trend, const struct queue_cou
 {
     bool grows = queue_grows(trend, counts, consumers);
     bool waits = consumers == 0 && counts->ready > 0 && !trend->is_stream;
-    bool needs_attention = grows || (waits && trend->abandoned_s != 0);
+    bool needs_attention = grows || (waits && trend->abandoned_s != 0 && !trend->is_polled);
 
     return (grows ? 1U << VIEW_GROWING : 0) | (waits ? 1U << VIEW_NO_CONSUMERS : 0) |
            (needs_attention ? 1U << VIEW_ATTENTION : 0);

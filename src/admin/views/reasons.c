@@ -77,7 +77,7 @@ static enum growth find_growth(const struct queue_trend *trend, const struct que
         return GROWS_NOT;
     if (trend->is_paused)
         return GROWS_BY_PAUSE;
-    if (consumers == 0)
+    if (consumers == 0 && !trend->is_polled)
         return GROWS_WITHOUT_CONSUMERS;
     if (trend->finished == 0 && counts->unacked > 0 && trend->obstacle != OBSTACLE_OUTPUT)
         return GROWS_WITHOUT_ACKS;
@@ -106,7 +106,7 @@ bool queue_grows(const struct queue_trend *trend, const struct queue_counts *cou
 static json_t *tell_slow_consumers(const struct queue_trend *trend, const char *arriving,
                                    const char *finished)
 {
-    double one = trend->finished / trend->busy_count;
+    double one = trend->busy_count > 0 ? trend->finished / trend->busy_count : 0;
     double more = one > 0 ? ceil((trend->arriving - trend->finished) / one) : 0;
     char wanted[RATE_TEXT_MAX];
 
@@ -174,6 +174,8 @@ void row_add_queue_reasons(const struct request *request, json_t *row,
     row_add_seconds(request, row, "oldest_message_age_seconds", trend->oldest_s != 0,
                     (double)(now_s - MIN(now_s, trend->oldest_s)));
     row_add_time(request, row, "without_consumers_since", trend->abandoned_s);
+    if (trend->is_polled)
+        row_add_flag(request, row, "polled", true);
     drop_unknown(request, row, columns, ARRAY_LEN(columns));
 }
 

@@ -15,6 +15,7 @@
 #define SETTLED_MS 1000U
 /* A history keeps every sample for this long. */
 #define PACE_TICKS 120U
+#define POLL_TICKS 12U
 
 const uint32_t pace_seconds[PACE_SPANS] = {5, 60, 600};
 
@@ -70,6 +71,21 @@ static bool keeps_up(const struct history *history, uint64_t now)
     return false;
 }
 
+/* A message that is fetched and requeued was only looked at, as an operator does. */
+bool queue_is_polled(const struct queue *queue)
+{
+    const struct queue_stats *stats = &queue->stats;
+    const struct history *history = queue->history;
+    uint64_t then;
+
+    if (queue->consumer_count > 0 || stats->got == 0 || !history)
+        return false;
+    then = tick_of(CONTAINER_OF(queue->host, struct broker_shard, queues)) - POLL_TICKS;
+    return stats->got_no_ack > history_value(history, COUNTER_GET_NO_ACK, then) ||
+           (stats->got - stats->got_no_ack > history_value(history, COUNTER_GET, then) &&
+            stats->acked > history_value(history, COUNTER_ACK, then));
+}
+
 void queue_trend_read(const struct queue *queue, struct queue_trend *out)
 {
     const struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
@@ -82,6 +98,7 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
         return;
     out->is_paused = queue->settings.effective.is_paused;
     out->has_rate_limit = queue->settings.effective.rate_limit != 0;
+    out->is_polled = queue_is_polled(queue);
     if (queue->abandoned_ms != 0)
         out->abandoned_s = date_s(here, queue->abandoned_ms);
     if (!history && queue_count(queue).ready == 0)

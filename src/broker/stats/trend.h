@@ -14,6 +14,7 @@ struct queue_trend {
     bool is_stream; /* it is meant to grow, so it has no trend */
     bool is_paused; /* an operator has paused its deliveries */
     bool has_rate_limit;
+    bool is_polled; /* queue_is_polled */
 
     /* Per second, over the last 10 s. */
     double arriving; /* messages */
@@ -34,6 +35,8 @@ struct queue_trend {
 
 /* Thread: the queue's shard, in a listing. */
 void queue_trend_read(const struct queue *queue, struct queue_trend *out);
+/* Returns whether the queue has no consumer, but clients have removed messages with basic.get in the last minute. */
+bool queue_is_polled(const struct queue *queue);
 /* Returns 0 for an empty queue and a stream. A message from before the node's start counts from that start. */
 uint64_t queue_oldest_age_s(const struct queue *queue);
 /* Returns whether less than twice the time that the last message took to finish has passed since. That tells consumers
