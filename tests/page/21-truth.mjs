@@ -271,4 +271,18 @@ check("a queue that is polled is not said to lack a consumer", async ({ open, ap
   assert.doesNotMatch(await words(page.getByRole("row").filter({ hasText: "polled" })), /no consumer/);
 });
 
+check("a node that hangs is not called live", async ({ open }) => {
+  const page = await open();
+  await page.goto("/#/exchanges");
+  await page.getByRole("link", { name: "amq.fanout" }).waitFor();
+  let thaw;
+  const frozen = new Promise((resolve) => { thaw = resolve; });
+  await page.route("**/api/**", (route) => frozen.then(() => route.continue()));
+  await page.getByRole("link", { name: "amq.fanout" }).click();
+  await page.getByText(/^No response since/).waitFor();
+  await button(page, "No response").waitFor();
+  thaw();
+  await button(page, "Live").waitFor();
+});
+
 await main();

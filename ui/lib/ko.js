@@ -15,6 +15,7 @@ export default {
   "Virtual host": "가상 호스트",
   "All virtual hosts": "모든 가상 호스트",
   "Live": "실시간",
+  "No response": "응답 없음",
   "Paused": "멈춤",
   "Switch theme": "테마 전환",
   "no tags": "태그 없음",

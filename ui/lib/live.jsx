@@ -9,6 +9,9 @@ import { set, state, subscribe } from "./store.js";
 const PERIOD_MS = 5000;
 const SLOW_MS = 2000; // older data are dimmed
 
+const SILENT_MS = 5000; // A frozen node refuses nothing, so only this time without any answer shows it.
+let answerCount = 0;
+
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 // The page names the nodes that are missing from the data of any view that it shows.
@@ -69,6 +72,8 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
       this.asked = asked;
       this.isDue = false;
       clearTimeout(this.timer);
+      const [askedAt, answersBefore] = [Date.now(), answerCount];
+      const silent = setTimeout(() => { if (answerCount === answersBefore && !state.silentSince) set({ silentSince: askedAt }); }, SILENT_MS);
       try {
         const names = Object.keys(asked).filter((name) => asked[name] !== null);
         const answers = await Promise.all(names.map((name) => read(asked[name])));
@@ -76,6 +81,7 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
       } catch (refusal) {
         if (turn === this.turn) this.refuse(refusal);
       }
+      clearTimeout(silent);
       if (turn === this.turn) this.timer = setTimeout(() => this.tick(), period);
     }
 
@@ -83,6 +89,7 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
       clearTimeout(this.slow);
       this.setState({ ...result, isStale: false });
       noteMissingNodes(this, result.data);
+      answerCount++;
       if (state.silentSince) set({ silentSince: null });
     }
 

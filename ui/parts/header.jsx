@@ -62,9 +62,11 @@ const VhostChoice = ({ vhosts }) => (
   </label>
 );
 
+const tellLive = () => (state.silentSince ? t("No response") : t("Live"));
+
 const LiveButton = () => (
   <button class="btn plain" aria-pressed={String(state.isLive)} onClick={() => set({ isLive: !state.isLive })}>
-    {state.isLive ? <PauseIcon /> : <PlayIcon />}<span>{state.isLive ? t("Live") : t("Paused")}</span>
+    {state.isLive ? <PauseIcon /> : <PlayIcon />}<span>{state.isLive ? tellLive() : t("Paused")}</span>
   </button>
 );
 
