@@ -285,4 +285,19 @@ check("a node that hangs is not called live", async ({ open }) => {
   await button(page, "Live").waitFor();
 });
 
+check("deleting an exchange names what depends on it", async ({ open, api }) => {
+  await api("PUT", "exchanges/%2F/morgue", { type: "fanout" });
+  await api("PUT", "exchanges/%2F/front", { arguments: { "alternate-exchange": "morgue" } });
+  await api("PUT", "policies/%2F/mortal", { pattern: "^mortal", definition: { "dead-letter-exchange": "morgue" } });
+  await api("PUT", "queues/%2F/mortal", { durable: true });
+  await api("PUT", "queues/%2F/mortal-elsewhere", { durable: true, arguments: { "x-dead-letter-exchange": "front" } });
+  await api("PUT", "queues/%2F/by-argument", { durable: true, arguments: { "x-dead-letter-exchange": "morgue" } });
+  const page = await open({ size: [390, 844] });
+  await page.goto("/#/exchanges/%2F/morgue");
+  await button(page, "Delete").click();
+  await button(page, "Delete morgue. 2 queues send their dead letters here. 1 exchange sends its unroutable messages here").waitFor();
+  await picture(page, "exchange-dependents");
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth), "the button fits a phone");
+});
+
 await main();

@@ -548,6 +548,8 @@ export default {
   "Deleted {name}": "{name}: 삭제했습니다",
   "Delete {name}": "{name} 삭제",
   "Delete with {n} {n:binding|bindings}": "바인딩 {n}개와 함께 삭제",
+  "{n} {n:queue sends its|queues send their} dead letters here": "큐 {n}개가 데드 레터를 여기로 보냅니다",
+  "{n} {n:exchange sends its|exchanges send their} unroutable messages here": "익스체인지 {n}개가 라우팅되지 않은 메시지를 여기로 보냅니다",
   "These messages reach no queue.": "이 메시지를 받는 큐가 없습니다.",
   "{n}/s match no binding. Test a routing key below.": "초당 {n}개가 들어오는데 맞는 바인딩이 없습니다. 메시지가 어디로 가는지 아래에서 확인할 수 있습니다.",
   "/s to queues": "/s (큐 방향)",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One exchange: what passes it, where it goes, and a message to try that.
-import { h } from "preact";
-import { path, remove } from "../lib/api.js";
+import { Component, h } from "preact";
+import { get, path, remove } from "../lib/api.js";
 import { number, rate } from "../lib/format.js";
 import { live, optional } from "../lib/live.jsx";
 import { permits } from "../lib/rights.js";
@@ -22,6 +22,21 @@ function tellLoss({ name, type, messages_delayed: n }, bindings) {
   if (type === "x-delayed-message" && n === undefined) return t("Delete with an unknown number of messages");
   if (n) return t("Delete with {n} {n:message|messages}", { n });
   return bindings ? t("Delete with {n} {n:binding|bindings}", { n: bindings }) : t("Delete {name}", { name });
+}
+
+// Queues and exchanges that name the exchange have no binding to it, but their messages are lost without it.
+const tellDependents = ({ queues, exchanges }) => [
+  queues > 0 && t("{n} {n:queue sends its|queues send their} dead letters here", { n: queues }),
+  exchanges > 0 && t("{n} {n:exchange sends its|exchanges send their} unroutable messages here", { n: exchanges }),
+].filter(Boolean);
+
+// Counting the dependents is costly, so it is done only at the first click.
+class DeleteButton extends Component {
+  render({ exchange, count, refresh, ...rest }, { dependents = {} }) {
+    const read = () => get(path`exchanges/${exchange.vhost}/${exchange.name}` + "?dependents=true").then((row) => this.setState({ dependents: row.dependents }), () => {});
+    const loss = [tellLoss(exchange, count), ...tellDependents(dependents)].join(". ");
+    return <Danger title={t("Delete")} loss={loss} onArm={() => Promise.all([refresh(), read()])} {...rest} />;
+  }
 }
 
 const words = (exchange) => [
@@ -51,8 +66,7 @@ function Head({ exchange, count, refresh }) {
       </div>
       {!isBuiltIn(exchange) && (
         <div class="acts">
-          <Danger title={t("Delete")} disabled={!mayDrop} onClick={drop}
-            loss={tellLoss(exchange, count)} onArm={refresh} />
+          <DeleteButton exchange={exchange} count={count} refresh={refresh} disabled={!mayDrop} onClick={drop} />
         </div>
       )}
     </div>

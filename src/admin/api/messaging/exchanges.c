@@ -102,6 +102,33 @@ static void get_exchanges_of_vhost(struct request *request)
     json_decref(rows);
 }
 
+/* Counts what sends to the exchange without a binding. This visits all queues and exchanges of the vhost. Under a pin. */
+static void add_dependents(json_t *row, const struct vhost_view *view, struct str name,
+                           struct policy_cache *policies)
+{
+    const struct queue_record *queue;
+    const struct exchange *exchange;
+    struct hamt_iter iter;
+    json_int_t queues = 0;
+    json_int_t exchanges = 0;
+
+    hamt_iter_init(&iter, &view->queues);
+    while ((queue = view_next_queue(&iter))) {
+        struct str target = policy_queue_effective(policies, view, queue->name, queue->arguments)
+                                .dead_letter_exchange;
+
+        queues += !queue->is_hidden && target.data && str_equals(target, name);
+    }
+    hamt_iter_init(&iter, &view->exchanges);
+    while (name.len > 0 && (exchange = view_next_exchange(&iter)))
+        exchanges +=
+            str_equals(exchange->has_alternate ? exchange->alternate
+                                               : policy_alternate(policies, view, exchange),
+                       name);
+    json_object_set_new(row, "dependents",
+                        json_pack("{s:I, s:I}", "queues", queues, "exchanges", exchanges));
+}
+
 static void get_exchange(struct request *request)
 {
     struct sums *sums = sums_collect(request, TALLY_OF_EXCHANGE);
@@ -124,6 +151,8 @@ static void get_exchange(struct request *request)
     if (exchange) {
         incarnation = exchange->incarnation;
         row = describe(request, there.vhost, exchange, &policies, sums, delayed);
+        if (request_has_flag(request, "dependents"))
+            add_dependents(row, catalog_view(there.vhost), exchange->name, &policies);
     }
     reclaim_unpin(request->node->reclaim, &pin);
     sums_free(sums);
@@ -149,6 +178,8 @@ static const struct admin_operation exchange_operations[] = {
     ROUTE("GET", "/api/exchanges/*", get_exchanges_of_vhost, FOR_MANAGEMENT, .order = BY_NAME,
           .help = "list the exchanges in a virtual host", .vhost = 1, .is_shared = true),
     ROUTE("GET", "/api/exchanges/*/*", get_exchange, FOR_MANAGEMENT,
-          .help = "one exchange; the default one is amq.default", .vhost = 1),
+          .help = "one exchange; the default one is amq.default. ?dependents=true counts those "
+                  "whose dead-letter or alternate exchange it is",
+          .vhost = 1),
 };
 const struct route_table exchange_routes = ROUTE_TABLE(exchange_operations);
