@@ -110,6 +110,20 @@ def consumers_and_views_of_queues_elsewhere():
 
 
 @check
+def the_tool_deletes_an_exclusive_queue_and_http_does_not():
+    with b.visit() as channel:
+        for node in a, b:
+            for name in "private", "":
+                queue = channel.rpc("queue.declare", queue=name, exclusive=True).queue
+                channel.consume(queue)
+                until(lambda: queue in node.ctl("list_queues", "name"), "the queue")
+                assert "exclusive access" in api.delete(f"/queues/%2F/{queue}", 400)["reason"]
+                node.ctl("delete_queue", queue)
+                channel.wait("basic.cancel")
+                assert queue not in b.ctl("list_queues", "name")
+
+
+@check
 def limits_count_all_nodes():
     for name, path, text in [
         ("one", "/vhost-limits/one/max-connections", "connection limit (1) is reached"),

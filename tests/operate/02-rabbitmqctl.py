@@ -155,7 +155,7 @@ def emptied_and_deleted():
     ch.publish("", "full", body=b"x")
     until(lambda: "full\t1\n" in ctl("list_queues", "-s"), "the message")
     assert "not empty" in ctl("delete_queue", "--if-empty", "full", code=64)
-    assert "exclusive" in ctl("delete_queue", "own", code=64)
+    ctl("delete_queue", "own")
     assert "no queue 'none'" in ctl("purge_queue", "none", code=69)
     eq(ctl("purge_queue", "full"), "Purging queue 'full' in vhost '/' ...\n")
     ch.publish("", "full", body=b"x")

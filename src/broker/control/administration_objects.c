@@ -93,7 +93,8 @@ static void change_queue(struct change_call *ask, struct broker_shard *here, str
                                                         .vhost = vhost,
                                                         .name = change->name,
                                                         .if_unused = change->if_unused,
-                                                        .if_empty = change->if_empty});
+                                                        .if_empty = change->if_empty,
+                                                        .ignores_owner = ask->is_tool});
     else
         queue_purge_start(here, &(struct queue_purge){.operation = operation_of(ask, on_purged),
                                                       .vhost = vhost,

@@ -41,6 +41,7 @@ struct queue_delete {
     struct str name;
     bool if_unused;
     bool if_empty;
+    bool ignores_owner; /* also an exclusive queue, as rabbitmqctl does */
 
     uint32_t message_count; /* result: ready messages that went with it */
 

@@ -382,7 +382,7 @@ void queue_delete_start(struct broker_shard *here, const struct queue_delete *re
                         &operation->refusal) != 0 ||
         check_permission(operation->by, delete->vhost, PERMISSION_CONFIGURE, "queue", delete->name,
                          &operation->refusal) != 0 ||
-        (queue && (check_owner(queue, operation->by, delete->vhost, &operation->refusal) != 0 ||
+        (queue && ((!delete->ignores_owner && check_owner(queue, operation->by, delete->vhost, &operation->refusal) != 0) ||
                    check_conditions(delete, queue) != 0))) {
         operation_return(operation, here);
     } else if (!queue) {

@@ -366,6 +366,7 @@ static void delete_queue(struct peer_server *server, struct vhost *vhost,
 
     delete.operation = operation_for(server, question, on_deleted);
     delete.operation.by.name = question->tag; /* An older node names no user. */
+    delete.ignores_owner = str_equals(question->tag, TOOL_NAME);
     queue_delete_start(server->links->here, &delete);
 }
 
