@@ -185,7 +185,7 @@ def what_is_declared():
     w.expect("binding.created", **bound)
     ch.rpc("queue.delete", queue="q")  # takes the binding along, and that the exchange
     deleted = w.events("queue.deleted", "binding.deleted", "exchange.deleted")
-    eq(deleted[0], {key: tagged(value) for key, value in named.items()})
+    eq(deleted[0], {key: tagged(value) for key, value in {**named, "type": "rabbit_classic_queue"}.items()})
     eq(deleted[1], {key: tagged(value) for key, value in bound.items()})
     eq(deleted[2], {key: tagged(value) for key, value in {**named, "name": "x"}.items()})
 
@@ -287,6 +287,34 @@ def what_administrators_do():
     for limit, key in ("1000", "alarm.set"), ("1GB", "alarm.cleared"):
         ctl("set_vm_memory_high_watermark", "absolute", limit)
         alarms.expect(key, source="memory", node=NODE)
+
+
+@check_alone
+def a_vhost_takes_its_permissions_along():
+    ctl("add_vhost", "brief")
+    ctl("set_permissions", "-p", "brief", "guest", "", "", "")
+    ctl("set_topic_permissions", "-p", "brief", "guest", "amq.topic", "", "")
+    w = Watcher("amq.rabbitmq.event", "#.permission.deleted")
+    ctl("delete_vhost", "brief")
+    for key in "topic.permission.deleted", "permission.deleted":
+        w.expect(key, user="guest", vhost="brief", **TOOL)
+
+
+@check_alone
+def the_life_of_a_shovel():
+    run("rabbitmq-plugins", "enable", "rabbitmq_shovel")
+    w = Watcher("amq.rabbitmq.event", "shovel.#")
+    uri = f"amqp://guest:guest@127.0.0.1:{broker.port}"
+    ends = {"src-uri": uri, "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
+    ctl("set_parameter", "shovel", "s", json.dumps(ends))
+    for status in "starting", "running":
+        (event,) = w.events("shovel.worker.status")
+        eq([event[name].value for name in ("name", "vhost", "status", "src_queue")], ["s", "/", status, "from"])
+        assert "guest:guest" not in str(event), event
+    ctl("clear_parameter", "shovel", "s")
+    w.expect("shovel.worker.removed", name="s", vhost="/")
+    for queue in "from", "to":
+        ctl("delete_queue", queue)
 
 
 @check_alone

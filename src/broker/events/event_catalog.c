@@ -27,6 +27,13 @@ static void put_entries_of(struct event *event, struct str table)
         event_put_value(event, name, &value);
 }
 
+/* The catalog tells of a deletion or a setting before it makes the change. */
+static const struct vhost_view *working_view(const struct node *node,
+                                             const struct catalog_command *effect)
+{
+    return catalog_working_view(catalog_find_working_vhost(node->catalog, effect->vhost));
+}
+
 /* ---- what is declared ---- */
 
 static void write_vhost(struct event *event, const struct catalog_command *effect)
@@ -78,8 +85,14 @@ static void write_new_exchange(struct event *event, const struct catalog_command
 
 static void write_queue(struct event *event, const struct catalog_command *effect)
 {
-    event_put_text(event, "name", effect->queues_delete.queues[0].name); /* one at a time */
+    struct str name = effect->queues_delete.queues[0].name; /* one at a time */
+    const struct queue_record *queue =
+        view_find_any_queue(working_view(event->here->node, effect), name);
+
+    event_put_text(event, "name", name);
     event_put_text(event, "vhost", effect->vhost);
+    if (queue)
+        event_put_text(event, "type", str_from_c(queue_type_module(queue->ref.type)));
 }
 
 static void write_new_queue(struct event *event, const struct catalog_command *effect)
@@ -378,8 +391,7 @@ static const struct setting *find_before(const struct node *node,
     const struct setting_set *settings = catalog_working_settings(node->catalog);
 
     if (setting_kind_is_of_vhost(setting->kind))
-        settings = catalog_working_view(catalog_find_working_vhost(node->catalog, effect->vhost))
-                       ->settings;
+        settings = working_view(node, effect)->settings;
     return settings_find(settings, setting->kind, setting->name, setting->second);
 }
 
@@ -392,6 +404,23 @@ static void tell_setting(struct broker_shard *here, const struct catalog_command
         if (row->kind == effect->setting.kind && row->command == effect->kind &&
             (!row->is_meant || row->is_meant(&effect->setting, before)))
             tell(here, row->key, row->write, effect);
+    }
+}
+
+/* As in RabbitMQ, the permissions of a deleted vhost have events, and those of a deleted user have none. */
+static void tell_permissions_of_vhost(struct broker_shard *here,
+                                      const struct catalog_command *deletion,
+                                      enum setting_kind kind)
+{
+    struct catalog_command effect = {.kind = CATALOG_SETTING_DELETE, .vhost = deletion->vhost};
+    const struct setting *setting;
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, working_view(here->node, deletion)->settings, kind);
+    while ((setting = setting_next(&iter))) {
+        effect.setting = (struct catalog_setting){
+            .kind = kind, .name = setting->name, .second = setting->second};
+        tell_setting(here, &effect);
     }
 }
 
@@ -420,6 +449,10 @@ void event_on_catalog(void *context, const struct catalog_command *effect)
 
     if (here->follows_others)
         return;
+    if (effect->kind == CATALOG_VHOST_DELETE) {
+        tell_permissions_of_vhost(here, effect, SETTING_TOPIC_PERMISSION);
+        tell_permissions_of_vhost(here, effect, SETTING_PERMISSION);
+    }
     if (effect->kind == CATALOG_SETTING_PUT || effect->kind == CATALOG_SETTING_DELETE)
         tell_setting(here, effect);
     else

@@ -3,6 +3,7 @@
 #include "links/run/bridge.h"
 
 #include "base/mem.h"
+#include "broker/events/event.h"
 #include "broker/session/far.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
@@ -48,6 +49,32 @@ static void tell(const struct bridge *bridge, enum log_level level, const char *
     log_to(bridge->plan.kind->log, level, "%s %s%s", title_of(bridge, title).data, what, detail);
 }
 
+/* Sends the events shovel.worker.* for the state that a shovel has just entered. */
+static void announce_shovel(const struct bridge *bridge)
+{
+    static const char *const words[BRIDGE_GONE + 1] = {[BRIDGE_WAITING] = "terminated",
+                                                       [BRIDGE_OPENING] = "starting",
+                                                       [BRIDGE_RUNNING] = "running"};
+    const char *status = words[bridge->state];
+    uint8_t table[BRIDGE_TABLE_MAX];
+    struct writer headers = writer_of(table, sizeof table);
+
+    if (!status && bridge->state != BRIDGE_GONE)
+        return;
+    if (status) {
+        table_put_longstr(&headers, STR("status"), str_from_c(status));
+        shovel_describe(bridge, &headers);
+    } else {
+        table_put_longstr(&headers, STR("name"), bridge->plan.name);
+    }
+    if (bridge->plan.vhost)
+        table_put_longstr(&headers, STR("vhost"), bridge->plan.vhost->name);
+    if (!headers.failed)
+        event_post(bridge_broker(bridge)->node,
+                   status ? "shovel.worker.status" : "shovel.worker.removed",
+                   writer_text(&headers));
+}
+
 static void set_state(struct bridge *bridge, enum bridge_state state)
 {
     BUG_ON(bridge->state == BRIDGE_GONE, "a bridge that is gone gets state %d", state);
@@ -55,6 +82,8 @@ static void set_state(struct bridge *bridge, enum bridge_state state)
     bridge->state = state;
     bridge->since_ms = bridge_broker(bridge)->shard->now_ms;
     bridge->since_s = clock_wall_s();
+    if (bridge->plan.kind == &shovel_kind && !bridge->host->is_stopping)
+        announce_shovel(bridge);
 }
 
 static void start_timer(struct bridge *bridge, uint64_t ms)
