@@ -86,9 +86,18 @@ def reading_messages_and_secrets_is_recorded_without_them():
     node.api.post("/queues/%2F/read/get", {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"})
     node.api.get("/definitions")
     node.api.get(f"/auth/hash_password/{SECRET}")
-    node.api.post("/queues/%2F/read/jobs", {"action": "delete"})
-    expected = "queue.declare parameter.set parameter.read queue.browse queue.get definitions.export job.start"
+    expected = "queue.declare parameter.set parameter.read queue.browse queue.get definitions.export"
     eq(node.actions("outcome"), [(action, "done") for action in expected.split()])
+
+
+@check
+def the_end_of_a_job_has_its_number_of_messages():
+    job = node.api.post("/queues/%2F/read/jobs", {"action": "delete"})["id"]
+    until(lambda: node.api.get(f"/jobs/{job}")["state"] == "done", "the end of the job")
+    records = {record["action"]: record for record in node.news()}  # A short job can end before its request.
+    eq(sorted(records), ["job.end", "job.start"])
+    details = {"id": str(job), "action": "delete", "state": "done", "messages": "1"}
+    eq([records["job.end"][field] for field in ("user", "object", "details")], ["guest", "read", details])
 
 
 @check

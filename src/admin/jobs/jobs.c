@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/logger/audit.h"
 #include "base/mem.h"
 
 #include <stdio.h>
@@ -55,6 +56,11 @@ struct job {
     char reason[REFUSAL_TEXT_MAX];
     struct drop_risk risk;
 };
+
+static const char *const actions[] = {
+    "delete", "copy",   "move", "requeue",        "return-dead-letters",
+    "undo",   "rewind", "fork", "delete-delayed", "deliver-now"};
+static const char *const states[] = {"running", "done", "stopped", "failed"};
 
 /* ---- the list ---- */
 
@@ -153,10 +159,6 @@ static json_t *describe_warning(const struct job *job)
 
 static json_t *describe(const struct job *job)
 {
-    static const char *const actions[] = {
-        "delete", "copy",   "move", "requeue",        "return-dead-letters",
-        "undo",   "rewind", "fork", "delete-delayed", "deliver-now"};
-    static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
     const char *user = identity_text(&job->mandate.caller.identity);
 
@@ -408,12 +410,14 @@ static int check_destination(const struct job *job, struct refusal *refusal)
     struct copies copies;
 
     if (!name ||
-        !copies_find(job->node, json_text(json_object_get(job->order, "vhost")), json_text(name), &copies) ||
+        !copies_find(job->node, json_text(json_object_get(job->order, "vhost")), json_text(name),
+                     &copies) ||
         copies_serve(&copies))
         return 0;
-    return refuse(refusal, REFUSAL_NOT_FOUND,
-                  "queue '%.*s' is unavailable; the messages that it has not taken are where they were",
-                  STR_ARG(json_text(name)));
+    return refuse(
+        refusal, REFUSAL_NOT_FOUND,
+        "queue '%.*s' is unavailable; the messages that it has not taken are where they were",
+        STR_ARG(json_text(name)));
 }
 
 static int work(struct job *job, struct refusal *refusal)
@@ -444,6 +448,31 @@ static int work(struct job *job, struct refusal *refusal)
     return rc;
 }
 
+/* The record of the request is written when the job starts, so it cannot have the number of messages. */
+static void audit_end(const struct job *job)
+{
+    const json_t *exchange = json_object_get(job->order, "exchange");
+    char id[24];
+    char messages[24];
+
+    (void)snprintf(id, sizeof id, "%llu", (unsigned long long)job->id);
+    (void)snprintf(messages, sizeof messages, "%llu", (unsigned long long)job->done);
+    audit_write(&(struct audit_record){
+        .node = job->node->settings.name,
+        .user = identity_name(&job->mandate.caller.identity),
+        .address = "",
+        .via = "broker",
+        .action = "job.end",
+        .vhost = json_text(json_object_get(job->order, "vhost")),
+        .object = exchange ? json_text(exchange) : job->choice.queue,
+        .details = {{"id", str_from_c(id)},
+                    {"action", str_from_c(actions[job->choice.action])},
+                    {"state", str_from_c(states[job->state])},
+                    {"messages", str_from_c(messages)}},
+        .outcome = AUDIT_DONE, /* Failures that repeat would be merged, and lose their numbers. */
+        .is_of_client = job->share.is_of_tenant});
+}
+
 /* Under the mutex. */
 static void note_end(struct job *job, int rc, const struct refusal *refusal)
 {
@@ -456,6 +485,7 @@ static void note_end(struct job *job, int rc, const struct refusal *refusal)
     job->state = rc == 0 ? JOB_IS_DONE : JOB_HAS_FAILED;
     if (job->must_stop || rc == ERR_STOPPED)
         job->state = JOB_WAS_STOPPED;
+    audit_end(job);
     log_info("message job finished", "id=%llu done=%llu left=%llu reason=\"%s\"",
              (unsigned long long)job->id, (unsigned long long)job->done,
              (unsigned long long)job->left, job->reason);
