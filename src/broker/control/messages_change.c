@@ -8,6 +8,7 @@
 #include "broker/exchange/intake.h"
 #include "broker/ops/internal_queues.h"
 #include "broker/remote/restored.h"
+#include "core/queue/features/stories.h"
 #include "io/call.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
@@ -112,6 +113,8 @@ static void finish_message(struct change_call *ask, struct chosen_message *chose
     if (!queue || !picks(ask->change))
         return;
     if (is_safe) {
+        stories_leave(queue_lane(queue, chosen->place.lane), chosen->place.position,
+                      ask->change->kind == MESSAGES_MOVE ? "moved" : "deleted");
         queue_drop_picked(queue, chosen->place);
         return;
     }

@@ -29,6 +29,7 @@
 #include "core/catalog/replicated.h"
 #include "core/mqtt_names.h"
 #include "core/queue/features/remains.h"
+#include "core/queue/features/stories.h"
 #include "core/queue/model/consumer.h"
 #include "core/stream/stream.h"
 #include "broker/ops/deleter.h"
@@ -172,6 +173,7 @@ static void delete_decided(struct queue_delete *delete, struct broker_shard *her
     const struct vhost_view *view = broker_view(here, delete->vhost);
     const struct queue_record *record = view_find_queue(view, queue->name);
 
+    stories_delete(queue);
     if (record && record->ref.incarnation == queue->ref.incarnation) {
         struct str description = undo_describe(here->node, delete->vhost, view, record);
         undo_prepare(queue, description, role_of_decider(here->node, queue));
@@ -382,7 +384,8 @@ void queue_delete_start(struct broker_shard *here, const struct queue_delete *re
                         &operation->refusal) != 0 ||
         check_permission(operation->by, delete->vhost, PERMISSION_CONFIGURE, "queue", delete->name,
                          &operation->refusal) != 0 ||
-        (queue && ((!delete->ignores_owner && check_owner(queue, operation->by, delete->vhost, &operation->refusal) != 0) ||
+        (queue && ((!delete->ignores_owner &&
+                    check_owner(queue, operation->by, delete->vhost, &operation->refusal) != 0) ||
                    check_conditions(delete, queue) != 0))) {
         operation_return(operation, here);
     } else if (!queue) {
@@ -472,6 +475,7 @@ static void delete_follow(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
+    stories_delete(queue);
     undo_prepare(queue, delete->description, delete->role);
     delete->dying = queue;
     queue_begin_delete(queue);

@@ -46,3 +46,18 @@ def biography_of_a_paged_message(site):
     site.ctl("purge_queue", queue)
     site.ctl("untrace_messages", "user", "guest")
     eq(life(site, f"paged={queue}"), [("published", ""), ("enqueued", queue), ("purged", queue)])
+
+
+@scenario
+def biography_of_messages_that_an_operator_removes(site):
+    source, target = site.declare(), site.declare()
+    site.ctl("trace_messages", "user", "guest")
+    for body in "first", "second":
+        site.fill(source, [body.encode()], **{body: source})
+    site.ctl("delete_messages", source, "--filter", "body=first")
+    site.ctl("move_messages", source, target)
+    site.ctl("delete_queue", target)
+    site.ctl("untrace_messages", "user", "guest")
+    eq(life(site, f"first={source}")[1:], [("enqueued", source), ("deleted", source)])
+    events = [("enqueued", source), ("enqueued", target), ("moved", source), ("queue_deleted", target)]
+    eq(sorted(row for row in life(site, f"second={source}") if row[1]), sorted(events))

@@ -133,7 +133,7 @@ static bool is_waiting(const struct lane *lane, uint64_t position)
  * Only a scheduler needs that step, because a delayed retry occupies its message group. */
 static void drop_waiting(struct lane *lane, struct lane_key *key)
 {
-    stories_replace(lane, key->position);
+    stories_leave(lane, key->position, "replaced");
     if (is_held(lane, key->position) && !lane->queue->scheduler) {
         const struct entry_bits one = bits_from(key->position, key->position + 1);
 

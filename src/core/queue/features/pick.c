@@ -5,6 +5,7 @@
 #include "core/amqp10/annotate.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/features/stories.h"
 
 bool queue_pick(struct queue *queue, struct queue_place place)
 {
@@ -55,6 +56,7 @@ bool queue_delete_delayed(struct queue *queue, struct queue_place place)
 
     if (!lane || !is_held(lane, place.position))
         return false;
+    stories_leave(lane, place.position, "deleted");
     lane_drop(lane, place.position, place.position + 1);
     return true;
 }

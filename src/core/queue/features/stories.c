@@ -167,10 +167,10 @@ const struct lane_observer stories_observer = {
     .dies = stories_die,
 };
 
-void stories_replace(struct lane *lane, uint64_t position)
+void stories_leave(struct lane *lane, uint64_t position, const char *what)
 {
     if (is_traced(lane))
-        tell_at(lane, position, "replaced", false);
+        tell_at(lane, position, what, false);
 }
 
 void stories_purge(struct queue *queue)
@@ -182,4 +182,17 @@ void stories_purge(struct queue *queue)
         if (map->slots[i].value && state_of(queue, map->slots[i].id) == MESSAGE_READY)
             tell(queue,
                  (struct story_event){map->slots[i].value, "purged", map->slots[i].id, false});
+}
+
+/* A leader has stopped serving by now, so this does not use tell(). */
+void stories_delete(struct queue *queue)
+{
+    const struct lane *lane = queue->state == QUEUE_LIVE ? queue_lane(queue, 0) : NULL;
+    const struct id_map *map = lane && is_traced(lane) ? &stories_of(queue)->by_position : NULL;
+
+    for (uint32_t i = 0; map && i < map->capacity; i++)
+        if (map->slots[i].value && state_of(queue, map->slots[i].id) != MESSAGE_GONE)
+            queue->host->events->traced(queue,
+                                        &(struct story_event){map->slots[i].value, "queue_deleted",
+                                                              map->slots[i].id, false});
 }

@@ -33,7 +33,9 @@ extern const struct lane_observer stories_observer;
 void stories_deliver(struct lane *lane, uint64_t position, const struct message *message);
 void stories_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how);
 void stories_purge(struct queue *queue);
-void stories_replace(struct lane *lane, uint64_t position);
+void stories_delete(struct queue *queue);
+/* `what` is the event, such as "moved". */
+void stories_leave(struct lane *lane, uint64_t position, const char *what);
 
 /* Those of a struct steering. NULL is fine. */
 struct stories;
