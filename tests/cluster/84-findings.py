@@ -149,6 +149,11 @@ def cause_backlogs():
     queue("holding", 3, message_ttl=1, dead_letter_exchange="", dead_letter_routing_key="late", **safe)
     for name in "paused", "halted":
         api.put(f"/queues/%2F/{name}/pause/delivery")
+    waiting, idle = queue("closed"), queue("unused", 1)
+    idle.consume("unused", no_ack=True)
+    for name in "closed", "unused":
+        api.put(f"/queues/%2F/{name}/pause/publishing")
+    waiting.publish("", "closed")
     worker = queue("deserted")
     worker.consume("deserted")
     worker.close()
@@ -162,6 +167,7 @@ def cause_backlogs():
         ("queue_stuck", "all_unacknowledged", "hoarded"),
         ("queue_stuck", "delivery_paused", "halted"),
         ("queue_stuck", "dead_letters", "holding"),
+        ("queue_stuck", "publishing_paused", "closed"),
     }
 
 
@@ -242,6 +248,7 @@ def troubles_are_found_and_healthy_traffic_is_not():
 @check
 def they_end_when_they_are_mended():
     steps.clear()
+    api.delete("/queues/%2F/closed/pause/publishing")
     for connection in connections:
         connection.close()
     api.delete("/parameters/shovel/%2F/broken")
@@ -250,6 +257,7 @@ def they_end_when_they_are_mended():
     queue("late").consume("late", no_ack=True)
     for name in "paused", "halted":
         api.delete(f"/queues/%2F/{name}/pause/delivery")
+    client().consume("closed", no_ack=True)
     for name in "growing left hung looping burst long-jobs unacked hoarded slow limited paused halted deserted".split():
         client().consume(name, no_ack=True)
     await_findings(set())

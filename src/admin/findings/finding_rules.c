@@ -282,6 +282,13 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues hold dead letters that no queue takes",
         .detail = "Dead letters waiting: {messages}.",
         .advice = "Check that the dead letter exchange routes to a queue with room."},
+    [FINDING_STUCK_PUBLISHERS] = {
+        .kind = "queue_stuck", .cause = "publishing_paused", .object = ABOUT_QUEUE,
+        .begin_s = 15, .end_s = 10,
+        .title = "Publishers wait for {name}",
+        .title_of_many = "Publishers wait for {count} queues",
+        .detail = "Publishing to this queue is paused.",
+        .advice = "Resume publishing."},
     [FINDING_TOO_LONG] = {
         .kind = "queue_threshold", .cause = "length", .object = ABOUT_QUEUE,
         .begin_s = 5, .end_s = 15,

@@ -150,7 +150,9 @@ static void note_moves(const struct node *node, struct tracker *tracker)
         const struct finding_rule *rule = finding->symptom.rule;
 
         finding->has_moved = !finding->is_reported && rule->object == ABOUT_QUEUE &&
-                             !rule->is_seen_by_all && is_led_elsewhere(node, &finding->symptom);
+                             !rule->is_seen_by_all &&
+                             rule != &finding_rules[FINDING_STUCK_PUBLISHERS] &&
+                             is_led_elsewhere(node, &finding->symptom);
     }
     reclaim_unpin(node->reclaim, &pin);
 }

@@ -4,7 +4,9 @@
 
 #include "admin/views/reasons.h"
 #include "base/mem.h"
+#include "broker/policy/queue_controls.h"
 #include "broker/state/connection_name.h"
+#include "broker/state/queue_names.h"
 #include "core/catalog/catalog.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/model/queue.h"
@@ -233,6 +235,22 @@ static void look_at_connection(struct listing *symptoms, struct connection *conn
     add_leak(symptoms, FINDING_EXCLUSIVE_LEAK, connection, queues);
 }
 
+/* Only the publisher's node knows that it waits. */
+static void look_at_session(struct listing *symptoms, const struct session *session)
+{
+    const struct route_cache *route = session->route;
+    const struct vhost_view *view;
+    struct str name;
+
+    if (!session->awaits_resume || session->is_closing || !route)
+        return;
+    view = broker_view(session->broker, session->vhost);
+    for (uint32_t i = 0; i < MIN(route->count, WALKED_MAX); i++)
+        if (queue_controls_read(view, route->targets[i].incarnation).is_publishing_paused &&
+            queue_names_find(session->broker, session->vhost, route->targets[i], &name))
+            symptom_add(symptoms, FINDING_STUCK_PUBLISHERS, session->vhost->name, name);
+}
+
 static void look_at_tally(struct listing *symptoms, const struct broker_shard *here,
                           const struct tally *tally)
 {
@@ -255,7 +273,8 @@ struct listing *symptoms_of_traffic(struct node *node, uint64_t last_tick)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct symptom),
                                                .connection = look_at_connection,
-                                               .queue = look_at_queue,
+                                               .session = look_at_session,
+.queue = look_at_queue,
                                                .takes_followers = true,
                                                .tally = look_at_tally};
     uint64_t *context = mem_alloc(sizeof *context);

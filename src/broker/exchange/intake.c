@@ -118,8 +118,12 @@ static int check_copies(struct session *session, const struct message *message,
 static enum intake_verdict check_throttle(struct session *session, enum throttling throttling,
                                           struct refusal *refusal)
 {
-    if (throttling == THROTTLE_WAITS)
-        return throttle_is_paused(session) ? INTAKE_PAUSED : INTAKE_ADMITTED;
+    if (throttling == THROTTLE_WAITS) {
+        if (!throttle_is_paused(session))
+            return INTAKE_ADMITTED;
+        session->awaits_resume = true;
+        return INTAKE_PAUSED;
+    }
     if (throttling != THROTTLE_REFUSES)
         return INTAKE_ADMITTED;
     if (throttle_is_paused(session))

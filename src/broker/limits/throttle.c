@@ -48,6 +48,7 @@ void throttle_follow(struct session *session)
     session->is_throttled = view->settings->kinds[SETTING_QUEUE].entries.count > 0 ||
                             rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")) > 0 ||
                             rate_of_user(session) > 0;
+    session->awaits_resume = session->awaits_resume && throttle_is_paused(session);
     session->over_quota_until_ms =
         0; /* if its quota is still used up, the next publish stops it again */
     if (session->route)

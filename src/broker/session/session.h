@@ -229,8 +229,9 @@ struct session {
     bool is_confirming;
     bool needs_disk; /* no acknowledgement confirms what it publishes now (publish_part.h) */
     bool is_closing;
-    bool is_uncounted; /* It has had a consumer with MIGRATION_UNCOUNTED_TAG. */
-    bool is_throttled; /* a pause or a quota may concern its publishes (throttle.h) */
+    bool is_uncounted;  /* It has had a consumer with MIGRATION_UNCOUNTED_TAG. */
+    bool is_throttled;  /* a pause or a quota may concern its publishes (throttle.h) */
+    bool awaits_resume; /* a publish waits for a paused queue of `route` (throttle.h) */
     uint32_t next_subscription;
     uint32_t prefetch;  /* of new consumers */
     uint64_t next_tag;  /* delivery tags given out so far */
