@@ -22,7 +22,7 @@ from replicated import QUORUM
 if not os.environ.get("TOKKI_LONG_WAITS"):
     skip("waits for minutes: make torture-cluster")
 
-PATIENCE = 150
+PATIENCE = 180
 alerts, attempts = [], itertools.count()
 
 
@@ -141,6 +141,11 @@ def cause_excused_drops():
 def cause_backlogs():
     queue("unacked", is_fed=True).consume("unacked")
     queue("hoarded", 5).consume("hoarded")
+    hung = queue("half-hung", 5, is_fed=True)
+    hung.rpc("basic.qos", prefetch_count=5)
+    hung.consume("half-hung")
+    hung.deliveries(5)
+    client().consume("half-hung", no_ack=True)
     work(queue("slow", 5, is_fed=True), "slow", [3])
     queue("limited", is_fed=True, rate_limit=1, rate_period=5000).consume("limited", no_ack=True)
     queue("paused", is_fed=True)
@@ -165,6 +170,7 @@ def cause_backlogs():
         ("queue_growing", "delivery_paused", "paused"),
         ("queue_growing", "no_consumers", "deserted"),
         ("queue_stuck", "all_unacknowledged", "hoarded"),
+        ("queue_stuck", "some_unacknowledged", "half-hung"),
         ("queue_stuck", "delivery_paused", "halted"),
         ("queue_stuck", "dead_letters", "holding"),
         ("queue_stuck", "publishing_paused", "closed"),
@@ -257,7 +263,8 @@ def they_end_when_they_are_mended():
     queue("late").consume("late", no_ack=True)
     for name in "paused", "halted":
         api.delete(f"/queues/%2F/{name}/pause/delivery")
-    client().consume("closed", no_ack=True)
+    for name in "closed", "half-hung":
+        client().consume(name, no_ack=True)
     for name in "growing left hung looping burst long-jobs unacked hoarded slow limited paused halted deserted".split():
         client().consume(name, no_ack=True)
     await_findings(set())

@@ -266,6 +266,14 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues wait for acknowledgements",
         .detail = "Its consumers finish nothing. Ready: {ready}, unacknowledged: {unacknowledged}.",
         .advice = "Check whether the consumers hang, and restart them."},
+    [FINDING_STUCK_CONSUMER] = {
+        .kind = "queue_stuck", .cause = "some_unacknowledged", .object = ABOUT_QUEUE,
+        .begin_s = 60, .end_s = 15, .cause_may_change = true, .yields_to_growth = true,
+        .figures = {"seconds", "unacknowledged"},
+        .title = "A consumer of {name} may hang",
+        .title_of_many = "Consumers of {count} queues may hang",
+        .detail = "A message is unacknowledged after {seconds}, while newer ones are processed. Unacknowledged: {unacknowledged}.",
+        .advice = "Check whether the consumers hang, and restart them."},
     [FINDING_STUCK_PAUSED] = {
         .kind = "queue_stuck", .cause = "delivery_paused", .object = ABOUT_QUEUE,
         .begin_s = 25, .end_s = 15, .cause_may_change = true, .yields_to_growth = true,

@@ -18,6 +18,8 @@
 #define LOOP_RATE_MIN 0.5
 /* A message that is this old in a queue without a backlog is overtaken again and again. */
 #define LOOP_AGE_S 20U
+/* A consumer that holds a message for so long, while others finish newer ones, may hang. */
+#define HUNG_AGE_S 60U
 /* This bounds the time that one connection takes of its shard's turn. */
 #define WALKED_MAX 2048U
 
@@ -134,6 +136,15 @@ static void add_standstill(struct listing *symptoms, const struct queue *queue,
     symptom_set_figures(add(symptoms, type, queue), counts->ready, counts->unacked);
 }
 
+/* As above, one message for each consumer may be a long job. A delayed or requeued message is old for another reason. */
+static bool may_have_hung_consumer(const struct queue *queue, const struct queue_trend *trend,
+                                   const struct queue_counts *counts)
+{
+    return queue->consumer_count > 1 && counts->unacked > queue->consumer_count &&
+           trend->keeps_up && counts->delayed + counts->dead == 0 && trend->redelivered == 0 &&
+           queue_oldest_age_s(queue) >= HUNG_AGE_S && queue_oldest_is_overtaken(queue);
+}
+
 static void add_flow(struct listing *symptoms, const struct queue *queue,
                      const struct queue_counts *counts)
 {
@@ -163,6 +174,9 @@ static void add_flow(struct listing *symptoms, const struct queue *queue,
         symptom->figures[1] = trend.finished;
     } else if (trend.finished == 0 && trend.rejected == 0) {
         add_standstill(symptoms, queue, counts);
+    } else if (may_have_hung_consumer(queue, &trend, counts)) {
+        symptom_set_figures(add(symptoms, FINDING_STUCK_CONSUMER, queue), queue_oldest_age_s(queue),
+                            counts->unacked);
     }
 }
 
@@ -274,7 +288,7 @@ struct listing *symptoms_of_traffic(struct node *node, uint64_t last_tick)
     static const struct collector collector = {.row_bytes = sizeof(struct symptom),
                                                .connection = look_at_connection,
                                                .session = look_at_session,
-.queue = look_at_queue,
+                                               .queue = look_at_queue,
                                                .takes_followers = true,
                                                .tally = look_at_tally};
     uint64_t *context = mem_alloc(sizeof *context);

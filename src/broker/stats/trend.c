@@ -136,6 +136,17 @@ uint64_t queue_oldest_age_s(const struct queue *queue)
     return now_s - MIN(now_s, came_s);
 }
 
+bool queue_oldest_is_overtaken(const struct queue *queue)
+{
+    uint64_t now = tick_of(CONTAINER_OF(queue->host, struct broker_shard, queues));
+    uint64_t from = MAX(arrivals_oldest(queue, now + 1) + 1, now - PACE_TICKS);
+    struct queue_counts counts = queue_count(queue);
+
+    return from < now && history_value(queue->history, COUNTER_PUBLISH, now) -
+                                 history_value(queue->history, COUNTER_PUBLISH, from) >
+                             counts.ready + counts.unacked;
+}
+
 static uint64_t settled_at(const struct history *history, uint64_t tick)
 {
     return history_value(history, COUNTER_ACK, tick) +

@@ -39,6 +39,9 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out);
 bool queue_is_polled(const struct queue *queue);
 /* Returns 0 for an empty queue and a stream. A message from before the node's start counts from that start. */
 uint64_t queue_oldest_age_s(const struct queue *queue);
+/* Returns whether more messages have arrived after the oldest one than the queue has now, so that newer ones have left
+ * before it. The queue must have a history. */
+bool queue_oldest_is_overtaken(const struct queue *queue);
 /* Returns whether less than twice the time that the last message took to finish has passed since. That tells consumers
  * with long jobs from those that hang. The queue must have a history. */
 bool queue_keeps_its_pace(const struct queue *queue);
