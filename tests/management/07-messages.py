@@ -2,6 +2,7 @@
 # Messages are published and taken over HTTP, with AMQP's properties, permissions and errors.
 import base64
 
+from codec import Tagged
 from harness import *
 from management import Api
 
@@ -41,6 +42,17 @@ def there_and_back():
         dict(payload="grüß", payload_bytes=6, payload_encoding="string", properties=[], exchange="", routing_key="q", redelivered=False, message_count=1),
         dict(payload="", payload_bytes=0, payload_encoding="string", properties=ALL, exchange="", routing_key="q", redelivered=False, message_count=0)])
     eq(take(2), [])
+
+
+@check
+def binary_headers():
+    client = connect(vhost=vhost)
+    headers = {"s": Tagged("S", b"\xff"), "x": Tagged("x", b"abc"), "deep": {"list": [Tagged("x", b"\xff")]}}
+    client.channel().publish("", "q", b"", {"headers": headers})
+    (message,) = until(take, "the message")
+    binary = "Not UTF-8, base64 is: /w=="
+    eq(message["properties"]["headers"], {"s": binary, "x": "abc", "deep": {"list": [binary]}})
+    client.end()
 
 
 @check

@@ -2,6 +2,7 @@
 /* The types meet as in RabbitMQ's HTTP API: whole numbers become `long`, other numbers `double`. */
 #include "admin/json/json.h"
 
+#include "admin/json/json_base64.h"
 #include "admin/json/json_meter.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -37,7 +38,13 @@ json_t *json_of_text(struct str text)
     return json ? json : json_of_latin1(text);
 }
 
-json_t *json_of_value(const struct table_value *value)
+/* Decides what becomes of a value that is no UTF-8. */
+typedef json_t *bytes_reader(struct str bytes);
+
+static json_t *read_table(struct str table, bytes_reader *read_bytes);
+static json_t *read_array(struct str array, bytes_reader *read_bytes);
+
+static json_t *read_value(const struct table_value *value, bytes_reader *read_bytes)
 {
     switch (value->tag) {
     case 't':
@@ -51,11 +58,11 @@ json_t *json_of_value(const struct table_value *value)
         return json_real((double)value->decimal.digits / pow(10, value->decimal.scale));
     case 'S':
     case 'x':
-        return json_of_text(value->bytes);
+        return read_bytes(value->bytes);
     case 'F':
-        return json_of_table(value->bytes);
+        return read_table(value->bytes, read_bytes);
     case 'A':
-        return json_of_array(value->bytes);
+        return read_array(value->bytes, read_bytes);
     case 'V':
         return json_null();
     default:
@@ -63,7 +70,7 @@ json_t *json_of_value(const struct table_value *value)
     }
 }
 
-json_t *json_of_table(struct str table)
+static json_t *read_table(struct str table, bytes_reader *read_bytes)
 {
     json_t *object = json_object();
     struct table_iter iter;
@@ -73,13 +80,13 @@ json_t *json_of_table(struct str table)
     table_iter_init(&iter, table);
     while (!json_meter_is_spent() && table_next(&iter, &name, &value)) {
         json_t *key = json_of_text(name); /* a name, too, may be no UTF-8 */
-        json_object_set_new(object, json_string_value(key), json_of_value(&value));
+        json_object_set_new(object, json_string_value(key), read_value(&value, read_bytes));
         json_decref(key);
     }
     return object;
 }
 
-json_t *json_of_array(struct str array)
+static json_t *read_array(struct str array, bytes_reader *read_bytes)
 {
     json_t *json = json_array();
     struct table_iter iter;
@@ -87,8 +94,41 @@ json_t *json_of_array(struct str array)
 
     table_iter_init(&iter, array);
     while (!json_meter_is_spent() && array_next(&iter, &value))
-        json_array_append_new(json, json_of_value(&value));
+        json_array_append_new(json, read_value(&value, read_bytes));
     return json;
+}
+
+json_t *json_of_value(const struct table_value *value)
+{
+    return read_value(value, json_of_text);
+}
+
+json_t *json_of_table(struct str table)
+{
+    return read_table(table, json_of_text);
+}
+
+json_t *json_of_array(struct str array)
+{
+    return read_array(array, json_of_text);
+}
+
+static json_t *json_of_header_bytes(struct str bytes)
+{
+    json_t *base64;
+    json_t *json;
+
+    if (str_is_utf8(bytes))
+        return json_of_text(bytes);
+    base64 = base64_json(bytes);
+    json = json_sprintf("Not UTF-8, base64 is: %s", json_string_value(base64));
+    json_decref(base64);
+    return json;
+}
+
+json_t *json_of_headers(struct str table)
+{
+    return read_table(table, json_of_header_bytes);
 }
 
 /* ---- from JSON ---- */

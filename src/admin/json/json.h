@@ -17,6 +17,8 @@ json_t *json_of_text(struct str text);
 json_t *json_of_value(const struct table_value *value);
 /* Of a valid table without its u32 length; an entry that is repeated counts once, the last. */
 json_t *json_of_table(struct str table);
+/* The headers of a message. A value that is no UTF-8 is given in base64, with RabbitMQ's words. */
+json_t *json_of_headers(struct str table);
 /* Of the bytes of a valid array. */
 json_t *json_of_array(struct str array);
 

@@ -46,7 +46,7 @@ static json_t *json_of_property(struct content_props *props, const struct proper
 {
     switch (property->flag) {
     case CONTENT_HAS_HEADERS:
-        return json_of_table(props->headers);
+        return json_of_headers(props->headers);
     case CONTENT_HAS_DELIVERY_MODE:
         return json_integer(props->delivery_mode);
     case CONTENT_HAS_PRIORITY:
