@@ -219,6 +219,18 @@ def every_listing_command():
 
 
 @check
+def a_deleted_queue_has_one_row():
+    def copies(api):
+        return [(row["node"], row["messages"]) for row in api.get("/deleted-queues/%2F/copied")]
+
+    b.declare("copied", QUORUM)
+    b.publish("copied", b"m")
+    apis[1].delete("/queues/%2F/copied")
+    until(lambda: copies(apis[0]) == copies(apis[1]) == copies(apis[2]) != [], "one row on all nodes")
+    eq([messages for _, messages in copies(apis[0])], [1])
+
+
+@check
 def an_event_names_who_deleted_a_queue():
     eq(a.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
     events = channels[0].queue()

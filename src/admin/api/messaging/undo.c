@@ -70,18 +70,34 @@ static void get_deleted_queues(struct request *request)
     listing_free(listing);
 }
 
-/* Each node with a copy lists a replicated queue. */
+static bool is_better_copy(const json_t *row, const json_t *other)
+{
+    if (json_count(row, "messages") != json_count(other, "messages"))
+        return json_count(row, "messages") > json_count(other, "messages");
+    return strcmp(json_string_in(row, "node"), json_string_in(other, "node")) < 0;
+}
+
+/* Each node with a copy lists a replicated queue. An undo takes the copy with the most messages, so its row is kept. */
 static void merge_deleted_queues(struct request *request)
 {
-    json_t *seen = json_object();
+    json_t *best = json_object();
 
-    for (size_t i = json_array_size(request->answer); i-- > 0;) {
-        uint64_t id = json_count(json_array_get(request->answer, i), "id");
-        if (id != 0 && json_object_getn(seen, (const char *)&id, sizeof id))
-            json_array_remove(request->answer, i);
-        json_object_setn_new_nocheck(seen, (const char *)&id, sizeof id, json_true());
+    for (size_t i = 0; i < json_array_size(request->answer); i++) {
+        json_t *row = json_array_get(request->answer, i);
+        uint64_t id = json_count(row, "id");
+        const json_t *known = json_object_getn(best, (const char *)&id, sizeof id);
+
+        if (!known || is_better_copy(row, known))
+            json_object_setn_nocheck(best, (const char *)&id, sizeof id, row);
     }
-    json_decref(seen);
+    for (size_t i = json_array_size(request->answer); i-- > 0;) {
+        const json_t *row = json_array_get(request->answer, i);
+        uint64_t id = json_count(row, "id");
+
+        if (id != 0 && json_object_getn(best, (const char *)&id, sizeof id) != row)
+            json_array_remove(request->answer, i);
+    }
+    json_decref(best);
 }
 
 static void forget_deleted_queue(struct request *request)
