@@ -231,6 +231,16 @@ def a_deleted_queue_has_one_row():
 
 
 @check
+def an_undelete_names_an_older_queue_of_another_node():
+    for node, api in zip(nodes, apis[:2]):
+        node.declare("twice")
+        node.publish("twice", b"m")
+        api.delete("/queues/%2F/twice")
+    code, _, said = c.tool("undelete_queue", "twice")
+    assert code == 0 and "an older queue" in said, (code, said)
+
+
+@check
 def an_event_names_who_deleted_a_queue():
     eq(a.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
     events = channels[0].queue()

@@ -228,15 +228,21 @@ static void forget_other_copies(const struct request *request, uint64_t id)
     reach_delete(request, address);
 }
 
-static bool has_older_messages(const json_t *rows, uint64_t id)
+/* A request that was passed on has only this node's `rows`, so the other nodes are asked now. */
+static bool has_older_messages(struct request *request, const json_t *rows, uint64_t id)
 {
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-        if (json_count(row, "id") != 0 && json_count(row, "id") < id &&
-            json_count(row, "messages") > 0)
-            return true;
+    json_t *all = json_deep_copy(rows);
+    bool has = false;
+
+    if (request->is_part)
+        reach_add_rows(request, all);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *row = json_array_get(all, i);
+        has |= json_count(row, "id") != 0 && json_count(row, "id") < id &&
+               json_count(row, "messages") > 0;
     }
-    return false;
+    json_decref(all);
+    return has;
 }
 
 /* `rows` lists the purges and deletions of all queues with this name. */
@@ -245,7 +251,7 @@ static void undo_here(struct request *request, const struct undo_row *row, const
     json_t *order = job_request_read_past(request);
     bool is_deleted = row->description.len > 0;
 
-    if (order && json_count(request->body, "id") == 0 && has_older_messages(rows, row->id))
+    if (order && json_count(request->body, "id") == 0 && has_older_messages(request, rows, row->id))
         add_warning(order, "an older queue of this name still has messages",
                     "see list_deleted_queues");
     if (order && (is_deleted ? declare_again(request, row, order)
