@@ -50,20 +50,6 @@ def refusal(node, tenant):
 
 
 @check
-def findings_fail_as_soon_as_a_node_hangs():
-    def findings():
-        return a.tool("findings", "--critical", tool="rabbitmq-diagnostics")
-
-    until(lambda: findings()[0] == 0, "no critical finding", 30)
-    b.freeze()
-    try:
-        code, out, said = findings()
-    finally:
-        b.thaw()
-    assert code == 69 and "no findings" not in out, (code, out, said)
-
-
-@check
 def figures_are_the_clusters():
     tenant = new_tenant("shop")
     stranger = connect(port=b.port).channel()
@@ -209,6 +195,21 @@ def a_move_to_a_queue_that_is_down_fails():
     code, _, said = a.tool("move_messages", "source", "down")
     assert code == 69 and "queue 'down' is unavailable" in said, (code, said)
     eq(a.ctl("list_jobs", "-s", "state", "messages_done", "messages_left").split(), ["failed", "0", "1"])
+
+
+@check
+def findings_fail_as_soon_as_a_node_hangs():
+    def findings():
+        return a.tool("findings", "--critical", tool="rabbitmq-diagnostics")
+
+    b.start()
+    until(lambda: findings()[0] == 0, "no critical finding", 60)
+    b.freeze()
+    try:
+        code, out, said = findings()
+    finally:
+        b.thaw()
+    assert code == 69 and "no findings" not in out, (code, out, said)
 
 
 main()
