@@ -137,7 +137,8 @@ static void send_in_parts(struct session *session, const struct publication *pub
     if (publication->has_bcc)
         publication_hide_bcc(here, message);
     for (uint32_t i = 0; i < reply_count; i++) {
-        replies[i].sender_vhost = reply_vhost_number(session->vhost);
+        /* A session of the broker's own, such as that for dead letters, has no vhost. */
+        replies[i].sender_vhost = session->vhost ? reply_vhost_number(session->vhost) : 0;
         session_reply(session, &replies[i], message);
     }
     mem_free(replies);
