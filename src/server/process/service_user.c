@@ -104,7 +104,7 @@ int service_user_take_for_check(const struct options *options,
     return user ? become_for("Checking", user, errors) : 0;
 }
 
-/* chown takes "name:" as the user with his group, but refuses a number before the colon. */
+/* chown takes "name:" as the user and its login group, but refuses a number before the colon. */
 static const char *owner_for_chown(uid_t id, char text[OWNER_TEXT_MAX])
 {
     const struct passwd *user = getpwuid(id);
