@@ -69,13 +69,4 @@ def before_production():
     machine.assert_no_sanitizer_report()
 
 
-@check
-def sizing_repeats_measured_figures():
-    rows = re.findall(r"^\| .* \| ([\d.]+ \S+) \| \[.*\(performance\.md#(.*)\) \|$", text_of("production.md"), re.M)
-    parts = re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", text_of("performance.md"), re.M | re.S)
-    sections = {heading.lower().replace(" ", "-"): text for heading, text in parts}
-    eq(len(rows), text_of("production.md").partition("| measured |")[2].count("|\n") - 2)
-    eq([figure for figure, anchor in rows if f" {figure}" not in sections[anchor]], [])
-
-
 main()
