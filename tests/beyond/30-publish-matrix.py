@@ -6,10 +6,12 @@ import threading
 
 from broker import free_port
 from configured import Configured
+from durable import PERSISTENT
 from harness import check, eq, main, until
 from origins import ORIGINS
 from publish_matrix import EXCHANGE_TYPES, TARGETS, WHOLE, Cell, Site, alarm, cells_of
 from publish_matrix import first_delay_of_an_exchange, interceptors_and_firehose, quota, run
+from wire import connect
 
 PORTS = {protocol: free_port() for protocol in ("mqtt", "stomp", "stream")}
 LISTENERS = "".join(f"{protocol}.listeners.tcp.1 = {port}\n" for protocol, port in PORTS.items())
@@ -82,6 +84,27 @@ def after_a_restart_with_interceptors():
     run(cells, Cell.open, Cell.prepare, Cell.finish)
     broker.ctl("trace_on")
     run(cells_of(site, ORIGINS, [interceptors_and_firehose]), *WHOLE, threads=1)
+
+
+@check
+def a_dead_letter_is_the_first_message_of_a_start():
+    """A thread has no list of targets until it has routed a message to a queue."""
+    stale_reply = "amq.rabbitmq.reply-to.0000000000000000000200000000.0123456789abcdef"
+    addresses = [("", stale_reply), ("", "nowhere"), ("missing", ""), ("amq.topic", "nowhere"), ("", "dead")]
+    with Configured() as node:
+        ch = connect(port=node.port).channel()
+        ch.queue("dead", exclusive=False, durable=True)
+        for number, (exchange, key) in enumerate(addresses):
+            arguments = {"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": key}
+            ch.publish("", ch.queue(f"q{number}", exclusive=False, durable=True, arguments=arguments), key, PERSISTENT)
+            ch.quiet(f"q{number}")
+        for number in range(len(addresses)):
+            eq(node.halt(), [])
+            node.start()
+            ch = connect(port=node.port).channel()
+            ch.send("basic.reject", delivery_tag=ch.get(f"q{number}", no_ack=False).delivery_tag, requeue=False)
+            ch.quiet(f"q{number}")
+        eq(until(lambda: ch.get("dead"), "the last dead letter").body, b"dead")
 
 
 @check

@@ -446,7 +446,7 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     publication_send_along(session, letter, &copy, &letters->form.itinerary);
 }
 
-/* What is published, and to how many queues. `*headers`: heap, or NULL. */
+/* What is published, and to how many targets. `*headers`: heap, or NULL. */
 static uint32_t write_letter(struct dead_letters *letters, const struct queue *queue,
                              const struct message *message, enum queue_death reason,
                              struct publication *letter, bool *is_new, uint8_t **headers)
@@ -467,6 +467,21 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
     return here->route.count;
 }
 
+struct letter_queues {
+    const struct queue_ref *list;
+    uint32_t count;
+};
+
+/* A direct reply address is a target too, but is not among these. The list may then be NULL. */
+static struct letter_queues queues_of_letter(const struct dead_letters *letters, bool is_new)
+{
+    const struct route_result *found = &letters->session.broker->route;
+    const struct route_cache *known = letters->session.route;
+
+    return is_new ? (struct letter_queues){found->queues, found->count}
+                  : (struct letter_queues){known->targets, known->count};
+}
+
 static bool is_only_for_later(const struct route_result *route)
 {
     for (uint32_t i = 0; i < route->count; i++)
@@ -484,23 +499,20 @@ static bool has_outgrown(const struct letter_form *form, const struct message *m
 /* A letter for one queue only moves. One for several makes the vhost grow, in a loop or a chain without end. Returns why it
  * has to wait, or NULL. */
 static const char *check_share(struct dead_letters *letters, const struct queue *queue,
-                               const struct message *message, bool is_new)
+                               const struct message *message, struct letter_queues to)
 {
     struct broker_shard *here = letters->session.broker;
-    const struct route_cache *known = letters->session.route;
-    const struct queue_ref *targets = is_new ? here->route.queues : known->targets;
-    uint32_t count = is_new ? here->route.count : known->count;
     const struct vhost *vhost;
     uint64_t further;
 
     /* An exchange that remembers may keep the letter, and passes it on. */
-    further = count == 0 ? 0 : count - 1 + (targets[0].slot == MEMORY_SLOT);
+    further = to.count == 0 ? 0 : to.count - 1 + (to.list[0].slot == MEMORY_SLOT);
     vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;
     if (!vhost)
         return NULL;
-    if (!share_copies_fit(
-            vhost, message,
-            MAX(route_count_copies(here->node, targets, count), letters->copies_behind_memories)))
+    if (!share_copies_fit(vhost, message,
+                          MAX(route_count_copies(here->node, to.list, to.count),
+                              letters->copies_behind_memories)))
         return COPIES_DO_NOT_FIT;
     if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
         share_is_full_without(vhost, meter_bytes(queue)))
@@ -513,27 +525,26 @@ static const char *find_obstacle(struct dead_letters *letters, const struct queu
                                  const struct message *message, enum queue_death reason,
                                  bool is_new)
 {
-    const struct route_result *found = &letters->session.broker->route;
-    const struct route_cache *known = letters->session.route;
+    const struct letter_queues to = queues_of_letter(letters, is_new);
 
-    if (!letter_pace_take_room(&letters->pace, message, is_new ? found->queues : known->targets,
-                               is_new ? found->count : known->count))
+    if (!letter_pace_take_room(&letters->pace, message, to.list, to.count))
         return "the disk has no room for it";
     if (reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message)))
         return "its properties leave no room for x-death";
-    return UNLIKELY(queue->gauge != NULL) ? check_share(letters, queue, message, is_new) : NULL;
+    return UNLIKELY(queue->gauge != NULL) ? check_share(letters, queue, message, to) : NULL;
 }
 
 /* Messages that have expired while the node was down die in its first turns, when it has no link yet. */
-static bool awaits_link(const struct dead_letters *letters, uint32_t count, bool is_new)
+static bool awaits_link(const struct dead_letters *letters, bool is_new)
 {
     const struct broker_shard *here = letters->session.broker;
+    struct letter_queues to;
 
     if (LIKELY(here->shard->now_ms >= service_of(here)->links_until_ms))
         return false;
-    for (uint32_t i = 0; i < count; i++)
-        if (far_is_unlinked(here->node,
-                            is_new ? here->route.queues[i] : letters->session.route->targets[i]))
+    to = queues_of_letter(letters, is_new);
+    for (uint32_t i = 0; i < to.count; i++)
+        if (far_is_unlinked(here->node, to.list[i]))
             return true;
     return false;
 }
@@ -565,7 +576,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
         keep_stuck(letters, queue, &origin, obstacle);
-    } else if (!origin.overdue && awaits_link(letters, targets, is_new)) {
+    } else if (!origin.overdue && awaits_link(letters, is_new)) {
         letters->form.queue = 0;
         targets = 0;
         try_later(letters, queue, &origin);
