@@ -39,3 +39,15 @@ def fork_copies_what_it_cannot_share(site):
     for fork in (mixed, limited, unique("mirrored")):
         site.ctl("fork_queue", queue, fork)
         site.expect(fork, numbers(0, 300))
+
+
+@scenario
+def fork_keeps_delays(site):
+    queue, fork = site.declare(), unique("fork")
+    site.fill(queue, [b"first"])
+    site.fill(queue, [b"later"], **{"x-opt-delivery-delay": 3_600_000})
+    site.fill(queue, [b"second"])
+    site.ctl("fork_queue", queue, fork)
+    site.expect(fork, [b"first", b"second"])
+    site.ctl("deliver_delayed", fork)
+    site.expect(fork, [b"later"])

@@ -55,7 +55,7 @@ lsn_t queue_share(struct queue *fork, const struct queue *source, struct queue_p
     uint64_t position;
 
     if (!takes_references(fork) || !still_has(source, place, logged) ||
-        queue_annotations_at(source, place).len > 0)
+        queue_annotations_at(source, place).len > 0 || queue_due_at(source, place) != 0)
         return 0;
     lane_write_deferred(lane, UINT64_MAX);
     identity = identity_of(lane);

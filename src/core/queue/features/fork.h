@@ -16,7 +16,8 @@ struct logged_message {
 struct logged_message queue_logged_at(const struct queue *queue, struct queue_place place);
 
 /* Append the message at `place` of `source` to `fork`, which is on the same shard, without reading it. It never expires.
- * Returns when that is durable. 0: it must be copied instead, because the fork has rules or `logged` is out of date.
+ * Returns when that is durable. 0: it must be copied instead, because the fork has rules, the message is delayed
+ * or has annotations, or `logged` is out of date.
  *
  * No checkpoint may be under way. It could see the fork before this and the source after the message has left, and free the
  * record (storage/FORMAT.md, invariant 8). */
