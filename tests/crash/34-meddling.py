@@ -10,6 +10,7 @@ from broker import TokkiMQ
 from durable import PERSISTENT
 from frozen import thread_stopped
 from harness import PATIENCE, TOKKI, check, connect, eq, main, skip, until
+from management import Api
 
 if not TOKKI:
     skip("changes the files of a TokkiMQ")
@@ -117,7 +118,7 @@ def the_file_of_another_stream_is_not_delivered():
 
 @check
 def files_that_are_swapped_while_the_node_runs_are_not_delivered():
-    with TokkiMQ() as broker:
+    with TokkiMQ(options=["--management-port=0"]) as broker:
         own, other = (first_file_of_new_stream(broker, name) for name in "ab")
         right = own.read_bytes()
         shutil.copy(other, own)
@@ -125,6 +126,7 @@ def files_that_are_swapped_while_the_node_runs_are_not_delivered():
         streams.subscribe(ch, "a", "first")
         eq(ch.wait("basic.deliver", "basic.cancel").name, "basic.cancel")
         until(lambda: b"belongs to another stream" in broker.log(), "the reason")
+        assert "cannot be read from disk" in Api(broker.http_port()).get("/queues/%2F/a/browse", 503)["reason"]
         own.write_bytes(right)
         eq(streams.read(ch, "a", "first", 1)[0][1][:1], b"a")
 

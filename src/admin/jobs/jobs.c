@@ -478,6 +478,7 @@ static void note_end(struct job *job, int rc, const struct refusal *refusal)
 {
     const char *reason = rc == ERR_REFUSED     ? refusal->text
                          : rc == ERR_NOT_FOUND ? "the queue is gone, or has another leader"
+                         : rc == ERR_CORRUPT   ? BROWSE_UNREADABLE
                                                : err_text(rc);
 
     if (rc != 0)

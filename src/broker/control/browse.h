@@ -24,6 +24,9 @@
 #define BROWSE_ANY_TOPIC STR("#")
 /* A batch ends when its messages take more. */
 #define BROWSE_BYTES (4U << 20)
+/* What users are told of ERR_CORRUPT. */
+#define BROWSE_UNREADABLE                                                                          \
+    "the next messages cannot be read from disk; the node's log names the file"
 
 struct browsed_message {
     struct queue_place place;

@@ -224,6 +224,8 @@ static void browse(struct request *request, begin_fn *begin, enum delayed_choice
                                      : walk(request, &browsing, &answer);
     if (rc == 0)
         answer_browse(request, &browsing, &answer);
+    else if (rc == ERR_CORRUPT)
+        request_refuse(request, REQUEST_UNAVAILABLE, "%s", BROWSE_UNREADABLE);
     else
         object_refuse(request, rc, &refusal);
     browse_end(&browsing);
