@@ -52,6 +52,7 @@ def if_none_match_only_adds() -> None:
 
 def so_it_does_for_permissions_limits_and_traces() -> None:
     api.put(f"/users/{vhost}", {"password": "secret", "tags": ""})
+    api.put(f"/queues/{vhost}/limited", {"durable": True})
     rights, limit = {"configure": "", "write": "", "read": ""}, {"value": 5}
     for path, body in [
             (f"/permissions/{vhost}/{vhost}", rights),
@@ -59,6 +60,7 @@ def so_it_does_for_permissions_limits_and_traces() -> None:
             (f"/topic-permissions/{vhost}/{vhost}", {**rights, "exchange": "two"}),
             (f"/user-limits/{vhost}/max-connections", limit), (f"/user-limits/{vhost}/max-channels", limit),
             (f"/vhost-limits/{vhost}/max-connections", limit), (f"/vhost-limits/{vhost}/max-queues", {"value": 99}),
+            (f"/queues/{vhost}/limited/limits", {"max-publish-rate": 5}),
             (f"/message-traces/{vhost}/queue/once", {"sample": 2}),
             (f"/traces/{vhost}/once", {"format": "text", "pattern": "none"})]:
         first, second = (api.send("PUT", path, body, {"If-None-Match": "*"})[0] for _ in range(2))

@@ -46,17 +46,20 @@ static void change(struct request *request, const char *entry, json_t *value)
 {
     struct queue_ref queue;
     json_t *controls;
+    bool was_set;
     int rc;
 
     if (!request_finds_queue(request, PERMISSION_CONFIGURE, &queue) ||
         !request_finds_no_old_node(request))
         return;
     controls = read_controls(request, queue.incarnation);
+    was_set = json_object_get(controls, entry) != NULL;
     if (value)
         json_object_set(controls, entry, value);
     else
         json_object_del(controls, entry);
-    rc = store(request, queue.incarnation, controls);
+    rc = value && was_set && request->must_be_new ? ERR_EXISTS
+                                                  : store(request, queue.incarnation, controls);
     json_decref(controls);
     if (rc == 0)
         log_text(LOG_QUEUE, LOG_INFO, "%s is %s for queue '%.*s' in vhost '%.*s'", entry,
