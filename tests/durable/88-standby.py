@@ -256,7 +256,7 @@ def a_mistyped_place_stops_only_a_standby_that_has_no_backup():
     with tempfile.TemporaryDirectory() as place, Standby(place) as standby:
         eq(standby.halt(), [])
         options = standby.options
-        for wrong in f"{place}-typo", f"s3://{s3.BUCKET}-typo/site":
+        for wrong in f"{place}-typo", os.path.abspath(__file__), f"s3://{s3.BUCKET}-typo/site":
             standby.options = [*options, f"--standby={wrong}"]
             assert f"'{wrong}' does not exist" in standby.refused(PATIENCE)
     with Site() as node, Standby(place := store.place()) as standby:

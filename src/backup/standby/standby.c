@@ -12,7 +12,7 @@
 #include "base/mem.h"
 
 #include <errno.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #define LOOK_MIN_MS 250U
 #define LOOK_MAX_MS 10000U
@@ -241,6 +241,14 @@ int standby_complete_promotion(const char *data_dir, struct claim *claim,
 
 /* ---- life ---- */
 
+static bool is_directory_missing(const char *path)
+{
+    struct stat status;
+
+    return stat(path, &status) == 0 ? !S_ISDIR(status.st_mode)
+                                    : errno == ENOENT || errno == ENOTDIR;
+}
+
 /* A store that does not answer may be down, and an empty place may get its first backup later. */
 static bool is_place_missing(struct standby *standby)
 {
@@ -250,7 +258,7 @@ static bool is_place_missing(struct standby *standby)
     int rc;
 
     if (!place_is_s3(standby->settings.place))
-        return access(standby->settings.place, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR);
+        return is_directory_missing(standby->settings.place);
     standby->repository.patience = patience_until(&until_ms);
     rc = index_read(&standby->repository, &index, &failure);
     standby->repository.patience = (struct patience){0};
