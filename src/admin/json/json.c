@@ -113,6 +113,19 @@ json_t *json_of_array(struct str array)
     return read_array(array, json_of_text);
 }
 
+json_t *json_values_of(json_t *object)
+{
+    json_t *values = json_array();
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(object, name, value)
+    {
+        json_array_append(values, value);
+    }
+    return values;
+}
+
 static json_t *json_of_header_bytes(struct str bytes)
 {
     json_t *base64;

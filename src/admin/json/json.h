@@ -21,6 +21,8 @@ json_t *json_of_table(struct str table);
 json_t *json_of_headers(struct str table);
 /* Of the bytes of a valid array. */
 json_t *json_of_array(struct str array);
+/* Returns an array of the values of `object`, in their order. It is empty if `object` is NULL. */
+json_t *json_values_of(json_t *object);
 
 /* Write the entries of an object as those of a table. ERR_TOO_BIG: a name above 255 bytes, deeper than
  * TABLE_DEPTH_MAX, or no room. */

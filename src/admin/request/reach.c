@@ -2,6 +2,7 @@
 /* Requests go on with the path and arguments that they came with. Nodes that do not answer are named (missing_nodes.h). */
 #include "admin/request/reach.h"
 
+#include "admin/json/json.h"
 #include "admin/json/json_meter.h"
 #include "admin/request/missing_nodes.h"
 #include "admin/request/operations.h"
@@ -97,14 +98,8 @@ static json_t *read_answers(const struct request *request, const char *node, con
 {
     json_t *nodes = node ? json_pack("[o]", json_string_nocheck(node)) : NULL;
     json_t *by_name = nodes_read(request, nodes, path);
-    json_t *answers = json_array();
-    const char *name;
-    json_t *answer;
+    json_t *answers = json_values_of(by_name);
 
-    json_object_foreach(by_name, name, answer)
-    {
-        json_array_append(answers, answer);
-    }
     json_decref(by_name);
     json_decref(nodes);
     return answers;

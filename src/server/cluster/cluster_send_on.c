@@ -2,6 +2,7 @@
 /* Requests of the HTTP API that other nodes have to answer. */
 #include "server/cluster/cluster_tasks.h"
 
+#include "admin/json/json.h"
 #include "base/mem.h"
 
 #include <string.h>
@@ -72,14 +73,8 @@ json_t *cluster_send_on(struct cluster_life *life, const char *node, const char 
 {
     json_t *nodes = node ? json_pack("[o]", json_string_nocheck(node)) : NULL;
     json_t *by_name = cluster_send_to_each(life, nodes, method, path, body, SEND_ON_MS);
-    json_t *answers = json_array();
-    const char *name;
-    json_t *answer;
+    json_t *answers = json_values_of(by_name);
 
-    json_object_foreach(by_name, name, answer)
-    {
-        json_array_append(answers, answer);
-    }
     json_decref(by_name);
     json_decref(nodes);
     return answers;

@@ -2,6 +2,7 @@
 /* Findings are kept as the JSON that --formatter json prints. */
 #include "tools/ctl/move/report.h"
 
+#include "admin/json/json.h"
 #include "admin/json/json_print.h"
 #include "base/escape.h"
 #include "tools/ctl/move/objects.h"
@@ -139,17 +140,9 @@ void report_print_text(const struct move_report *report)
 void report_print_json(const struct move_report *report, json_t *totals)
 {
     json_t *all = json_pack("{s:s, s:O}", "verdict", verdict_of(report), "totals", totals);
-    const char *text;
-    json_t *finding;
 
-    for (size_t part = 0; part < REPORT_PARTS; part++) {
-        json_t *list = json_array();
-        json_object_foreach(report->parts[part], text, finding)
-        {
-            json_array_append(list, finding);
-        }
-        json_object_set_new(all, parts[part].key, list);
-    }
+    for (size_t part = 0; part < REPORT_PARTS; part++)
+        json_object_set_new(all, parts[part].key, json_values_of(report->parts[part]));
     json_print(stdout, all, JSON_INDENT(2));
     putchar('\n');
     json_decref(all);
