@@ -154,7 +154,7 @@ void recent_send(struct broker_shard *here, const struct history_replay *replay,
 
         memory_publish(here, replay->vhost, &memory, 1, &one, message);
     } else {
-        memory_relay(here, replay->vhost, view, exchange, NO_POSITION, message);
+        memory_relay(here, replay->vhost, view, exchange, one, message);
     }
 }
 

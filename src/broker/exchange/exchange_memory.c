@@ -408,14 +408,14 @@ static COLD void refuse_relayed(struct broker_shard *here, const struct relayed 
 }
 
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
-                  const struct vhost_view *view, const struct exchange *exchange, uint64_t position,
-                  struct message *message)
+                  const struct vhost_view *view, const struct exchange *exchange,
+                  struct relayed one, struct message *message)
 {
-    const struct relayed one = {.incarnation = exchange->incarnation, .position = position};
     struct publication publication;
     struct itinerary itinerary;
     bool is_routed;
 
+    one.incarnation = exchange->incarnation;
     itinerary_take(here, message, &itinerary);
     read_relayed(message, &publication);
     is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
@@ -476,7 +476,7 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     const struct exchange *exchange;
     struct message message = *from;
     uint64_t position = NO_POSITION;
-    uint64_t number;
+    struct relayed one = {0};
     bool is_history;
     bool is_kept;
 
@@ -511,9 +511,10 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
         position =
             NO_POSITION; /* The original may yet be refused, and a duplicate is better than a loss. */
     }
-    number = memories_here(here)->first + memories_here(here)->count;
     if (position != NO_POSITION)
-        memory_note_publish(memories_here(here), memory, position, number);
-    memory_relay(here, memory->vhost, view, exchange, position, &message);
-    await_queues(here, relayed_at(memories_here(here), number), by);
+        memory_note_publish(memories_here(here), memory, position,
+                            memories_here(here)->first + memories_here(here)->count);
+    one.position = position;
+    memory_add_askers(&one.publishers, by);
+    memory_relay(here, memory->vhost, view, exchange, one, &message);
 }

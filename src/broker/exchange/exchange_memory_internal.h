@@ -169,10 +169,11 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
                     const struct queue_ref *queues, uint32_t count, const struct relayed *one,
                     struct message *message);
 
-/* The same to the queues behind `exchange`, with the `position` of the message's key, or NO_POSITION. */
+/* The same to the queues behind `exchange`, which becomes that of `one`. A full queue of this shard names itself at once,
+ * so `one` must have its publishers or its transit already. */
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
-                  const struct vhost_view *view, const struct exchange *exchange, uint64_t position,
-                  struct message *message);
+                  const struct vhost_view *view, const struct exchange *exchange,
+                  struct relayed one, struct message *message);
 
 /* The exchange drops the message, which goes on to the next memory of its itinerary. Takes the message's reference, and the
  * list of `publishers`, who get the answer. */

@@ -75,8 +75,8 @@ void transit_relay(struct broker_shard *here, struct transit *transit,
         transit->publishers = publisher;
     }
     transit->relay = memories->first + memories->count;
-    memory_relay(here, transit->sharing->memory->vhost, view, exchange, NO_POSITION, message);
-    relayed_at(memories, transit->relay)->transit = transit;
+    memory_relay(here, transit->sharing->memory->vhost, view, exchange,
+                 (struct relayed){.position = NO_POSITION, .transit = transit}, message);
 }
 
 void transit_relayed(struct broker_shard *here, struct transit *transit, bool is_refused)
