@@ -57,6 +57,42 @@ def a_due_message_waits_for_room_in_a_full_queue_and_no_queue_gets_it_twice(ch):
 
 
 @check
+def so_it_does_behind_an_exchange_that_remembers(ch):
+    """There are several, so that some are on the thread of their queue."""
+    queues = [ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"}) for _ in range(8)]
+    exchange, free = declare(ch, "fanout", auto_delete=True), ch.queue()
+    ch.bind(free, exchange, "")
+    for queue, kind in zip(queues, 4 * ("x-message-deduplication", "x-recent-history")):
+        between = ch.exchange(unique("x"), kind, auto_delete=True, arguments={"x-cache-size": 9})
+        ch.bind(queue, between, "")
+        ch.publish("", queue, "filler")
+        own = declare(ch, "fanout", auto_delete=True)
+        ch.rpc("exchange.bind", destination=between, source=own)
+        ch.publish(own, "", "due", later(1))
+    ch.publish(exchange, "", "last", later(STEP))
+    until(lambda: ch.count(free) == 1, "a later message")
+    for queue in queues:
+        ch.consume(queue, no_ack=True)
+    eq(sorted(m.body for m in ch.deliveries(16)), 8 * [b"due"] + 8 * [b"filler"])
+
+
+@check
+def a_due_message_outlives_the_full_queue_that_it_waits_for(ch):
+    exchange, new = declare(ch, "fanout"), ch.queue()
+    old = ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+    ch.bind(old, exchange, "")
+    for body in "fits", "waits":
+        ch.publish(exchange, "", body, later(1))
+    until(lambda: ch.count(old) == 1, "the first message")
+    ch.quiet(old)  # By then the second one is usually due, too.
+    ch.bind(new, exchange, "")
+    ch.rpc("queue.delete", queue=old)
+    ch.consume(new, no_ack=True)
+    ch.delivery()
+    ch.rpc("exchange.delete", exchange=exchange)
+
+
+@check
 def routed_by_the_bindings_of_then(ch):
     exchange, early, late = declare(ch, "topic"), ch.queue(), ch.queue()
     ch.bind(early, exchange, "a.*")

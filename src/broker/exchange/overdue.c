@@ -30,6 +30,7 @@ struct overdue {
     uint64_t earliest_ms;
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
+    bool has_arrived; /* Some queue has taken the message. */
     bool has_met_full_queue;
     bool is_full_behind_memory; /* That queue is behind an exchange that remembers. */
     /* So many of the first queues were unavailable or full. The others were sent the message. */
@@ -153,12 +154,14 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
     const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
     struct overdue *earlier = find_handed_back(all, queue->ref, position);
     uint32_t pause_ms = earlier ? earlier->pause_ms : 0;
+    bool has_arrived = earlier && earlier->has_arrived;
     struct overdue *overdue;
 
-    if (earlier) {
+    /* A message that no queue has follows the present bindings, so it outlives the queue that it has waited for. */
+    if (has_arrived)
         keep_lacking(&here->route, earlier);
+    if (earlier)
         forget(all, earlier);
-    }
     overdue = vhost ? split_route(all, broker_route_view(here, vhost), &here->route) : NULL;
     if (!overdue)
         return NULL;
@@ -167,6 +170,7 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
     overdue->source = queue->ref;
     overdue->position = position;
     overdue->pause_ms = pause_ms;
+    overdue->has_arrived = has_arrived;
     return overdue;
 }
 
@@ -233,6 +237,7 @@ bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_an
     for (uint32_t i = known; answer == OVERDUE_REFUSED && i < overdue->count; i++)
         if (may_have_refused(all->here->node, overdue, overdue->queues[i]))
             leave_out(overdue, i);
+    overdue->has_arrived |= overdue->left_out < overdue->count;
     overdue->count = overdue->left_out;
     overdue->earliest_ms = shard->now_ms;
     if (overdue->count > known) {
