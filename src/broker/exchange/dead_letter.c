@@ -231,6 +231,12 @@ static void try_later(struct dead_letters *letters, struct queue *queue,
         timer_start(&shard->timers, &letters->again, shard->now_ms + AGAIN_MS);
 }
 
+static bool awaits_route(const struct queue *queue, enum queue_death death)
+{
+    return must_arrive(queue, death) ||
+           (death_is_of_queue(death) && last_letters_await_route(queue));
+}
+
 static void on_unroutable(struct dead_letters *letters, struct queue *queue,
                           const struct origin *origin, bool has_cycle)
 {
@@ -457,7 +463,10 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
     here->route.steps = 0; /* the form may know the targets already */
     if (LIKELY(reason != DEATH_DUE)) {
         *is_new = letter_form_fill(&letters->form, queue, message, reason, letter);
-        return letters->form.target_count;
+        if (LIKELY(!letters->form.ends_in_memories) || !awaits_route(queue, reason))
+            return letters->form.target_count;
+        letters->form.queue = 0; /* the session has not got the form's route */
+        return 0;
     }
     letters->form.queue = 0; /* the session's route is not the form's any more */
     letters->form.version = current_version(here, queue);

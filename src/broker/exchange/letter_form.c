@@ -142,6 +142,7 @@ static COLD void drop_cycles_behind_memories(struct letter_form *form, struct br
     here->route.passes_memories = true;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
     here->route.passes_memories = false;
+    form->ends_in_memories = here->route.count == 0;
     if (drop_cycles(form, view, &here->route, &form->itinerary) > 0 && here->route.count == 0)
         return;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
@@ -160,6 +161,7 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
     itinerary_fini(&form->itinerary);
     form->has_stream = false;
     form->has_cycle = false;
+    form->ends_in_memories = false;
     form->is_too_costly = false;
     /* A policy may have taken the exchange away since the message died. */
     if (!exchange || !effective->dead_letter_exchange.data)
