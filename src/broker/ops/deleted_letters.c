@@ -191,6 +191,13 @@ static bool sends_first(const struct queue *queue, struct deletion_role role)
     return (role.decides || role.leads) && last_letters_count(queue) > 0;
 }
 
+/* Without a duty the leader has sent all letters, but a follower may get the deletion before their settlements.
+ * It must not keep those messages for undo. */
+static bool has_sent_messages(const struct queue *queue, struct deletion_role role)
+{
+    return queue->copy && !role.decides && last_letters_count(queue) > 0;
+}
+
 bool deleted_letters_begin(struct queue *queue, struct str description, struct deletion_role role)
 {
     const struct vhost *vhost = find_vhost(queue);
@@ -203,10 +210,10 @@ bool deleted_letters_begin(struct queue *queue, struct str description, struct d
         return false;
     duties = duties_of(queue, vhost);
     duty = role.decides ? STR("") : letter_duty_find(&duties);
-    if (!is_first && duty.len == 0)
+    if (!is_first && duty.len == 0 && (description.len == 0 || !has_sent_messages(queue, role)))
         return false;
     letters = letters_new(queue, vhost);
-    letters->stands_by = !is_first && table_is_true(duty, DUTY_STANDS_BY);
+    letters->stands_by = !is_first && (duty.len == 0 || table_is_true(duty, DUTY_STANDS_BY));
     letters->has_all = has_all(queue, role);
     letters->lacks_duty = queue->settings.durable && !duties.node->agreed;
     if (role.decides)
