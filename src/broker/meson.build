@@ -99,6 +99,7 @@ sources += files(
   'node/volumes.c',
   'ops/absent_queue.c',
   'ops/congestion.c',
+  'ops/closed_queues.c',
   'ops/deleted_letters.c',
   'ops/deleter.c',
   'ops/letter_duties.c',

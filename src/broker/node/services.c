@@ -218,7 +218,7 @@ static const struct service services[] = {
     {.node_init = drops_init},
     {.node_init = ephemeral_node_init, .node_free = ephemeral_node_free},
     {.node_init = forecast_init},
-    {.node_init = undo_init},
+    {.node_init = undo_init, .node_free = undo_free},
     {.init = agreed_shard_init},
     {.init = catalog_watches_init},
     {.init = clock_watch_init, .free = clock_watch_free},

@@ -41,7 +41,7 @@ COLD struct publish_part publish_hold_commit(struct broker_shard *here);
 /* The queue is a replica that follows, is being deleted, or (NULL) is gone. */
 COLD struct enqueue_result enqueue_not_live(struct broker_shard *broker, struct queue *queue,
                                             const struct message *message);
-/* A full queue has refused a publish that has no confirm. If it belongs to a transaction, the commit must say so. */
+/* A full or deleted queue has refused a publish that has no confirm. If it belongs to a transaction, the commit must say so. */
 COLD void overflow_fail_transaction(struct broker_shard *here);
 /* The queue is gone: confirm publish `seq` when its deletion is durable. */
 COLD void confirm_after_deletion(struct broker_shard *here, struct session_ref session,

@@ -10,6 +10,7 @@
 #include "broker/ops/letter_duties.h"
 #include "broker/ops/undo_internal.h"
 #include "cluster/replica/replica.h"
+#include "core/queue/features/last_letters.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "core/recovery/restore.h"
@@ -33,6 +34,17 @@
 void undo_init(struct node *node)
 {
     node_service_new(node, SERVICE_UNDO, sizeof(struct undo_service));
+    closed_queues_init(&undo_of(node)->closed);
+}
+
+void undo_free(struct node *node)
+{
+    closed_queues_fini(&undo_of(node)->closed);
+}
+
+bool deleted_queue_refuses(const struct node *node, uint64_t incarnation)
+{
+    return closed_queues_have(&undo_of(node)->closed, incarnation);
 }
 
 static struct node *node_of(const struct queue *queue)
@@ -264,6 +276,8 @@ void undo_prepare(struct queue *queue, struct str description, struct deletion_r
     bool keeps = description.len > 0 && queue_undo_window_ms(queue) > 0 &&
                  is_worth_keeping(queue, description);
 
+    if (last_letters_are_wanted(queue))
+        closed_queues_add(&undo_of(node_of(queue))->closed, queue->ref.incarnation);
     if (deleted_letters_begin(queue, keeps ? description : STR(""), role))
         return;
     if (keeps)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Publishes to a leaderless queue wait on their session's shard, in their order. */
 #include "base/mem.h"
+#include "broker/ops/undo.h"
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
@@ -46,14 +47,14 @@ static void send_to(struct broker_shard *here, const struct vhost *vhost,
     publish_part_send(here, &publish->part, &leader, &publish->message);
 }
 
-/* False: it must go on waiting. A queue that is gone counts as confirmed. */
+/* False: it must go on waiting. */
 static bool let_go(struct broker_shard *here, const struct vhost *vhost,
                    const struct vhost_view *view, struct held_publish *publish)
 {
     const struct replicated_queue *queue = view_find_replicated(view, publish->queue);
 
     if (!queue)
-        drop(here, publish, false);
+        drop(here, publish, deleted_queue_refuses(here->node, publish->queue));
     else if (queue->placement.leader.slot != LEADERLESS_SLOT)
         send_to(here, vhost, publish, queue->placement.leader);
     else if (here->shard->stopping ||
@@ -150,7 +151,7 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
     struct held_vhost *held = find_held(here, queue);
 
     if (!held) {
-        drop(here, &publish, false);
+        drop(here, &publish, deleted_queue_refuses(here->node, queue));
         return;
     }
     if (here->stage.transaction == 0 && goes_at_once(here, held, &publish))

@@ -11,6 +11,7 @@
 
 #include "base/id_map.h"
 #include "base/mem.h"
+#include "broker/ops/undo.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/remote/publish_numbered.h"
@@ -422,9 +423,11 @@ static COLD bool send_in_transaction(struct broker_shard *here, const struct vho
     publish->commit_seq = replicas_await_publish(here, &publish->commit);
     here->stage.transaction = 0;
     if (!keep_and_send(here, vhost, queue, publish)) { /* it was deleted this instant */
+        bool is_refused = deleted_queue_refuses(here->node, queue);
+
         message_unref(here->shard, &here->queues.descriptors, &publish->message);
-        tell(here, publish->session, publish->seq, false);
-        tell(here, publish->commit, publish->commit_seq, false);
+        tell(here, publish->session, publish->seq, is_refused);
+        tell(here, publish->commit, publish->commit_seq, is_refused && publish->seq == 0);
     }
     here->stage.transaction = transaction;
     return true;

@@ -3,6 +3,7 @@
 #include "broker/session/publish_part.h"
 
 #include "broker/ops/publish_branches.h"
+#include "broker/ops/undo.h"
 #include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
@@ -85,6 +86,14 @@ void publish_part_drop(struct broker_shard *here, const struct publish_part *par
 
 /* ---- the way to the queue ---- */
 
+static COLD void refuse_late(struct broker_shard *here, const struct publish_part *part,
+                             const struct message *message)
+{
+    if (part->seq == 0)
+        overflow_fail_transaction(here);
+    publish_part_drop(here, part, message, true);
+}
+
 static void arrive_without_live_queue(struct broker_shard *here, const struct publish_part *part,
                                       const struct queue_ref *target, struct queue *queue,
                                       struct message *message)
@@ -93,6 +102,9 @@ static void arrive_without_live_queue(struct broker_shard *here, const struct pu
         publish_to_stand_in(here, target, message, part->session, part->seq);
     else if (!queue && far_is_here(here))
         here->far->ops->publish(here, target, message, &part->session, part->seq);
+    else if ((!queue || queue->state == QUEUE_DELETING) &&
+             deleted_queue_refuses(here->node, target->incarnation))
+        refuse_late(here, part, message);
     else
         publish_part_enqueued(here, part, queue, enqueue_not_live(here, queue, message));
 }

@@ -9,6 +9,7 @@
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/exchange_memory.h"
 #include "broker/ops/session_close.h"
+#include "broker/ops/undo.h"
 #include "broker/remote/publish_numbered.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
@@ -182,7 +183,9 @@ static HOT enum link_progress on_publish(struct peer_server *server, struct curs
     if (link_take_message(&server->wire, &read, &message) != 0)
         return LINK_BROKEN;
     server->session.is_confirming = type != PEER_PUBLISH;
-    if (type == PEER_PUBLISH_NUMBERED && queue.incarnation != 0)
+    if (UNLIKELY(queue.incarnation == 0) && deleted_queue_refuses(server->node, incarnation))
+        session_publish_refused(&server->session, &message);
+    else if (type == PEER_PUBLISH_NUMBERED && queue.incarnation != 0)
         pass_numbered(&server->session, queue, &message, &tag);
     else
         session_publish_to(&server->session, &queue, queue.incarnation != 0, &message);

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # With x-dead-letter-on-delete a queue's messages go to its dead-letter exchange, however the queue ends.
+import itertools
+
 from beyond import BACKLOG, before_the_kill, scenario
 from harness import eq, unique, until
-from replicated import empty, numbers
+from replicated import PERSISTENT, empty, numbers
 
 
 def into(target, exchange=""):
@@ -59,6 +61,63 @@ def unused_queues_dead_letter_their_messages(site):
         ch.ack(ch.delivery().delivery_tag)
         ch.c.end()
         eq(letters(site, queue, target, 2), deleted(numbers(1, 3)))
+
+
+def confirmed_until_the_end(site, queue):
+    """Publishes while another connection deletes the queue. Returns the messages that got an ack, and no return."""
+    ch, deleter, confirmed, returned = site.channel(), site.channel(), set(), set()
+    ch.rpc("confirm.select")
+    for first in itertools.count(1, 3):
+        if first == 7:
+            deleter.send("queue.delete", queue=queue)
+        open_tags = set(range(first, first + 3))
+        for tag in sorted(open_tags):
+            ch.publish("", queue, b"%d" % tag, PERSISTENT, mandatory=True)
+        while open_tags:
+            answer = ch.wait("basic.ack", "basic.nack", "basic.return")
+            if answer.name == "basic.return":
+                returned.add(answer.body)
+                continue
+            tags = {t for t in open_tags if t == answer.delivery_tag or (answer.multiple and t < answer.delivery_tag)}
+            open_tags -= tags
+            confirmed |= {b"%d" % tag for tag in tags if answer.name == "basic.ack"}
+        if returned:
+            deleter.wait("queue.delete-ok")
+            return confirmed - returned
+
+
+@scenario
+def a_publish_that_meets_the_deletion_is_dead_lettered_or_refused(site):
+    target = site.declare()
+    for _ in range(4):
+        queue = site.declare(into(target))
+        confirmed = confirmed_until_the_end(site, queue)
+        eq(confirmed - {body for body, _ in letters(site, queue, target, 6)}, set())
+
+
+@scenario
+def undo_keeps_no_message_that_was_dead_lettered(site):
+    target = site.declare()
+    queue = site.declare(into(target))
+    site.fill(queue, numbers(0, 10))
+    site.channel().rpc("queue.delete", queue=queue)
+    eq(letters(site, queue, target, 10), deleted(numbers(0, 10)))
+    eq(sum(row["messages"] for row in site.api.get(f"/deleted-queues/%2F/{queue}")), 0)
+
+
+@scenario
+def dead_letters_wait_for_a_queue_behind_an_exchange_that_remembers(site):
+    ch = site.channel()
+    for kind, arguments in ("x-message-deduplication", {"x-cache-size": 9}), ("x-recent-history", {}):
+        target, exchange = site.declare(), ch.exchange(unique("x"), kind, durable=True, arguments=arguments)
+        queue = site.declare({**into("", exchange), "x-dead-letter-strategy": "at-least-once",
+                              "x-overflow": "reject-publish"})
+        site.fill(queue, numbers(0, 30))
+        tags = [ch.get(queue, no_ack=False).delivery_tag for _ in range(30)]
+        ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=False)
+        ch.quiet(queue)
+        ch.bind(target, exchange)
+        eq({body for body, _ in letters(site, queue, target, 30)}, set(numbers(0, 30)))
 
 
 @scenario
