@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/session/access.h"
 #include "broker/control/draft.h"
+#include "broker/exchange/delayed.h"
 #include "broker/exchange/intake.h"
 #include "broker/ops/internal_queues.h"
 #include "broker/remote/restored.h"
@@ -240,6 +241,19 @@ static void note_risk(struct change_call *ask, const struct chosen_message *chos
             note_risk_of(ask, vhost, name);
 }
 
+static bool is_unroutable(struct session *session, const struct intake *intake)
+{
+    const struct publication *publication = &intake->publication;
+    const struct vhost_view *view;
+    const struct exchange *exchange;
+
+    if (intake->result.is_unroutable || publication->delay_ms == 0 || intake->only_queue.data)
+        return intake->result.is_unroutable;
+    view = broker_route_view(session->broker, session->vhost);
+    exchange = view_find_exchange(view, publication->exchange);
+    return exchange && delayed_would_be_dropped(session->broker, view, exchange, publication);
+}
+
 /* False: no queue takes it. */
 static bool publish(struct change_call *ask, struct chosen_message *chosen, struct vhost *vhost)
 {
@@ -257,7 +271,7 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     intake.only_queue = chosen->queue;
     if ((ask->change->first_number != 0 && ask->has_refusal) ||
         intake_check(session, &intake, &message, &ask->change->refusal) != INTAKE_ADMITTED ||
-        intake.result.is_unroutable) {
+        is_unroutable(session, &intake)) {
         message_unref(here->shard, &here->queues.descriptors, &message);
         return false;
     }

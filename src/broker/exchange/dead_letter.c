@@ -463,7 +463,7 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
     here->route.steps = 0; /* the form may know the targets already */
     if (LIKELY(reason != DEATH_DUE)) {
         *is_new = letter_form_fill(&letters->form, queue, message, reason, letter);
-        if (LIKELY(!letters->form.ends_in_memories) || !awaits_route(queue, reason))
+        if (LIKELY(!letters->form.reaches_no_queue) || !awaits_route(queue, reason))
             return letters->form.target_count;
         letters->form.queue = 0; /* the session has not got the form's route */
         return 0;

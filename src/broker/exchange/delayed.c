@@ -56,6 +56,20 @@ static bool find_targets(struct broker_shard *here, const struct queue *queue,
     return !exchange || publication_route(here, view, exchange, letter);
 }
 
+bool delayed_would_be_dropped(struct broker_shard *here, const struct vhost_view *view,
+                              const struct exchange *exchange,
+                              const struct publication *publication)
+{
+    struct publication due = *publication;
+    bool is_routed;
+
+    due.delay_ms = 0;
+    here->route.passes_memories = true;
+    is_routed = publication_route(here, view, exchange, &due);
+    here->route.passes_memories = false;
+    return is_routed && here->route.count == 0;
+}
+
 uint8_t *delayed_route(struct broker_shard *here, const struct queue *queue,
                        const struct message *message, struct publication *letter,
                        bool *is_too_costly)

@@ -28,4 +28,10 @@ uint8_t *delayed_route(struct broker_shard *here, const struct queue *queue,
                        const struct message *message, struct publication *letter,
                        bool *is_too_costly);
 
+/* Returns whether the present bindings lead a message with x-delay to no queue when it is due. Whoever promises to keep an
+ * unroutable message must then not hand it to `exchange`. This overwrites here->route. */
+COLD bool delayed_would_be_dropped(struct broker_shard *here, const struct vhost_view *view,
+                                   const struct exchange *exchange,
+                                   const struct publication *publication);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/mem.h"
+#include "broker/exchange/delayed.h"
 #include "broker/state/broker_shard.h"
 #include "core/death.h"
 #include "core/image.h"
@@ -142,7 +143,7 @@ static COLD void drop_cycles_behind_memories(struct letter_form *form, struct br
     here->route.passes_memories = true;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
     here->route.passes_memories = false;
-    form->ends_in_memories = here->route.count == 0;
+    form->reaches_no_queue |= here->route.count == 0;
     if (drop_cycles(form, view, &here->route, &form->itinerary) > 0 && here->route.count == 0)
         return;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
@@ -161,12 +162,14 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
     itinerary_fini(&form->itinerary);
     form->has_stream = false;
     form->has_cycle = false;
-    form->ends_in_memories = false;
+    form->reaches_no_queue = false;
     form->is_too_costly = false;
     /* A policy may have taken the exchange away since the message died. */
     if (!exchange || !effective->dead_letter_exchange.data)
         return;
     publication_read_address(letter, !effective->dead_letter_key.data);
+    if (UNLIKELY(letter->delay_ms != 0) && !letter->has_replies)
+        form->reaches_no_queue = delayed_would_be_dropped(here, view, exchange, letter);
     form->is_too_costly = !publication_route(here, view, exchange, letter);
     (void)drop_cycles(form, view, &here->route, NULL);
     if (UNLIKELY(here->route.memories != 0))

@@ -20,13 +20,12 @@ struct letter_form {
     uint64_t turn;       /* `vhost` was found in this one: until its end it exists */
     struct vhost *vhost; /* or NULL */
     uint32_t target_count;
-    bool has_stream; /* among the targets */
-    bool
-        ends_in_memories; /* its targets are exchanges that remember, and no queue is behind them */
-    bool has_cycle;       /* a target was left out, because the letter would go round for ever */
-    bool omits_copies;    /* as in struct death */
-    bool is_too_costly;   /* routing gave up, so it has no targets */
-    uint32_t excess_bytes;      /* as in struct death */
+    bool has_stream;       /* among the targets */
+    bool reaches_no_queue; /* It may have targets all the same: exchanges that remember or delay. */
+    bool has_cycle;        /* a target was left out, because the letter would go round for ever */
+    bool omits_copies;     /* as in struct death */
+    bool is_too_costly;    /* routing gave up, so it has no targets */
+    uint32_t excess_bytes; /* as in struct death */
     uint32_t old_own_deaths;    /* image_own_deaths of the message */
     uint32_t own_deaths;        /* and of the letter */
     uint8_t *with_bcc;          /* heap, or NULL: the result of publication_restore_bcc */

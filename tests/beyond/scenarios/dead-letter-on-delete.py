@@ -121,6 +121,22 @@ def dead_letters_wait_for_a_queue_behind_an_exchange_that_remembers(site):
 
 
 @scenario
+def a_message_stays_while_no_queue_is_behind_a_delayed_exchange(site):
+    ch, target, plain = site.channel(), site.declare(), site.declare()
+    exchange = ch.exchange(unique("x"), "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+    queue = site.declare({**into("", exchange), "x-dead-letter-strategy": "at-least-once",
+                          "x-overflow": "reject-publish"})
+    for source in queue, plain:
+        site.fill(source, [b"kept"], **{"x-delay": 1})
+    ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=False)
+    ch.quiet(queue)
+    assert "no queue accepted" in site.ctl("move_messages", plain, exchange, "--to-exchange", code=69)
+    ch.bind(target, exchange)
+    eq(letters(site, queue, target, 1), [(b"kept", "rejected")])
+    site.expect(plain, [b"kept"])
+
+
+@scenario
 def last_dead_letters_outlive_their_node(site):
     """The exchange routes nothing until the node is killed. A replicated queue has not ended by then."""
     target, ch = site.declare(), site.channel()
