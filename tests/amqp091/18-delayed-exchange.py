@@ -78,18 +78,20 @@ def so_it_does_behind_an_exchange_that_remembers(ch):
 
 @check
 def a_due_message_outlives_the_full_queue_that_it_waits_for(ch):
-    exchange, new = declare(ch, "fanout"), ch.queue()
-    old = ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
-    ch.bind(old, exchange, "")
-    for body in "fits", "waits":
-        ch.publish(exchange, "", body, later(1))
-    until(lambda: ch.count(old) == 1, "the first message")
-    ch.quiet(old)  # By then the second one is usually due, too.
-    ch.bind(new, exchange, "")
-    ch.rpc("queue.delete", queue=old)
-    ch.consume(new, no_ack=True)
-    ch.delivery()
-    ch.rpc("exchange.delete", exchange=exchange)
+    for has_sibling in False, True:
+        exchange, new, sibling = declare(ch, "fanout"), ch.queue(), ch.queue()
+        old = ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+        for queue in [old] + has_sibling * [sibling]:
+            ch.bind(queue, exchange, "")
+        for body in "fits", "waits":
+            ch.publish(exchange, "", body, later(1))
+        until(lambda: (ch.count(old), ch.count(sibling)) == (1, 2 * has_sibling), "the messages that fit")
+        ch.quiet(old)  # By then the second one is usually due, too.
+        ch.bind(new, exchange, "")
+        ch.rpc("queue.delete", queue=old)
+        until(lambda: ch.count(new) == 1, "the waiting message")
+        eq(ch.count(sibling), 2 * has_sibling)
+        ch.rpc("exchange.delete", exchange=exchange)
 
 
 @check

@@ -30,12 +30,12 @@ struct overdue {
     uint64_t earliest_ms;
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
-    bool has_arrived; /* Some queue has taken the message. */
     bool has_met_full_queue;
     bool is_full_behind_memory; /* That queue is behind an exchange that remembers. */
     /* So many of the first queues were unavailable or full. The others were sent the message. */
     uint32_t left_out;
     uint32_t count;
+    uint32_t total; /* The queues behind `count` have the message. */
     struct queue_ref queues[];
 };
 
@@ -109,30 +109,36 @@ static struct overdue *find_handed_back(const struct overdues *all, struct queue
                : NULL;
 }
 
+/* The present bindings count, so a message outlives the queue that it has waited for if another one has replaced that. */
 static void keep_lacking(struct route_result *route, struct overdue *earlier)
 {
+    struct queue_ref *takers = &earlier->queues[earlier->count];
+    uint32_t count = earlier->total - earlier->count;
     uint32_t kept = 0;
 
-    qsort(earlier->queues, earlier->count, sizeof *earlier->queues, compare_queues);
+    qsort(takers, count, sizeof *takers, compare_queues);
     for (uint32_t i = 0; i < route->count; i++)
-        if (bsearch(&route->queues[i], earlier->queues, earlier->count, sizeof *earlier->queues,
-                    compare_queues))
+        if (!bsearch(&route->queues[i], takers, count, sizeof *takers, compare_queues))
             route->queues[kept++] = route->queues[i];
     route->count = kept;
 }
 
 /* Returns NULL if the route is empty. */
 static struct overdue *split_route(const struct overdues *all, const struct vhost_view *view,
-                                   struct route_result *route)
+                                   struct route_result *route, const struct overdue *earlier)
 {
     struct overdue *overdue;
+    uint32_t takers = earlier ? earlier->total - earlier->count : 0;
     uint32_t count = route->count;
     uint32_t kept = 0;
 
     if (count == 0)
         return NULL;
-    overdue = mem_alloc_zero(sizeof *overdue + count * sizeof *overdue->queues);
+    overdue = mem_alloc_zero(sizeof *overdue + ((size_t)count + takers) * sizeof *overdue->queues);
     overdue->count = count;
+    overdue->total = count + takers;
+    for (uint32_t i = 0; i < takers; i++)
+        overdue->queues[count + i] = earlier->queues[earlier->count + i];
     for (uint32_t i = 0; i < route->count; i++) {
         struct queue_ref queue = route->queues[i];
 
@@ -154,15 +160,14 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
     const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
     struct overdue *earlier = find_handed_back(all, queue->ref, position);
     uint32_t pause_ms = earlier ? earlier->pause_ms : 0;
-    bool has_arrived = earlier && earlier->has_arrived;
     struct overdue *overdue;
 
-    /* A message that no queue has follows the present bindings, so it outlives the queue that it has waited for. */
-    if (has_arrived)
+    if (earlier)
         keep_lacking(&here->route, earlier);
+    overdue =
+        vhost ? split_route(all, broker_route_view(here, vhost), &here->route, earlier) : NULL;
     if (earlier)
         forget(all, earlier);
-    overdue = vhost ? split_route(all, broker_route_view(here, vhost), &here->route) : NULL;
     if (!overdue)
         return NULL;
     list_init(&overdue->link);
@@ -170,7 +175,6 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
     overdue->source = queue->ref;
     overdue->position = position;
     overdue->pause_ms = pause_ms;
-    overdue->has_arrived = has_arrived;
     return overdue;
 }
 
@@ -237,7 +241,6 @@ bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_an
     for (uint32_t i = known; answer == OVERDUE_REFUSED && i < overdue->count; i++)
         if (may_have_refused(all->here->node, overdue, overdue->queues[i]))
             leave_out(overdue, i);
-    overdue->has_arrived |= overdue->left_out < overdue->count;
     overdue->count = overdue->left_out;
     overdue->earliest_ms = shard->now_ms;
     if (overdue->count > known) {
