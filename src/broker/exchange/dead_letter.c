@@ -11,6 +11,7 @@
 #include "broker/exchange/letter_form.h"
 #include "broker/exchange/letter_pace.h"
 #include "broker/exchange/overdue.h"
+#include "broker/exchange/serial_letters.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
 #include "broker/remote/failover.h"
@@ -59,6 +60,9 @@ struct origin {
     uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
     struct overdue *overdue; /* of a delayed message; else NULL */
     bool has_met_full_queue;
+    bool has_several_targets;
+    bool is_last_target;  /* With `only_target`: no other one lacks the letter. */
+    uint64_t only_target; /* This is its incarnation if the letter is sent serially, else 0. */
     uint64_t paced_bytes; /* what its copies may take on the disk; 0 once it is answered */
 };
 
@@ -120,6 +124,22 @@ static void settle(struct broker_shard *here, const struct origin *first, uint64
         queue_settle(queue, first->position, count, QUEUE_SETTLE_DEAD, NULL);
 }
 
+/* The one target of a serial letter has taken it. Returns whether the letter goes on to another one. */
+static COLD bool passes_on(struct broker_shard *here, const struct origin *origin)
+{
+    struct queue *queue = queue_find_for_letters(&here->queues, origin->queue);
+
+    if (!queue)
+        return false;
+    if (origin->is_last_target) {
+        serial_letters_end(queue, origin->position);
+        return false;
+    }
+    serial_letters_note_taken(queue, origin->position, origin->only_target);
+    dead_hand_back(queue, origin->position, origin->reason);
+    return true;
+}
+
 /* Settle the originals of publishes [from, to], neighbours together. */
 static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t to)
 {
@@ -135,6 +155,8 @@ static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t t
         origin->is_settled = true;
         if (UNLIKELY(origin->overdue != NULL) &&
             overdue_keep(&letters->overdues, origin->overdue, OVERDUE_TAKEN))
+            continue;
+        if (UNLIKELY(origin->only_target != 0) && passes_on(letters->session.broker, origin))
             continue;
         if (count > 0 && queue_ref_equals(run.queue, origin->queue) &&
             run.position + count == origin->position) {
@@ -312,6 +334,9 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
         return;
     }
+    if (origin->reason != DEATH_DUE && must_arrive(queue, origin->reason) &&
+        (origin->has_several_targets || origin->only_target != 0))
+        serial_letters_note_refusal(queue, origin->only_target);
     origin->is_settled = true;
     try_later(letters, queue, origin);
 }
@@ -558,6 +583,18 @@ static bool awaits_link(const struct dead_letters *letters, bool is_new)
     return false;
 }
 
+/* Reduces here->route to the next target of a serial letter. Returns the number of targets, which is 0 if all have it. */
+static COLD uint32_t choose_one_target(struct dead_letters *letters, struct queue *queue,
+                                       struct origin *origin)
+{
+    struct route_result *route = &letters->session.broker->route;
+
+    letters->form.queue = 0; /* the session's route will not be the form's */
+    origin->is_last_target = serial_letters_choose(queue, origin->position, route);
+    origin->only_target = route->count > 0 ? route->queues[0].incarnation : 0;
+    return route->count;
+}
+
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
                          enum queue_death reason)
 {
@@ -566,12 +603,19 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     struct origin origin = {.queue = queue->ref, .position = position, .reason = reason};
     struct publication letter;
     uint8_t *headers;
+    bool is_serial = reason != DEATH_DUE && UNLIKELY(serial_letters_are_on(queue));
     bool is_new;
-    uint32_t targets = write_letter(letters, queue, message, reason, &letter, &is_new, &headers);
-    bool has_cycle = reason != DEATH_DUE && letters->form.has_cycle;
-    uint64_t steps = here->route.steps;
-    const char *obstacle = letters->form.is_too_costly ? ROUTE_TOO_COSTLY : NULL;
+    uint32_t targets;
+    bool has_cycle;
+    uint64_t steps;
+    const char *obstacle;
 
+    if (is_serial)
+        letters->form.queue = 0; /* It needs all targets in here->route. */
+    targets = write_letter(letters, queue, message, reason, &letter, &is_new, &headers);
+    has_cycle = reason != DEATH_DUE && letters->form.has_cycle;
+    steps = here->route.steps;
+    obstacle = letters->form.is_too_costly ? ROUTE_TOO_COSTLY : NULL;
     if (is_new)
         letters->copies_behind_memories = here->route.copies_behind_memories;
     if (UNLIKELY(letters->copies_behind_memories > 0))
@@ -581,6 +625,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     if (UNLIKELY(reason == DEATH_DUE) && !obstacle) {
         origin.overdue = overdue_choose_targets(&letters->overdues, queue, position);
         targets = here->route.count;
+    } else if (is_serial && !obstacle && targets > 0 && !letter.has_replies) {
+        targets = choose_one_target(letters, queue, &origin);
     }
     if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
@@ -593,6 +639,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
+        origin.has_several_targets = targets > 1;
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
         origin.paced_bytes = (uint64_t)targets * (entry_bytes(message) + LETTER_OVERHEAD_BYTES);
         add_origin(letters, &origin);
@@ -600,6 +647,9 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable or full */
+    } else if (origin.is_last_target) {    /* Those that lacked it are not bound any more. */
+        serial_letters_end(queue, position);
+        queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     } else {
         on_unroutable(letters, queue, &origin, has_cycle);
     }

@@ -137,6 +137,28 @@ def a_message_stays_while_no_queue_is_behind_a_delayed_exchange(site):
 
 
 @scenario
+def retries_for_a_full_target_do_not_flood_the_others(site):
+    """The full queue takes one letter at each retry, so there are several rounds."""
+    ch, healthy = site.channel(), site.declare()
+    full = site.declare({"x-max-length": 1, "x-overflow": "reject-publish"})
+    exchange = ch.exchange(unique("x"), "fanout", durable=True)
+    queue = site.declare({**into("", exchange), "x-dead-letter-strategy": "at-least-once",
+                          "x-overflow": "reject-publish"})
+    for target in healthy, full:
+        ch.bind(target, exchange)
+    site.fill(queue, numbers(0, 3))
+    tags = [ch.get(queue, no_ack=False).delivery_tag for _ in range(3)]
+    ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=False)
+    taken = set()
+    until(lambda: ch.count(healthy) >= 3, "the first try")
+    while len(taken) < 3:
+        taken.add(until(lambda: ch.get(full), "a retry").body)
+    site.channel().rpc("queue.delete", queue=queue)
+    copies = [body for body, _ in letters(site, queue, healthy, 3)]
+    eq({body for body in copies if copies.count(body) <= 2}, set(numbers(0, 3)))
+
+
+@scenario
 def last_dead_letters_outlive_their_node(site):
     """The exchange routes nothing until the node is killed. A replicated queue has not ended by then."""
     target, ch = site.declare(), site.channel()

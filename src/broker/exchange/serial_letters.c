@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A queue that sends serially has an extension, with the targets that have taken each of its letters. */
+#include "broker/exchange/serial_letters.h"
+
+#include "base/id_map.h"
+#include "base/mem.h"
+#include "cluster/replica/replica.h"
+#include "core/queue/model/extension.h"
+
+/* Owner: its queue. Freed by: queue_free, or when its last letter ends. */
+struct serial_letters {
+    struct queue_extension extension;
+    struct id_map takers; /* By position, there is a struct id_map of incarnations. */
+    uint64_t refuser;
+    uint32_t epoch; /* Another leader may have used the positions for other messages. */
+};
+
+static bool free_takers(void *context, struct id_slot slot)
+{
+    struct id_map *takers = slot.value;
+
+    (void)context;
+    mem_free(takers->slots);
+    mem_free(takers);
+    return false;
+}
+
+static void serial_free(struct queue *queue)
+{
+    struct queue_extension *extension = queue_find_extension(queue, serial_free);
+    struct serial_letters *serial = CONTAINER_OF(extension, struct serial_letters, extension);
+
+    queue_remove_extension(queue, extension);
+    id_map_filter(&serial->takers, free_takers, NULL);
+    mem_free(serial->takers.slots);
+    mem_free(serial);
+}
+
+static uint32_t epoch_of(const struct queue *queue)
+{
+    return queue->copy ? replica_of(queue)->group.epoch : 0;
+}
+
+/* Returns NULL if the queue does not send serially. */
+static struct serial_letters *serial_of(struct queue *queue)
+{
+    struct queue_extension *extension = queue_find_extension(queue, serial_free);
+    struct serial_letters *serial =
+        extension ? CONTAINER_OF(extension, struct serial_letters, extension) : NULL;
+
+    if (!serial || serial->epoch == epoch_of(queue))
+        return serial;
+    serial_free(queue);
+    return NULL;
+}
+
+void serial_letters_note_refusal(struct queue *queue, uint64_t target)
+{
+    struct serial_letters *serial = serial_of(queue);
+
+    if (!serial) {
+        serial = mem_alloc_zero(sizeof *serial);
+        serial->epoch = epoch_of(queue);
+        queue_add_extension(queue, &serial->extension, serial_free);
+    }
+    if (target != 0)
+        serial->refuser = target;
+}
+
+bool serial_letters_are_on(struct queue *queue)
+{
+    return serial_of(queue) != NULL;
+}
+
+bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route)
+{
+    const struct serial_letters *serial = serial_of(queue);
+    const struct id_map *takers = id_map_find(&serial->takers, position);
+    uint32_t lacking = 0;
+
+    for (uint32_t i = 0; i < route->count; i++) {
+        const struct queue_ref target = route->queues[i];
+
+        if (takers && id_map_find(takers, target.incarnation))
+            continue;
+        if (lacking++ == 0 || target.incarnation == serial->refuser)
+            route->queues[0] = target;
+    }
+    route->count = MIN(lacking, 1U);
+    return lacking <= 1;
+}
+
+void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target)
+{
+    struct serial_letters *serial = serial_of(queue);
+    struct id_map *takers;
+
+    if (!serial)
+        return;
+    takers = id_map_find(&serial->takers, position);
+    if (!takers) {
+        takers = mem_alloc_zero(sizeof *takers);
+        id_map_add(&serial->takers, position, takers);
+    }
+    if (!id_map_find(takers, target))
+        id_map_add(takers, target, serial);
+}
+
+void serial_letters_end(struct queue *queue, uint64_t position)
+{
+    struct serial_letters *serial = serial_of(queue);
+    struct id_map *takers = serial ? id_map_remove(&serial->takers, position) : NULL;
+
+    if (takers)
+        (void)free_takers(NULL, (struct id_slot){position, takers});
+    if (serial && queue_count(queue).dead <= 1)
+        serial_free(queue);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* After a refusal, a queue sends each dead letter that must arrive to one target at a time. */
+#ifndef TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
+#define TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
+
+#include "core/queue/model/queue.h"
+#include "core/routing/route.h"
+
+/* The answer to a publish does not say which of several targets has refused it. So each retry would give the others one more
+ * copy, for as long as one target is full or down. With one target for each publish the answers are exact, and a letter skips
+ * those that have it. The target that refused last is tried first, so the letters that wait for it take no memory.
+ *
+ * Only the leader's memory knows all this. After a restart or a failover a letter goes to all of its targets again.
+ * Thread: the queue's shard. */
+
+/* A letter was refused by `target`, or with 0 by one of several. The queue sends serially until it has no dead letters left. */
+void serial_letters_note_refusal(struct queue *queue, uint64_t target);
+bool serial_letters_are_on(struct queue *queue);
+/* `route` has the targets of the letter at `position`. This leaves the next one that lacks it, or none.
+ * Returns whether that is the last one. */
+bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route);
+void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target);
+/* The letter at `position` is about to be settled. */
+void serial_letters_end(struct queue *queue, uint64_t position);
+
+#endif
