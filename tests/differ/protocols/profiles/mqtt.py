@@ -27,6 +27,7 @@ MESSAGE_PROPERTIES = {
 
 JOBS = 10  # These programs mostly wait.
 KNOWN = [
+    Known(r"^service_\w+/answer: 'basic.nack' \| 'basic.ack'", "RabbitMQ refuses a message while a queue ends."),
     Known(r"-opts: absent", "RabbitMQ 3.13 does not list the options.", level="3.13"),
     Known(r"/packet_max: 268435455", "max_message_size also holds for MQTT.", level="3.13"),
     Known(r"^subscribe/.*/payload: b'\\x00' \| b'\\x80'", "RabbitMQ's SUBACK for MQTT 3.1 cannot say no."),

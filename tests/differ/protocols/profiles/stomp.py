@@ -61,7 +61,9 @@ KNOWN = [
     Known(r"ERROR/\d/receipt-id: absent", "An ERROR names the frame that caused it."),
     Known(r"ERROR/\d/(message|body): 'Processing error'", "TokkiMQ names the header that is wrong."),
     Known(r"^(settle|subscribe)/.*/redelivered: 'false' \| 'true'", "RabbitMQ can omit the flag after a restart."),
-    Known(r"^unsubscribe/c\d ERROR: .*Server cancelled.* \| absent", "RabbitMQ deletes another's queue.", ends=True),
+    # On a busy machine, RabbitMQ's notice comes a step or two after the UNSUBSCRIBE.
+    Known(r"^(unsubscribe|connect|send)/c\d ERROR: .*Server cancelled.* \| absent",
+          "RabbitMQ deletes another's queue.", ends=True),
     Known(r"/persistent: '1' \| absent", "RabbitMQ writes the delivery mode of a transient message."),
     Known(r"/(flag|bytes): absent \| '(true|ab)'", "Booleans and byte arrays reach subscribers."),
     Known(r"/destination: '/topic/%C3%BC' \| '/topic/ü'", "The destination can be used again as it is."),
