@@ -647,7 +647,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     } else if (origin.overdue) {
         (void)overdue_keep(&letters->overdues, origin.overdue,
                            OVERDUE_TAKEN); /* all its queues are unavailable or full */
-    } else if (origin.is_last_target) {    /* Those that lacked it are not bound any more. */
+    } else if (origin.is_last_target) {
+        /* Those that lacked it are not bound any more. */
         serial_letters_end(queue, position);
         queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     } else {

@@ -45,6 +45,7 @@
 #include "broker/session/message_sizes.h"
 #include "broker/session/pair_counts.h"
 #include "broker/state/catalog_watch.h"
+#include "broker/state/closed_queues.h"
 #include "broker/state/drops.h"
 #include "broker/state/memory_use.h"
 #include "broker/state/queue_names.h"
@@ -218,7 +219,8 @@ static const struct service services[] = {
     {.node_init = drops_init},
     {.node_init = ephemeral_node_init, .node_free = ephemeral_node_free},
     {.node_init = forecast_init},
-    {.node_init = undo_init, .node_free = undo_free},
+    {.node_init = undo_init},
+    {.node_init = closed_queues_init, .node_free = closed_queues_free},
     {.init = agreed_shard_init},
     {.init = catalog_watches_init},
     {.init = clock_watch_init, .free = clock_watch_free},

@@ -9,6 +9,7 @@
 #include "broker/metadata/slots.h"
 #include "broker/ops/letter_duties.h"
 #include "broker/ops/undo_internal.h"
+#include "broker/state/closed_queues.h"
 #include "cluster/replica/replica.h"
 #include "core/queue/features/last_letters.h"
 #include "core/queue/features/past.h"
@@ -34,17 +35,6 @@
 void undo_init(struct node *node)
 {
     node_service_new(node, SERVICE_UNDO, sizeof(struct undo_service));
-    closed_queues_init(&undo_of(node)->closed);
-}
-
-void undo_free(struct node *node)
-{
-    closed_queues_fini(&undo_of(node)->closed);
-}
-
-bool deleted_queue_refuses(const struct node *node, uint64_t incarnation)
-{
-    return closed_queues_have(&undo_of(node)->closed, incarnation);
 }
 
 static struct node *node_of(const struct queue *queue)
@@ -277,7 +267,7 @@ void undo_prepare(struct queue *queue, struct str description, struct deletion_r
                  is_worth_keeping(queue, description);
 
     if (last_letters_are_wanted(queue))
-        closed_queues_add(&undo_of(node_of(queue))->closed, queue->ref.incarnation);
+        closed_queues_add(node_of(queue), queue->ref.incarnation);
     if (deleted_letters_begin(queue, keeps ? description : STR(""), role))
         return;
     if (keeps)

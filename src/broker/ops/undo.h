@@ -8,10 +8,6 @@
 #include "core/recovery/recovery.h"
 
 void undo_init(struct node *node);
-void undo_free(struct node *node);
-
-/* Returns whether a publish that finds this queue deleted gets a nack (closed_queues.h). Thread: any. */
-COLD bool deleted_queue_refuses(const struct node *node, uint64_t incarnation);
 
 /* queue_host_events.undo_window_ms: what is configured, or less while the room is needed. */
 uint64_t undo_window_ms(const struct queue_host *host);

@@ -3,7 +3,6 @@
 #ifndef TOKKI_BROKER_UNDO_INTERNAL_H
 #define TOKKI_BROKER_UNDO_INTERNAL_H
 
-#include "broker/ops/closed_queues.h"
 #include "broker/state/node.h"
 #include "broker/state/service.h"
 
@@ -11,7 +10,6 @@
 struct undo_service {
     _Atomic uint32_t halvings;    /* how often the undo window was halved for lack of room */
     _Atomic uint32_t kept_queues; /* deleted queues that can be brought back */
-    struct closed_queues closed;
 };
 
 static inline struct undo_service *undo_of(const struct node *node)

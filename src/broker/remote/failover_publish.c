@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Publishes to a leaderless queue wait on their session's shard, in their order. */
 #include "base/mem.h"
-#include "broker/ops/undo.h"
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
 #include "broker/session/publish_part.h"
+#include "broker/state/closed_queues.h"
 #include "core/queue/paging/load.h"
 
 /* When a shard holds more, it stops reading from clients that publish to a leaderless queue. */
@@ -54,7 +54,7 @@ static bool let_go(struct broker_shard *here, const struct vhost *vhost,
     const struct replicated_queue *queue = view_find_replicated(view, publish->queue);
 
     if (!queue)
-        drop(here, publish, deleted_queue_refuses(here->node, publish->queue));
+        drop(here, publish, closed_queues_have(here->node, publish->queue));
     else if (queue->placement.leader.slot != LEADERLESS_SLOT)
         send_to(here, vhost, publish, queue->placement.leader);
     else if (here->shard->stopping ||
@@ -151,7 +151,7 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
     struct held_vhost *held = find_held(here, queue);
 
     if (!held) {
-        drop(here, &publish, deleted_queue_refuses(here->node, queue));
+        drop(here, &publish, closed_queues_have(here->node, queue));
         return;
     }
     if (here->stage.transaction == 0 && goes_at_once(here, held, &publish))

@@ -11,7 +11,6 @@
 
 #include "base/id_map.h"
 #include "base/mem.h"
-#include "broker/ops/undo.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/remote/publish_numbered.h"
@@ -19,6 +18,7 @@
 #include "broker/session/deliver.h"
 #include "broker/session/overflow.h"
 #include "broker/session/publish_part.h"
+#include "broker/state/closed_queues.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/queue/paging/load.h"
@@ -423,7 +423,7 @@ static COLD bool send_in_transaction(struct broker_shard *here, const struct vho
     publish->commit_seq = replicas_await_publish(here, &publish->commit);
     here->stage.transaction = 0;
     if (!keep_and_send(here, vhost, queue, publish)) { /* it was deleted this instant */
-        bool is_refused = deleted_queue_refuses(here->node, queue);
+        bool is_refused = closed_queues_have(here->node, queue);
 
         message_unref(here->shard, &here->queues.descriptors, &publish->message);
         tell(here, publish->session, publish->seq, is_refused);

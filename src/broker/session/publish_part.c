@@ -3,13 +3,13 @@
 #include "broker/session/publish_part.h"
 
 #include "broker/ops/publish_branches.h"
-#include "broker/ops/undo.h"
 #include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
 #include "broker/session/outbox_confirms.h"
 #include "broker/session/overflow.h"
+#include "broker/state/closed_queues.h"
 
 /* ---- the answer ---- */
 
@@ -103,7 +103,7 @@ static void arrive_without_live_queue(struct broker_shard *here, const struct pu
     else if (!queue && far_is_here(here))
         here->far->ops->publish(here, target, message, &part->session, part->seq);
     else if ((!queue || queue->state == QUEUE_DELETING) &&
-             deleted_queue_refuses(here->node, target->incarnation))
+             closed_queues_have(here->node, target->incarnation))
         refuse_late(here, part, message);
     else
         publish_part_enqueued(here, part, queue, enqueue_not_live(here, queue, message));

@@ -9,11 +9,11 @@
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/exchange_memory.h"
 #include "broker/ops/session_close.h"
-#include "broker/ops/undo.h"
 #include "broker/remote/publish_numbered.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
+#include "broker/state/closed_queues.h"
 #include "broker/state/usage.h"
 #include "io/tls.h"
 #include "proto/peer/client.h"
@@ -183,7 +183,7 @@ static HOT enum link_progress on_publish(struct peer_server *server, struct curs
     if (link_take_message(&server->wire, &read, &message) != 0)
         return LINK_BROKEN;
     server->session.is_confirming = type != PEER_PUBLISH;
-    if (UNLIKELY(queue.incarnation == 0) && deleted_queue_refuses(server->node, incarnation))
+    if (UNLIKELY(queue.incarnation == 0) && closed_queues_have(server->node, incarnation))
         session_publish_refused(&server->session, &message);
     else if (type == PEER_PUBLISH_NUMBERED && queue.incarnation != 0)
         pass_numbered(&server->session, queue, &message, &tag);

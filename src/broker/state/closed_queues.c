@@ -1,27 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Two generations of incarnations bound the memory: when the newer one is full, the older one is forgotten. */
-#include "broker/ops/closed_queues.h"
+#include "broker/state/closed_queues.h"
 
+#include "base/id_map.h"
 #include "base/mem.h"
+#include "broker/state/service.h"
+
+#include <pthread.h>
 
 /* A late publish is refused unless its node has deleted so many further queues of that kind while it was on its way. */
 #define GENERATION_QUEUES 65536U
 
-void closed_queues_init(struct closed_queues *closed)
+/* Owner: the node. Thread: any, under the mutex. */
+struct closed_queues {
+    pthread_mutex_t mutex;
+    struct id_map newer;
+    struct id_map older;
+};
+
+void closed_queues_init(struct node *node)
 {
-    *closed = (struct closed_queues){0};
+    struct closed_queues *closed = node_service_new(node, SERVICE_CLOSED_QUEUES, sizeof *closed);
+
     pthread_mutex_init(&closed->mutex, NULL);
 }
 
-void closed_queues_fini(struct closed_queues *closed)
+void closed_queues_free(struct node *node)
 {
+    struct closed_queues *closed = node->services[SERVICE_CLOSED_QUEUES];
+
     pthread_mutex_destroy(&closed->mutex);
     mem_free(closed->newer.slots);
     mem_free(closed->older.slots);
 }
 
-void closed_queues_add(struct closed_queues *closed, uint64_t incarnation)
+void closed_queues_add(const struct node *node, uint64_t incarnation)
 {
+    struct closed_queues *closed = node->services[SERVICE_CLOSED_QUEUES];
+
     pthread_mutex_lock(&closed->mutex);
     if (closed->newer.count == GENERATION_QUEUES) {
         mem_free(closed->older.slots);
@@ -33,8 +49,9 @@ void closed_queues_add(struct closed_queues *closed, uint64_t incarnation)
     pthread_mutex_unlock(&closed->mutex);
 }
 
-bool closed_queues_have(struct closed_queues *closed, uint64_t incarnation)
+bool closed_queues_have(const struct node *node, uint64_t incarnation)
 {
+    struct closed_queues *closed = node->services[SERVICE_CLOSED_QUEUES];
     bool is_found;
 
     pthread_mutex_lock(&closed->mutex);
