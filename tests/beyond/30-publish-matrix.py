@@ -96,13 +96,16 @@ def a_dead_letter_is_the_first_message_of_a_start():
         ch.queue("dead", exclusive=False, durable=True)
         for number, (exchange, key) in enumerate(addresses):
             arguments = {"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": key}
-            ch.publish("", ch.queue(f"q{number}", exclusive=False, durable=True, arguments=arguments), key, PERSISTENT)
-            ch.quiet(f"q{number}")
+            queue = ch.queue(f"q{number}", exclusive=False, durable=True, arguments=arguments)
+            for _ in range(2):  # The second letter uses what was worked out for the first.
+                ch.publish("", queue, key, PERSISTENT)
+            ch.quiet(queue)
         for number in range(len(addresses)):
             eq(node.halt(), [])
             node.start()
             ch = connect(port=node.port).channel()
-            ch.send("basic.reject", delivery_tag=ch.get(f"q{number}", no_ack=False).delivery_tag, requeue=False)
+            tags = [ch.get(f"q{number}", no_ack=False).delivery_tag for _ in range(2)]
+            ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=False)
             ch.quiet(f"q{number}")
         eq(until(lambda: ch.get("dead"), "the last dead letter").body, b"dead")
 

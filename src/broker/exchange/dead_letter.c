@@ -506,7 +506,8 @@ struct letter_queues {
     uint32_t count;
 };
 
-/* A direct reply address is a target too, but is not among these. The list may then be NULL. */
+/* A direct reply address is a target too, but is not among these. The list may then be NULL.
+ * The letter must have a target, or the session may have no route. */
 static struct letter_queues queues_of_letter(const struct dead_letters *letters, bool is_new)
 {
     const struct route_result *found = &letters->session.broker->route;
@@ -631,7 +632,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
         keep_stuck(letters, queue, &origin, obstacle);
-    } else if (!origin.overdue && awaits_link(letters, is_new)) {
+    } else if (targets > 0 && !origin.overdue && awaits_link(letters, is_new)) {
         letters->form.queue = 0;
         targets = 0;
         try_later(letters, queue, &origin);
