@@ -169,8 +169,8 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
                     const struct queue_ref *queues, uint32_t count, const struct relayed *one,
                     struct message *message);
 
-/* The same to the queues behind `exchange`, which becomes that of `one`. A full queue of this shard names itself at once,
- * so `one` must have its publishers or its transit already. */
+/* The same to the queues behind `exchange`. This sets one.incarnation. A full queue of this shard reports its refusal
+ * during the call, so `one` must have its publishers or its transit already. */
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange,
                   struct relayed one, struct message *message);

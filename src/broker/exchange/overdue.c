@@ -35,7 +35,7 @@ struct overdue {
     /* So many of the first queues were unavailable or full. The others were sent the message. */
     uint32_t left_out;
     uint32_t count;
-    uint32_t total; /* The queues behind `count` have the message. */
+    uint32_t total; /* The queues from index `count` up to this one have the message. */
     struct queue_ref queues[];
 };
 
@@ -109,7 +109,7 @@ static struct overdue *find_handed_back(const struct overdues *all, struct queue
                : NULL;
 }
 
-/* The present bindings count, so a message outlives the queue that it has waited for if another one has replaced that. */
+/* Removes the queues that have the message from the route. So a queue that was bound in place of a full one gets it. */
 static void keep_lacking(struct route_result *route, struct overdue *earlier)
 {
     struct queue_ref *takers = &earlier->queues[earlier->count];

@@ -7,10 +7,11 @@
 #include "cluster/replica/replica.h"
 #include "core/queue/model/extension.h"
 
-/* Owner: its queue. Freed by: queue_free, or when its last letter ends. */
+/* The state of a queue that sends its dead letters serially.
+ * Owner: that queue. Freed by: queue_free, a new leader, or serial_letters_end when no other dead letter waits. */
 struct serial_letters {
     struct queue_extension extension;
-    struct id_map takers; /* By position, there is a struct id_map of incarnations. */
+    struct id_map takers; /* For each position, an id_map of the targets that have it. */
     uint64_t refuser;
     uint32_t epoch; /* Another leader may have used the positions for other messages. */
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* After a refusal, a queue sends each dead letter that must arrive to one target at a time. */
+/* Once a target has refused an at-least-once dead letter, its queue sends each dead letter to one target at a time. */
 #ifndef TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
 #define TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
 
@@ -13,14 +13,15 @@
  * Only the leader's memory knows all this. After a restart or a failover a letter goes to all of its targets again.
  * Thread: the queue's shard. */
 
-/* A letter was refused by `target`, or with 0 by one of several. The queue sends serially until it has no dead letters left. */
+/* `target` is the incarnation of the queue or exchange that has refused a dead letter, or 0 if it was sent to several.
+ * The queue sends serially until it has no dead letters left. */
 void serial_letters_note_refusal(struct queue *queue, uint64_t target);
 bool serial_letters_are_on(struct queue *queue);
 /* `route` has the targets of the letter at `position`. This leaves the next one that lacks it, or none.
  * Returns whether that is the last one. */
 bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route);
 void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target);
-/* The letter at `position` is about to be settled. */
+/* Forgets which targets have the dead letter at `position`. Call this just before the message leaves its queue. */
 void serial_letters_end(struct queue *queue, uint64_t position);
 
 #endif

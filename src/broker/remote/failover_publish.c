@@ -47,7 +47,8 @@ static void send_to(struct broker_shard *here, const struct vhost *vhost,
     publish_part_send(here, &publish->part, &leader, &publish->message);
 }
 
-/* False: it must go on waiting. */
+/* Sends a held publish to the leader of its queue, or answers it if the queue is gone or the wait is over.
+ * Returns false if the publish must go on waiting for a leader. */
 static bool let_go(struct broker_shard *here, const struct vhost *vhost,
                    const struct vhost_view *view, struct held_publish *publish)
 {
