@@ -61,19 +61,22 @@ static bool find_claim(const struct queue *queue, const struct message_key *key,
 }
 
 /* A node that is down will never end its claim, and its publishers are about to send their messages through other nodes.
- * A claim that has left memory holds until its lease ends. */
-static bool is_held_by_other(const struct queue *queue, uint64_t position, uint32_t node)
+ * The holder of a claim that has left memory is not known. Such a claim keeps out all others, but a release ends it, because
+ * only a node that was granted the claim sends one. */
+static bool is_held_by_other(const struct queue *queue, uint64_t position,
+                             const struct memory_record *asking)
 {
     const struct message *claim = entries_at(&queue->delayed->entries, position);
     struct memory_record record;
 
     if (!claim || (claim->flags & MESSAGE_OUT) || !memory_record_read(claim, &record))
-        return true;
-    return record.node != node && queue->host->events->hears_node(queue->host, record.node);
+        return asking->kind != MEMORY_RELEASE;
+    return record.node != asking->node && queue->host->events->hears_node(queue->host, record.node);
 }
 
 static struct enqueue_result take_claim(struct queue *queue, const struct message *message,
-                                        const struct message_key *key, uint32_t node)
+                                        const struct message_key *key,
+                                        const struct memory_record *record)
 {
     struct lane *claims = classic_delay_lane(classic_of(queue));
     struct message claim = *message;
@@ -81,7 +84,7 @@ static struct enqueue_result take_claim(struct queue *queue, const struct messag
     bool is_known = lane_find_key(queue->lane_table[0], key, &position);
     bool is_claimed = !is_known && find_claim(queue, key, &position);
 
-    if (is_known || (is_claimed && is_held_by_other(queue, position, node))) {
+    if (is_known || (is_claimed && is_held_by_other(queue, position, record))) {
         drop_record(queue, message);
         return (struct enqueue_result){.is_refused = true, .is_full = is_known};
     }
@@ -103,7 +106,7 @@ static struct enqueue_result end_claim(struct queue *queue, const struct message
     uint64_t position;
 
     if (find_claim(queue, key, &position) &&
-        (record->kind == MEMORY_KEY || !is_held_by_other(queue, position, record->node)))
+        (record->kind == MEMORY_KEY || !is_held_by_other(queue, position, record)))
         lane_drop(queue->delayed, position, position + 1);
     if (record->kind == MEMORY_KEY && !lane_find_key(queue->lane_table[0], key, &position))
         return append(queue, message, record->limit);
@@ -132,7 +135,7 @@ struct enqueue_result memory_queue_enqueue(struct queue *queue, const struct mes
         return (struct enqueue_result){.is_refused = true};
     }
     if (record.kind == MEMORY_CLAIM)
-        return take_claim(queue, message, &key, record.node);
+        return take_claim(queue, message, &key, &record);
     return end_claim(queue, message, &key, &record);
 }
 
