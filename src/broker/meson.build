@@ -181,6 +181,7 @@ sources += files(
   'session/session_route.c',
   'session/settle.c',
   'session/subscriptions.c',
+  'session/takers.c',
   'state/broker_shard.c',
   'state/catalog_watch.c',
   'state/closed_queues.c',

@@ -62,7 +62,7 @@ struct origin {
     bool has_met_full_queue;
     bool has_several_targets;
     bool is_last_target;  /* With `only_target`: no other one lacks the letter. */
-    uint64_t only_target; /* This is its incarnation if the letter is sent serially, else 0. */
+    uint64_t only_target; /* serial_letters_choose has named it, or this is 0. */
     uint64_t paced_bytes; /* what its copies may take on the disk; 0 once it is answered */
 };
 
@@ -368,7 +368,22 @@ static void on_overflowed(struct session *session, uint64_t tag, struct str queu
         overdue_note_full(&letters->overdues, origin->overdue, queue);
 }
 
-static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
+static void on_taken(struct session *session, uint64_t tag, const struct takers *takers)
+{
+    struct dead_letters *letters = CONTAINER_OF(session, struct dead_letters, session);
+    const struct origin *origin = tag >= letters->first ? origin_at(letters, tag) : NULL;
+    struct queue *queue = origin && !origin->is_settled
+                              ? queue_find_for_letters(&session->broker->queues, origin->queue)
+                              : NULL;
+
+    if (queue && origin->overdue)
+        overdue_note_takers(origin->overdue, takers);
+    else if (queue && must_arrive(queue, origin->reason))
+        serial_letters_note_takers(queue, origin->position, takers);
+}
+
+static const struct session_events events = {
+    .confirm = on_confirm, .overflowed = on_overflowed, .taken = on_taken};
 
 static struct dead_letters *letters_of(struct broker_shard *here)
 {
@@ -412,8 +427,8 @@ void dead_letters_free(struct broker_shard *here)
     timer_stop(&here->shard->timers, &letters->stuck.timer);
     session_end(&letters->session);
     for (uint64_t n = letters->first; n < letters->first + letters->count; n++)
-        if (!origin_at(letters, n)->is_settled)
-            mem_free(origin_at(letters, n)->overdue);
+        if (!origin_at(letters, n)->is_settled && origin_at(letters, n)->overdue)
+            overdue_free(origin_at(letters, n)->overdue);
     overdues_fini(&letters->overdues);
     letter_pace_fini(&letters->pace);
     letter_form_fini(&letters->form);
@@ -591,9 +606,25 @@ static COLD uint32_t choose_one_target(struct dead_letters *letters, struct queu
     struct route_result *route = &letters->session.broker->route;
 
     letters->form.queue = 0; /* the session's route will not be the form's */
-    origin->is_last_target = serial_letters_choose(queue, origin->position, route);
-    origin->only_target = route->count > 0 ? route->queues[0].incarnation : 0;
+    origin->is_last_target =
+        serial_letters_choose(queue, origin->position, route, &origin->only_target);
     return route->count;
+}
+
+/* The letter is about to pass exchanges that remember. Its route is computed anew each time, and so is its itinerary. */
+static COLD void plan_itinerary(struct itinerary *itinerary, struct queue *queue,
+                                const struct origin *origin)
+{
+    if (origin->overdue) {
+        itinerary->reports_takers = true;
+        overdue_exclude_takers(origin->overdue, itinerary);
+    } else if (awaits_route(queue, origin->reason)) {
+        const bool has_arrived = serial_letters_exclude_takers(queue, origin->position, itinerary);
+
+        itinerary->reports_takers = must_arrive(queue, origin->reason);
+        itinerary->needs_queue =
+            !has_arrived && (origin->only_target == 0 || origin->is_last_target);
+    }
 }
 
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
@@ -643,6 +674,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         origin.has_several_targets = targets > 1;
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
         origin.paced_bytes = (uint64_t)targets * (entry_bytes(message) + LETTER_OVERHEAD_BYTES);
+        if (is_new && UNLIKELY(here->route.memories != 0))
+            plan_itinerary(&letters->form.itinerary, queue, &origin);
         add_origin(letters, &origin);
         send_letter(here, &letter, is_new, message, reason);
     } else if (origin.overdue) {

@@ -182,6 +182,14 @@ void memory_add_askers(struct publisher **publishers, const struct askers *by)
     add_publisher(publishers, &by->client);
 }
 
+void memory_add_duplicate(struct publisher **publishers, const struct askers *by)
+{
+    struct askers marked = *by;
+
+    marked.client.is_of_duplicate = marked.commit.is_of_duplicate = true;
+    memory_add_askers(publishers, &marked);
+}
+
 void memory_forget_publishers(struct publisher *publishers)
 {
     while (publishers) {
@@ -199,12 +207,32 @@ void memory_answer_all(struct broker_shard *here, struct publisher *publishers, 
     memory_forget_publishers(publishers);
 }
 
+static const struct publisher *publishers_of(const struct relayed *one)
+{
+    return one->transit ? one->transit->publishers : one->publishers;
+}
+
+/* The whole publish needs the takers of each part, because another part may be refused. */
+static void report_takers(struct broker_shard *here, struct relayed *one, bool is_refused)
+{
+    if (!is_refused) {
+        takers_fini(&one->takers);
+        takers_add(&one->takers, &one->only_target, one->only_target != 0);
+    }
+    for (const struct publisher *to = publishers_of(one); to; to = to->next)
+        if (one->takers.count > 0 && !to->is_of_duplicate)
+            takers_tell(here, to->session, to->seq, &one->takers);
+    takers_fini(&one->takers);
+}
+
 static void answer(struct broker_shard *here, struct relayed *one, bool is_refused)
 {
     struct exchange_memory *memory = memory_find(here, one->incarnation);
     struct publisher *publishers = one->publishers;
     lsn_t lsn = 0;
 
+    if (UNLIKELY(one->only_target != 0 || one->takers.count > 0))
+        report_takers(here, one, is_refused);
     if (memory && one->position != NO_POSITION && is_refused)
         message_keys_forget(memory->keys, one->position);
     else if (memory && one->position != NO_POSITION)
@@ -233,14 +261,21 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
 static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
 {
     struct exchange_memories *memories = CONTAINER_OF(session, struct exchange_memories, session);
-    const struct relayed *one = relayed_at(memories, tag);
-    const struct publisher *to = one->transit ? one->transit->publishers : one->publishers;
 
-    for (; to; to = to->next)
+    for (const struct publisher *to = publishers_of(relayed_at(memories, tag)); to; to = to->next)
         overflow_tell(session->broker, to->session, to->seq, queue);
 }
 
-static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
+static void on_taken(struct session *session, uint64_t tag, const struct takers *takers)
+{
+    struct exchange_memories *memories = CONTAINER_OF(session, struct exchange_memories, session);
+
+    if (tag >= memories->first && !relayed_at(memories, tag)->is_answered)
+        takers_add(&relayed_at(memories, tag)->takers, takers->ids, takers->count);
+}
+
+static const struct session_events events = {
+    .confirm = on_confirm, .overflowed = on_overflowed, .taken = on_taken};
 
 static void on_catalog_changed(struct catalog_watch *watch)
 {
@@ -276,8 +311,10 @@ void memories_free(struct broker_shard *here)
     memory_turn_free(here);
     LIST_FOR_EACH_SAFE (link, &memories->all)
         memory_free(here, CONTAINER_OF(link, struct exchange_memory, link));
-    for (uint64_t n = memories->first; n < memories->first + memories->count; n++)
+    for (uint64_t n = memories->first; n < memories->first + memories->count; n++) {
         memory_forget_publishers(relayed_at(memories, n)->publishers);
+        takers_fini(&relayed_at(memories, n)->takers);
+    }
     timer_stop(&here->shard->timers, &memories->sharing_timer);
     memory_requests_free(here);
     session_end(&memories->session);
@@ -311,6 +348,55 @@ static void read_relayed(const struct message *message, struct publication *out)
     out->due_ms = 0;
 }
 
+static void drop(struct broker_shard *here, const struct message *message)
+{
+    message_unref(here->shard, &here->queues.descriptors, message);
+}
+
+/* Returns askers that stand for the last relayed publish, and must be answered `parts` times. */
+static struct askers await_parts(struct exchange_memories *memories, uint32_t parts)
+{
+    return (struct askers){.client = {.session = memories->session.ref,
+                                      .seq = confirms_add(&memories->session.confirms, parts)}};
+}
+
+/* An answer does not say which target has refused, so each target of the session's route gets a publish of its own. */
+static COLD void send_to_each(struct broker_shard *here, const struct publication *publication,
+                              struct message *message, const struct itinerary *itinerary)
+{
+    struct exchange_memories *memories = memories_here(here);
+    const struct route_cache *route = memories->session.route;
+    const uint32_t count = route->count;
+    const struct askers whole = await_parts(memories, count);
+    struct queue_ref *targets = mem_alloc(count * sizeof *targets);
+
+    memcpy(targets, route->targets, count * sizeof *targets);
+    for (uint32_t i = 0; i < count; i++) {
+        struct relayed part = {.position = NO_POSITION, .only_target = targets[i].incarnation};
+        struct message copy = message_reference(here->shard, message);
+
+        message_separate(here->shard, &here->queues.descriptors, &copy);
+        memory_add_askers(&part.publishers, &whole);
+        add_relayed(memories, &part);
+        session_set_route(&memories->session, route->vhost, &targets[i], 1);
+        publication_send_step(&memories->session, publication, &copy, itinerary);
+    }
+    drop(here, message);
+    mem_free(targets);
+}
+
+static COLD void send_reported(struct broker_shard *here, const struct publication *publication,
+                               struct message *message, struct itinerary *itinerary)
+{
+    struct session *session = &memories_here(here)->session;
+
+    itinerary_advance(itinerary, session);
+    if (session->route->count > 1)
+        send_to_each(here, publication, message, itinerary);
+    else
+        publication_send_step(session, publication, message, itinerary);
+}
+
 /* In no transaction: what is remembered of a message cannot be undone with it. */
 static void send_on(struct broker_shard *here, const struct relayed *one,
                     const struct publication *publication, struct message *message,
@@ -327,7 +413,10 @@ static void send_on(struct broker_shard *here, const struct relayed *one,
     memories->turn.widest = MAX(memories->turn.widest, count + 1ULL);
     add_relayed(memories, one);
     memories->turn.is_publishing = true;
-    publication_send_along(&memories->session, publication, message, itinerary);
+    if (UNLIKELY(itinerary->reports_takers))
+        send_reported(here, publication, message, itinerary);
+    else
+        publication_send_along(&memories->session, publication, message, itinerary);
     memories->turn.is_publishing = false;
     here->stage.transaction = transaction;
 }
@@ -350,6 +439,7 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
     struct itinerary itinerary;
 
     itinerary_take(here, message, &itinerary);
+    itinerary.needs_queue = false; /* The queues have the original of this duplicate. */
     read_relayed(message, &publication);
     set_route(here, vhost, queues, count);
     send_on(here, one, &publication, message, &itinerary);
@@ -371,8 +461,7 @@ struct askers memory_split_askers(struct broker_shard *here, const struct askers
 
     memory_add_askers(&both.publishers, by);
     add_relayed(memories, &both);
-    return (struct askers){.client = {.session = memories->session.ref,
-                                      .seq = confirms_add(&memories->session.confirms, 2)}};
+    return await_parts(memories, 2);
 }
 
 /* The caller is about to drop `message`. If its itinerary has more memories, a copy goes there. Returns whom the caller answers. */
@@ -392,11 +481,6 @@ static struct askers pass_copy_on(struct broker_shard *here, struct message *mes
     return each;
 }
 
-static void drop(struct broker_shard *here, const struct message *message)
-{
-    message_unref(here->shard, &here->queues.descriptors, message);
-}
-
 /* The publisher gets a nack. */
 static COLD void refuse_relayed(struct broker_shard *here, const struct relayed *one,
                                 struct message *message)
@@ -412,11 +496,15 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   struct relayed one, struct message *message)
 {
     struct publication publication;
+    const uint64_t history = taker_of_history(exchange->incarnation);
+    const bool is_kept_now = exchange_keeps_messages(exchange) && !itinerary_has(message, history);
     struct itinerary itinerary;
     bool is_routed;
 
     one.incarnation = exchange->incarnation;
     itinerary_take(here, message, &itinerary);
+    if (itinerary.reports_takers && is_kept_now)
+        takers_add(&one.takers, &history, 1);
     read_relayed(message, &publication);
     is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
@@ -449,11 +537,26 @@ static void drop_late(struct broker_shard *here, const struct message *message,
     confirm(here, &by->commit); /* its record comes behind that of the deletion */
 }
 
+static COLD void take_without_exchange(struct broker_shard *here, struct message *message,
+                                       const struct askers *by)
+{
+    if (itinerary_peek(message).needs_queue) {
+        struct relayed one = {.position = NO_POSITION};
+
+        memory_add_askers(&one.publishers, by);
+        refuse_relayed(here, &one, message);
+    } else {
+        const struct askers rest = pass_copy_on(here, message, by);
+
+        drop_late(here, message, &rest);
+    }
+}
+
 /* `one` NULL: the queues have answered already. */
 static void await_queues(struct broker_shard *here, struct relayed *one, const struct askers *by)
 {
     if (one) {
-        memory_add_askers(&one->publishers, by);
+        memory_add_duplicate(&one->publishers, by);
     } else {
         confirm(here, &by->client);
         confirm(here, &by->commit);
@@ -483,14 +586,13 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     view = memory ? broker_route_view(here, memory->vhost) : NULL;
     exchange = view ? exchange_in(view, memory->name, incarnation) : NULL;
     if (!exchange) {
-        const struct askers rest = pass_copy_on(here, &message, by);
-
-        drop_late(here, &message, &rest);
+        take_without_exchange(here, &message, by);
         return;
     }
     memory_follow_policies(here, memory, view, exchange);
     is_history = exchange_keeps_messages(exchange);
-    is_kept = exchange->type != EXCHANGE_RECENT_HISTORY || recent_keeps(&message);
+    is_kept = (exchange->type != EXCHANGE_RECENT_HISTORY || recent_keeps(&message)) &&
+              !itinerary_has(&message, taker_of_history(incarnation));
     if (is_kept && UNLIKELY(sharing_begins(here, memory, view))) {
         if (is_history)
             shared_history_take(here, memory, view, exchange, &message, by);

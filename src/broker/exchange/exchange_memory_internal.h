@@ -8,6 +8,7 @@
 #include "broker/exchange/exchange_memory.h"
 #include "broker/session/itinerary.h"
 #include "broker/session/session.h"
+#include "broker/session/takers.h"
 #include "broker/state/catalog_watch.h"
 #include "broker/state/service.h"
 
@@ -65,6 +66,7 @@ struct publisher {
     struct session_ref session;
     uint64_t seq; /* 0: nobody */
     bool ignores_refusal;
+    bool is_of_duplicate; /* Its own message may have other targets, so it gets no takers. */
 };
 
 /* Who waits for one message. What an exchange remembers cannot be undone, so the message goes on outside its
@@ -103,6 +105,9 @@ struct relayed {
     bool is_answered;
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
     struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
+    /* These two serve a message whose itinerary reports takers. */
+    uint64_t only_target; /* This is its incarnation if the publish is a part of another, else 0. */
+    struct takers takers;
 };
 
 /* Owner: the shard. Thread: the shard's. Freed by: memories_free. */
@@ -184,6 +189,8 @@ struct askers memory_split_askers(struct broker_shard *here, const struct askers
 
 /* Adds those who wait to a list of publishers. */
 void memory_add_askers(struct publisher **publishers, const struct askers *by);
+/* The same for a message that was dropped as a duplicate, and gets the answer of its original. */
+void memory_add_duplicate(struct publisher **publishers, const struct askers *by);
 /* Gives each publisher a nack, or a confirm once the log is durable up to `lsn`, and frees the list. */
 void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,
                        bool is_refused);

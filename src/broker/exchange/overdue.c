@@ -21,7 +21,7 @@
 /* Only routing finds out that an unavailable queue was deleted or unbound. */
 #define ROUTE_AGAIN_MS 60000U
 
-/* Owner: a list of struct overdues, or the publish that is under way. Thread: the hidden queue's shard. Freed by: forget. */
+/* Owner: a list of struct overdues, or the publish that is under way. Thread: the hidden queue's shard. Freed by: overdue_free. */
 struct overdue {
     struct list link;
     const struct vhost *vhost;
@@ -32,6 +32,7 @@ struct overdue {
     bool is_handed_back;
     bool has_met_full_queue;
     bool is_full_behind_memory; /* That queue is behind an exchange that remembers. */
+    struct takers behind_memories;
     /* So many of the first queues were unavailable or full. The others were sent the message. */
     uint32_t left_out;
     uint32_t count;
@@ -44,12 +45,18 @@ static uint64_t key_of(struct queue_ref source, uint64_t position)
     return str_hash(str_of(&position, sizeof position), source.incarnation);
 }
 
+void overdue_free(struct overdue *overdue)
+{
+    takers_fini(&overdue->behind_memories);
+    mem_free(overdue);
+}
+
 static void forget(struct overdues *all, struct overdue *overdue)
 {
     if (overdue->is_handed_back)
         (void)id_map_remove(&all->handed_back, key_of(overdue->source, overdue->position));
     list_remove(&overdue->link);
-    mem_free(overdue);
+    overdue_free(overdue);
 }
 
 /* ---- queues ---- */
@@ -166,6 +173,8 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
         keep_lacking(&here->route, earlier);
     overdue =
         vhost ? split_route(all, broker_route_view(here, vhost), &here->route, earlier) : NULL;
+    if (earlier && overdue)
+        overdue_note_takers(overdue, &earlier->behind_memories);
     if (earlier)
         forget(all, earlier);
     if (!overdue)
@@ -178,7 +187,20 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
     return overdue;
 }
 
+void overdue_exclude_takers(const struct overdue *overdue, struct itinerary *itinerary)
+{
+    for (uint32_t i = overdue->count; i < overdue->total; i++)
+        itinerary_exclude(itinerary, overdue->queues[i].incarnation);
+    for (uint32_t i = 0; i < overdue->behind_memories.count; i++)
+        itinerary_exclude(itinerary, overdue->behind_memories.ids[i]);
+}
+
 /* ---- its queues have answered ---- */
+
+void overdue_note_takers(struct overdue *overdue, const struct takers *takers)
+{
+    takers_add(&overdue->behind_memories, takers->ids, takers->count);
+}
 
 static void leave_out(struct overdue *overdue, uint32_t index)
 {

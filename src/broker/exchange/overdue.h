@@ -4,6 +4,8 @@
 #define TOKKI_BROKER_OVERDUE_H
 
 #include "base/id_map.h"
+#include "broker/session/itinerary.h"
+#include "broker/session/takers.h"
 #include "broker/state/broker_shard.h"
 
 /* The message stays in the hidden queue as a dead one (core/queue/lane/dead.h), and is handed over again when one of these
@@ -34,9 +36,14 @@ void overdues_init(struct overdues *all, struct broker_shard *here);
 void overdues_fini(struct overdues *all);
 
 /* The message at `position` of the hidden queue is due, and here->route has its queues. This removes those that are unavailable
- * or have it already. Returns NULL if no queue lacks it. The caller passes the result to overdue_keep or frees it. */
+ * or have it already. Returns NULL if no queue lacks it. The caller passes the result to overdue_keep or overdue_free. */
 struct overdue *overdue_choose_targets(struct overdues *all, const struct queue *queue,
                                        uint64_t position);
+void overdue_free(struct overdue *overdue);
+/* Keeps the exchanges that remember from sending the message to queues that have it. */
+void overdue_exclude_takers(const struct overdue *overdue, struct itinerary *itinerary);
+/* These have taken the message behind an exchange that remembers. */
+void overdue_note_takers(struct overdue *overdue, const struct takers *takers);
 /* The queue `name` is about to refuse the message because of its length limit. */
 void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str name);
 /* Takes `overdue`. Returns false if no queue is waited for, so that the message can be settled. */

@@ -7,11 +7,16 @@
 #include "cluster/replica/replica.h"
 #include "core/queue/model/extension.h"
 
+#define ALL_MEMORIES UINT64_MAX
+/* A queue notes no more takers behind memories when it has so many, which take about 16 MiB. The others may get duplicates. */
+#define TAKERS_MAX (1U << 18)
+
 /* The state of a queue that sends its dead letters serially.
  * Owner: that queue. Freed by: queue_free, a new leader, or serial_letters_end when no other dead letter waits. */
 struct serial_letters {
     struct queue_extension extension;
     struct id_map takers; /* For each position, an id_map of the targets that have it. */
+    uint64_t taker_count; /* of all positions together */
     uint64_t refuser;
     uint32_t epoch; /* Another leader may have used the positions for other messages. */
 };
@@ -73,22 +78,34 @@ bool serial_letters_are_on(struct queue *queue)
     return serial_of(queue) != NULL;
 }
 
-bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route)
+static uint64_t name_of(struct queue_ref target)
+{
+    return target.slot == MEMORY_SLOT ? ALL_MEMORIES : target.incarnation;
+}
+
+bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route,
+                           uint64_t *target)
 {
     const struct serial_letters *serial = serial_of(queue);
     const struct id_map *takers = id_map_find(&serial->takers, position);
-    uint32_t lacking = 0;
+    bool is_last = true;
+    uint32_t kept = 0;
 
+    *target = 0;
     for (uint32_t i = 0; i < route->count; i++) {
-        const struct queue_ref target = route->queues[i];
+        const uint64_t name = name_of(route->queues[i]);
 
-        if (takers && id_map_find(takers, target.incarnation))
+        if (name == *target || (takers && id_map_find(takers, name)))
             continue;
-        if (lacking++ == 0 || target.incarnation == serial->refuser)
-            route->queues[0] = target;
+        is_last &= *target == 0;
+        if (*target == 0 || name == serial->refuser)
+            *target = name;
     }
-    route->count = MIN(lacking, 1U);
-    return lacking <= 1;
+    for (uint32_t i = 0; i < route->count; i++)
+        if (name_of(route->queues[i]) == *target)
+            route->queues[kept++] = route->queues[i];
+    route->count = kept;
+    return is_last;
 }
 
 void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target)
@@ -103,8 +120,33 @@ void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t 
         takers = mem_alloc_zero(sizeof *takers);
         id_map_add(&serial->takers, position, takers);
     }
-    if (!id_map_find(takers, target))
-        id_map_add(takers, target, serial);
+    if (id_map_find(takers, target))
+        return;
+    id_map_add(takers, target, serial);
+    serial->taker_count++;
+}
+
+void serial_letters_note_takers(struct queue *queue, uint64_t position, const struct takers *takers)
+{
+    serial_letters_note_refusal(queue, ALL_MEMORIES);
+    for (uint32_t i = 0; i < takers->count && serial_of(queue)->taker_count < TAKERS_MAX; i++)
+        serial_letters_note_taken(queue, position, takers->ids[i]);
+}
+
+bool serial_letters_exclude_takers(struct queue *queue, uint64_t position,
+                                   struct itinerary *itinerary)
+{
+    const struct serial_letters *serial = serial_of(queue);
+    const struct id_map *takers = serial ? id_map_find(&serial->takers, position) : NULL;
+    bool has_target = false;
+
+    for (uint32_t i = 0; takers && i < takers->capacity; i++) {
+        if (!takers->slots[i].value)
+            continue;
+        itinerary_exclude(itinerary, takers->slots[i].id);
+        has_target |= !(takers->slots[i].id & TAKER_IS_NO_TARGET);
+    }
+    return has_target;
 }
 
 void serial_letters_end(struct queue *queue, uint64_t position)
@@ -112,8 +154,10 @@ void serial_letters_end(struct queue *queue, uint64_t position)
     struct serial_letters *serial = serial_of(queue);
     struct id_map *takers = serial ? id_map_remove(&serial->takers, position) : NULL;
 
-    if (takers)
+    if (takers) {
+        serial->taker_count -= takers->count;
         (void)free_takers(NULL, (struct id_slot){position, takers});
+    }
     if (serial && queue_count(queue).dead <= 1)
         serial_free(queue);
 }

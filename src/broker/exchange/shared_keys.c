@@ -82,7 +82,7 @@ void shared_keys_take(struct broker_shard *here, struct exchange_memory *memory,
 
         if (is_under_way) {
             message_unref(here->shard, &here->queues.descriptors, message);
-            memory_add_askers(&first->publishers, &rest);
+            memory_add_duplicate(&first->publishers, &rest);
         } else {
             memory_drop_duplicate(here, memory, position, message, &rest);
         }

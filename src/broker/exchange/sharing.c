@@ -295,6 +295,7 @@ static void give_up(struct broker_shard *here, struct transit *transit)
         memory_forget_publishers(transit->onward);
         transit->publishers = transit->onward = NULL;
     }
+    transit->is_refused |= transit->has_message && itinerary_peek(&transit->message).needs_queue;
     if (transit->bind)
         memory_replay_later(transit->bind, here, transit->bind->step);
     transit_end(here, transit, 0);

@@ -102,7 +102,7 @@ struct sharing {
 /* Is the memory shared? It stays so once it is. */
 bool sharing_begins(struct broker_shard *here, struct exchange_memory *memory,
                     const struct vhost_view *view);
-/* Publishers that wait are confirmed, like those of any exchange that is deleted. */
+/* Publishers that wait are confirmed, like those of any exchange that is deleted, unless their message needs a queue. */
 void sharing_free(struct broker_shard *here, struct exchange_memory *memory);
 /* The sharing has work for the next turn. */
 void sharing_wake(struct broker_shard *here, struct sharing *sharing);

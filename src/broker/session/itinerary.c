@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The hidden header is a byte array: holds_key u8 | pending u32 | targets, in the machine's byte order. */
+/* The hidden header is a byte array: flags u8 | pending u32 | targets, in the machine's byte order. */
 #include "broker/session/itinerary.h"
 
 #include "base/array.h"
@@ -12,6 +12,8 @@
 #define HEADER STR("itinerary")
 /* This is enough for the header's name, its type and length, and the fields before the targets. */
 #define HEADER_FIXED_BYTES 32U
+
+enum { HOLDS_KEY = 1, NEEDS_QUEUE = 2, REPORTS_TAKERS = 4 };
 
 /* ---- in a message ---- */
 
@@ -27,6 +29,7 @@ static struct str read_header(const struct message *message, struct itinerary *o
     struct content_props props;
     struct table_value value;
     struct cursor in;
+    uint8_t flags;
 
     *out = (struct itinerary){0};
     if (!(load_u16(message_properties(message).data) & CONTENT_HAS_ORIGIN))
@@ -35,7 +38,10 @@ static struct str read_header(const struct message *message, struct itinerary *o
     if (!table_find(props.hidden, HEADER, &value))
         return STR("");
     in = cursor_of_str(value.bytes);
-    out->holds_key = cursor_u8(&in);
+    flags = cursor_u8(&in);
+    out->holds_key = flags & HOLDS_KEY;
+    out->needs_queue = flags & NEEDS_QUEUE;
+    out->reports_takers = flags & REPORTS_TAKERS;
     out->pending = cursor_u32(&in);
     return cursor_str(&in, cursor_left(&in));
 }
@@ -46,6 +52,25 @@ struct itinerary itinerary_peek(const struct message *message)
 
     (void)read_header(message, &itinerary);
     return itinerary;
+}
+
+bool itinerary_has(const struct message *message, uint64_t id)
+{
+    struct itinerary unwanted;
+    struct str targets = read_header(message, &unwanted);
+
+    for (size_t at = 0; at < targets.len; at += sizeof id)
+        if (memcmp(targets.data + at, &id, sizeof id) == 0)
+            return true;
+    return false;
+}
+
+/* Without targets the message visits one line of memories, and every other message does so in the same order. */
+static uint8_t flags_of(const struct itinerary *itinerary)
+{
+    return (uint8_t)((itinerary->holds_key && itinerary->count > 0 ? HOLDS_KEY : 0) |
+                     (itinerary->needs_queue ? NEEDS_QUEUE : 0) |
+                     (itinerary->reports_takers ? REPORTS_TAKERS : 0));
 }
 
 /* An empty itinerary removes the header. */
@@ -62,13 +87,14 @@ void itinerary_attach(struct broker_shard *here, struct message *message,
     room = props.hidden.len + HEADER_FIXED_BYTES + bytes;
     w = writer_of(mem_alloc(room), room);
     table_copy_without(&w, props.hidden, &HEADER, 1);
-    if (bytes > 0) {
+    if (!itinerary_is_empty(itinerary)) {
         writer_shortstr(&w, HEADER);
         writer_u8(&w, 'x');
         writer_u32(&w, (uint32_t)(sizeof(uint8_t) + sizeof(uint32_t) + bytes));
-        writer_u8(&w, itinerary->holds_key);
+        writer_u8(&w, flags_of(itinerary));
         writer_u32(&w, itinerary->pending);
-        writer_bytes(&w, itinerary->targets, bytes);
+        if (bytes > 0)
+            writer_bytes(&w, itinerary->targets, bytes);
     }
     props.hidden = writer_text(&w);
     image_replace_properties(here->shard, &here->queues.descriptors, message, &props,
@@ -78,12 +104,14 @@ void itinerary_attach(struct broker_shard *here, struct message *message,
 
 void itinerary_take(struct broker_shard *here, struct message *message, struct itinerary *out)
 {
-    struct itinerary unwanted;
-    struct str targets = read_header(message, out ? out : &unwanted);
+    struct itinerary found;
+    struct str targets = read_header(message, &found);
 
-    if (targets.len == 0)
+    if (out)
+        *out = found;
+    if (targets.len == 0 && itinerary_is_empty(&found))
         return;
-    if (out) {
+    if (out && targets.len > 0) {
         out->targets = memcpy(mem_alloc(targets.len), targets.data, targets.len);
         out->count = out->capacity = (uint32_t)(targets.len / sizeof *out->targets);
     }
@@ -122,7 +150,7 @@ static uint64_t take_pending(struct itinerary *itinerary)
     return pending[0];
 }
 
-void itinerary_advance(struct itinerary *itinerary, struct session *session)
+static void reduce_route(struct itinerary *itinerary, struct session *session)
 {
     const struct route_cache *route = session->route;
     struct queue_ref *next = mem_alloc((route->count + 1) * sizeof *next);
@@ -155,6 +183,15 @@ void itinerary_advance(struct itinerary *itinerary, struct session *session)
     session->route->copies = copies;
     mem_free(known.slots);
     mem_free(next);
+}
+
+void itinerary_advance(struct itinerary *itinerary, struct session *session)
+{
+    const struct route_cache *route = session->route;
+
+    if (itinerary->count > 0 || route->paths_meet || route->memory_count > 1)
+        reduce_route(itinerary, session);
+    itinerary->needs_queue &= route->count == route->memory_count;
 }
 
 void itinerary_fini(struct itinerary *itinerary)

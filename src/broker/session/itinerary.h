@@ -21,7 +21,16 @@ struct itinerary {
     /* A deduplication exchange waits for the outcome of this message. So the message must not wait for another one, which may
      * be visiting the same exchanges in the opposite order. */
     bool holds_key;
+    /* Routing has found a queue behind a memory, and the publisher relies on that. If the queue is unbound before the memory
+     * routes the message, the publisher must get a nack. This is cleared by the first step that has a queue. */
+    bool needs_queue;
+    bool reports_takers; /* The publisher wants them with a nack (takers.h). */
 };
+
+static inline bool itinerary_is_empty(const struct itinerary *itinerary)
+{
+    return itinerary->count == 0 && !itinerary->needs_queue && !itinerary->reports_takers;
+}
 
 /* Returns the itinerary of a message without its targets, so it needs no itinerary_fini. */
 struct itinerary itinerary_peek(const struct message *message);
@@ -32,7 +41,10 @@ void itinerary_attach(struct broker_shard *here, struct message *message,
 
 /* The message will not go to this target. */
 void itinerary_exclude(struct itinerary *itinerary, uint64_t incarnation);
-/* Reduces the session's route to the queues that are new and to the next memory, and notes its targets in the itinerary. */
+/* Returns whether `id` is among the targets of the message's itinerary. */
+bool itinerary_has(const struct message *message, uint64_t id);
+/* Reduces the session's route to the queues that are new and to the next memory, and notes its targets in the itinerary.
+ * An itinerary without targets stays so while the message follows a single line of memories. */
 void itinerary_advance(struct itinerary *itinerary, struct session *session);
 
 void itinerary_fini(struct itinerary *itinerary);

@@ -84,6 +84,9 @@ void publication_send(struct session *session, const struct publication *publica
 /* The same for a message that may have an itinerary already, which this advances. */
 void publication_send_along(struct session *session, const struct publication *publication,
                             struct message *message, struct itinerary *itinerary);
+/* The same when the caller has advanced the itinerary. */
+void publication_send_step(struct session *session, const struct publication *publication,
+                           struct message *message, const struct itinerary *itinerary);
 
 /* The keys of the CC and BCC headers, in an array of the heap (NULL when there are none). ERR_REFUSED:
  * one of them is no array. */

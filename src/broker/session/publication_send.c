@@ -152,31 +152,49 @@ static void send_in_parts(struct session *session, const struct publication *pub
         session_publish(session, message);
 }
 
+void publication_send_step(struct session *session, const struct publication *publication,
+                           struct message *message, const struct itinerary *itinerary)
+{
+    if (itinerary->needs_queue && session->route->count == 0)
+        session_publish_refused(session, message);
+    else
+        send_in_parts(session, publication, message, itinerary);
+}
+
+/* A mandatory message that is not returned now cannot be returned by a memory, which may find no queue any more. */
+static bool relies_on_memories(const struct route_cache *route,
+                               const struct publication *publication)
+{
+    return publication->mandatory && !route->reaches_no_queue &&
+           route->count == route->memory_count;
+}
+
 static COLD void begin_itinerary(struct session *session, const struct publication *publication,
                                  struct message *message)
 {
-    struct itinerary itinerary = {0};
+    struct itinerary itinerary = {.needs_queue = relies_on_memories(session->route, publication)};
 
     itinerary_advance(&itinerary, session);
-    send_in_parts(session, publication, message, &itinerary);
+    publication_send_step(session, publication, message, &itinerary);
     itinerary_fini(&itinerary);
 }
 
 void publication_send_along(struct session *session, const struct publication *publication,
                             struct message *message, struct itinerary *itinerary)
 {
-    if (LIKELY(itinerary->count == 0)) {
+    if (LIKELY(itinerary_is_empty(itinerary))) {
         publication_send(session, publication, message);
         return;
     }
     itinerary_advance(itinerary, session);
-    send_in_parts(session, publication, message, itinerary);
+    publication_send_step(session, publication, message, itinerary);
 }
 
 void publication_send(struct session *session, const struct publication *publication,
                       struct message *message)
 {
-    if (UNLIKELY(session->route->paths_meet)) {
+    if (UNLIKELY(session->route->memory_count > 0) &&
+        (session->route->paths_meet || relies_on_memories(session->route, publication))) {
         begin_itinerary(session, publication, message);
         return;
     }

@@ -27,6 +27,8 @@ enum late_answer {
     LATE_WAIT,   /* the next look asks again */
 };
 
+struct takers;
+
 /* What the protocol does for its sessions; all set, called on the session's shard. */
 struct session_events {
     /* Write a delivery. `message` is borrowed; who keeps its bytes takes a message_hold. */
@@ -35,6 +37,8 @@ struct session_events {
     void (*confirm)(struct session *session, uint64_t tag, enum confirm_answer answer);
     /* Publish `tag` will be refused, because this queue is full (overflow.h). It may come within session_publish. May be NULL. */
     void (*overflowed)(struct session *session, uint64_t tag, struct str queue);
+    /* Publish `tag` will be refused, but these have taken it (takers.h). The list is borrowed. May be NULL. */
+    void (*taken)(struct session *session, uint64_t tag, const struct takers *takers);
     /* No queue takes a mandatory message. `message` is borrowed. May be NULL. */
     void (*unroutable)(struct session *session, struct message *message);
     /* Is the publish at hand the session's last action until the next parse (broadcast.h)? NULL means never. */
@@ -160,10 +164,11 @@ struct places {
  * vhost, so a change of them is a new version of its view. */
 struct route_cache {
     bool is_valid;
-    uint32_t serial;    /* another one with each new route: what was derived from one knows it */
-    bool is_leaderless; /* one of its queues is (failover.h) */
-    bool has_stream;    /* one of them is a stream */
-    bool paths_meet;    /* its message needs an itinerary (itinerary.h) */
+    uint32_t serial;       /* another one with each new route: what was derived from one knows it */
+    bool is_leaderless;    /* one of its queues is (failover.h) */
+    bool has_stream;       /* one of them is a stream */
+    bool paths_meet;       /* its message needs an itinerary (itinerary.h) */
+    uint32_t memory_count; /* So many of its targets are exchanges that remember. */
     /* It has no targets, or only exchanges that remember and have no queue behind them. */
     bool reaches_no_queue;
     bool is_checked_by_version; /* exchanges behind exchanges: any commit may change it */

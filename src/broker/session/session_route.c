@@ -123,11 +123,15 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
     cache->kept_on[0] = cache->kept_on[1] = 0;
     cache->has_stream = false;
     cache->paths_meet = false;
+    cache->memory_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         /* A delayed exchange has no shard yet, so it may be any. */
         uint64_t shard = targets[i].slot == DELAY_SLOT ? UINT64_MAX : 1ULL << targets[i].shard;
         cache->has_stream |= targets[i].type == QUEUE_STREAM;
-        cache->paths_meet |= targets[i].slot == MEMORY_SLOT && targets[i].paths_meet;
+        if (UNLIKELY(targets[i].slot == MEMORY_SLOT)) {
+            cache->paths_meet |= targets[i].paths_meet;
+            cache->memory_count++;
+        }
         cache->kept_on[0] |= targets[i].type != QUEUE_CLASSIC ? shard : 0;
         cache->kept_on[1] |= targets[i].is_durable || target_routes_again(&targets[i]) ? shard : 0;
     }
