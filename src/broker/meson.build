@@ -46,6 +46,7 @@ sources += files(
   'exchange/exchange_history.c',
   'exchange/exchange_keys.c',
   'exchange/exchange_memory.c',
+  'exchange/exchange_relay.c',
   'exchange/exchange_turn.c',
   'exchange/intake.c',
   'exchange/interceptors.c',

@@ -169,6 +169,16 @@ void memories_forget_deleted(struct broker_shard *here);
 /* memory_take, at once. */
 void memory_take_now(struct broker_shard *here, uint64_t incarnation, const struct message *from,
                      const struct askers *by);
+/* Drops `message`, and answers like the message whose key is at `position`. */
+void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memory *memory,
+                           uint64_t position, const struct message *message,
+                           const struct askers *by);
+
+/* ---- publishes and their answers (exchange_relay.c) ---- */
+
+void memory_relay_init(struct broker_shard *here, struct exchange_memories *memories);
+void memory_relay_fini(struct exchange_memories *memories);
+
 /* Publish to these queues, and note `one` for the answer. Takes the message's reference. */
 void memory_publish(struct broker_shard *here, const struct vhost *vhost,
                     const struct queue_ref *queues, uint32_t count, const struct relayed *one,
@@ -194,12 +204,12 @@ void memory_add_duplicate(struct publisher **publishers, const struct askers *by
 /* Gives each publisher a nack, or a confirm once the log is durable up to `lsn`, and frees the list. */
 void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,
                        bool is_refused);
+/* Gives one publisher its confirm, without waiting for the log. */
+void memory_confirm(struct broker_shard *here, const struct publisher *to);
+/* Drops `message`, and gives its askers a nack. */
+void memory_refuse(struct broker_shard *here, const struct askers *by, struct message *message);
 /* Frees the list without answering. */
 void memory_forget_publishers(struct publisher *publishers);
-/* Drops `message`, and answers like the message whose key is at `position`. */
-void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memory *memory,
-                           uint64_t position, const struct message *message,
-                           const struct askers *by);
 
 /* ---- turns (exchange_turn.c) ---- */
 
