@@ -74,10 +74,10 @@ package-test: deb dist rpm ## packages, archives and container image in Debians 
 	@tools/install-deps package-test
 	TOKKI_PACKAGES=$(abspath $(BUILD))/package tests/run --bin $(BUILD)/release/tokkimq --suite package $(ARGS)
 
-test: test-steps ## unit tests and all but the long wire tests on the release build; STEPS='release-mqtt' chooses (tools/test-all --list)
+test: test-steps ## unit tests and the short wire tests on the release build; STEPS='release-mqtt' chooses (tools/test-all --list)
 	@:
 
-test-full: test-steps ## what CI adds to `make test`: the long wire tests, sanitizers, simulators, the fuzzers' corpora, lint
+test-full: test-steps ## what CI adds to `make test`: the longer wire tests, sanitizers, simulators, the fuzzers' corpora, lint
 	@:
 
 # `make test test-full` is one run, in which the steps of both overlap.

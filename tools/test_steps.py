@@ -59,8 +59,8 @@ def programs(kind: str, targets: str = "all") -> str:
     return f"tools/configure --kind {kind} $BUILD/{kind} -Dtests=enabled && {ninja(kind, targets)}"
 
 
-def unit_tests(kind: str, names: str = "") -> str:
-    return (f"rm -f $BUILD/{kind}/meson-logs/testlog.json; meson test -C $BUILD/{kind} --no-rebuild {names}; "
+def unit_tests(kind: str, arguments: str = "") -> str:
+    return (f"rm -f $BUILD/{kind}/meson-logs/testlog.json; meson test -C $BUILD/{kind} --no-rebuild {arguments}; "
             f"tools/unit-totals $BUILD/{kind}")
 
 
@@ -144,12 +144,15 @@ STEPS = [
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),
          is_alone=False),
+    wire("release", "medium", "test-full", 3),
     wire("release", "cluster-long", "test-full", SUITES["cluster"]),
     upgrade_from_oldest(),
-    Step("release-unit", "test", unit_tests("release"), ("build-release-tests",)),
+    # The longest unit tests mostly wait for etcd.
+    Step("release-unit", "test", unit_tests("release", f"--num-processes {CORES + 1}"), ("build-release-tests",)),
     Step("asan-unit", "test-full", unit_tests("asan"), ("build-asan-tests",)),
     *(asan_suite(suite) for suite in LIGHT_SUITES),
     *(asan_suite(suite) for suite in SUITES if suite not in LIGHT_SUITES),
+    wire("asan", "medium", "test-full", 3),
     Step("tsan-unit", "test-full", unit_tests("tsan", tsan_units("")), ("build-tsan-tests",)),
     wire("tsan", "stress", "test-full", 1, slow=5),
     *(wire("asan", suite, "torture", 2) for suite in ("long", "cluster-long")),
