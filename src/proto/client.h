@@ -209,9 +209,11 @@ void client_stop_session(struct client *client, struct session *session);
  * client no longer waits, which may be at once. */
 MUST_CHECK int client_check(struct client *client, struct session *session, struct message *message,
                             struct refusal *refusal);
-/* client_check, then publish. Takes `message`, also on failure. Returns the number of queues, or an error as above. */
+/* client_check, then publish. Takes `message`, also on failure. Returns the number of queues, or an error as above.
+ * A message is mandatory if its publisher is told when it reaches no queue. Only then do the queues behind an exchange that
+ * remembers count, and not the exchange itself. */
 MUST_CHECK int client_publish(struct client *client, struct session *session,
-                              struct message *message, struct refusal *refusal);
+                              struct message *message, bool is_mandatory, struct refusal *refusal);
 /* ops->unfinished_bytes has fallen, perhaps without any input. */
 void client_count_input(struct client *client);
 

@@ -89,7 +89,6 @@ static inline int admit(struct client *client, struct session *session, struct m
                (unsigned long long)max_bytes);
         return ERR_REFUSED;
     }
-    intake_init(intake, ORIGIN_CLIENT, false);
     verdict = intake_check(session, intake, message, refusal);
     return LIKELY(verdict == INTAKE_ADMITTED)
                ? 0
@@ -101,22 +100,25 @@ int client_check(struct client *client, struct session *session, struct message 
 {
     struct intake intake;
 
+    intake_init(&intake, ORIGIN_CLIENT, false);
     return admit(client, session, message, &intake, refusal);
 }
 
 int client_publish(struct client *client, struct session *session, struct message *message,
-                   struct refusal *refusal)
+                   bool is_mandatory, struct refusal *refusal)
 {
     struct intake intake;
-    int rc = admit(client, session, message, &intake, refusal);
+    int rc;
 
+    intake_init(&intake, ORIGIN_CLIENT, is_mandatory);
+    rc = admit(client, session, message, &intake, refusal);
     if (rc != 0) {
         message_unref(client->broker->shard, &client->broker->queues.descriptors, message);
         return rc;
     }
     if (intake_publish(session, &intake, message))
         client->broker->work += CONN_WORK_MAX; /* ends the parse */
-    return (int)intake.result.targets;
+    return intake.result.is_unroutable ? 0 : (int)intake.result.targets;
 }
 
 /* ---- delivering ---- */

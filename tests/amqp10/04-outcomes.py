@@ -19,6 +19,19 @@ def publishers_learn_what_happened():
     eq([link.outcome(b"1").kind for _ in range(3)], ["accepted", "rejected", "rejected"])
 
 
+@only("tokkimq")
+def a_message_is_released_if_no_queue_is_behind_an_exchange_that_remembers(ch):
+    s = Session()
+    for kind, kept in ("x-message-deduplication", []), ("x-recent-history", [b"released"]):
+        exchange = ch.exchange(unique("x"), kind, auto_delete=True, arguments={"x-cache-size": 9})
+        link, queue, key = s.sender(f"/exchanges/{exchange}"), ch.queue(), {"x-deduplication-header": "one"}
+        eq(link.outcome(message(b"released", application=key)).kind, "released")
+        ch.bind(queue, exchange)
+        eq(link.outcome(message(b"again", application=key)).kind, "accepted")
+        ch.consume(queue, no_ack=True)
+        eq([one.body for one in ch.deliveries(len(kept) + 1)], [*kept, b"again"])
+
+
 @check
 def settled_deliveries_need_no_answer():
     s = Session()

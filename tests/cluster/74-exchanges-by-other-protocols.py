@@ -136,7 +136,8 @@ def a_key_of_one_protocol_and_node_counts_for_all():
 
 @check
 def the_history_has_the_messages_of_all():
-    declare("recent", "x-recent-history", {"x-recent-history-length": 100})
+    a.declare("listener")  # AMQP 1.0 releases a message that reaches no queue.
+    declare("recent", "x-recent-history", {"x-recent-history-length": 100}, "listener")
     for name, send in SENDERS.items():
         assert send("recent", name, {}), name
     for node in nodes:

@@ -178,7 +178,9 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
         add_long_key(core->broker, long_key, &message, refusal) != 0)
         return ERR_REFUSED;
     core->is_confirming = !link->in.is_settled;
-    return client_publish(&link->conn->client, core, &message, refusal);
+    /* During a migration the default exchange forwards the names that it does not know. */
+    return client_publish(&link->conn->client, core, &message,
+                          core->is_confirming && message_exchange(&message).len > 0, refusal);
 }
 
 /* The message is written over the sections before its body, which are needed once more if it has to wait. */

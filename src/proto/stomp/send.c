@@ -44,7 +44,7 @@ static enum stomp_result publish(struct stomp_conn *conn, struct message *messag
     int rc;
 
     conn->progress.first_publish = conn->session.confirms.next;
-    rc = client_publish(&conn->client, &conn->session, message, &refusal);
+    rc = client_publish(&conn->client, &conn->session, message, false, &refusal);
     if (rc == ERR_AGAIN)
         return FRAME_AGAIN;
     return rc >= 0 ? FRAME_DONE : stomp_refuse(conn, &refusal);

@@ -240,7 +240,7 @@ static void apply(struct stomp_conn *conn, struct action *action)
     conn->client.base.safety.held_back -= action->kind == ACTION_SEND;
     if (action->kind == ACTION_SETTLE)
         stomp_settle(conn, &action->settlement);
-    else if (client_publish(&conn->client, &conn->session, &action->message, &refusal) < 0)
+    else if (client_publish(&conn->client, &conn->session, &action->message, false, &refusal) < 0)
         stomp_fail(conn, "Processing error",
                    "An exchange or a permission changed during the commit, which is incomplete");
     action->kind = ACTION_APPLIED;

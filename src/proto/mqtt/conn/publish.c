@@ -110,7 +110,7 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
     image = mqtt_message_image(conn->shard, message, key, &marks);
     conn->channel.is_confirming = message->qos > 0;
     conn->channel.needs_disk = message->qos == 2;
-    return client_publish(&conn->client, &conn->channel, &image, refusal);
+    return client_publish(&conn->client, &conn->channel, &image, false, refusal);
 }
 
 static int acknowledge(struct mqtt_conn *conn, const struct mqtt_publish *publish,
