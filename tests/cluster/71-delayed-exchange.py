@@ -12,6 +12,7 @@ from exchange_state import (
     declare_exchange,
     is_confirmed,
     publish,
+    taken,
     usage,
 )
 from harness import check, eq, main, until
@@ -57,6 +58,29 @@ def a_due_message_waits_for_a_queue_that_is_down_and_holds_up_no_other():
     c.start()
     await_bodies(c, "on-c", sent)
     await_delayed("split", 0, nodes)
+
+
+@check
+def a_full_queue_does_not_hide_that_one_behind_a_history_is_down():
+    c.declare("behind")
+    a.declare("full", {"x-max-length": 1, "x-overflow": "reject-publish"})
+    a.declare("healthy")
+    fill(a, "full", [b"filler"])
+    declare_exchange(a, "history", "x-recent-history", {}, "behind", "healthy")
+    declare_exchange(a, "both", "x-delayed-message", {"x-delayed-type": "fanout"}, "full")
+    with a.visit() as channel:
+        channel.rpc("exchange.bind", source="both", destination="history")
+    eq(c.halt(), [])
+    publish(a, "both", "due", {"x-delay": 1})
+    await_bodies(a, "healthy", ["due"])
+    await_bodies(a, "full", ["filler", "due"])
+    c.start()
+    await_bodies(c, "behind", ["due"])
+    await_delayed("both", 0, nodes)
+    eq(taken(a, "healthy"), [])
+    with a.visit() as channel:
+        for exchange in "both", "history":
+            channel.rpc("exchange.delete", exchange=exchange)
 
 
 @check

@@ -59,6 +59,7 @@ struct origin {
     bool is_for_later;   /* only delayed exchanges get it, which refuse only while a node is down */
     uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
     struct overdue *overdue; /* of a delayed message; else NULL */
+    struct takers takers;    /* They are freed when the origin leaves the ring. */
     bool has_met_full_queue;
     bool has_several_targets;
     bool is_last_target;  /* With `only_target`: no other one lacks the letter. */
@@ -136,6 +137,7 @@ static COLD bool passes_on(struct broker_shard *here, const struct origin *origi
         return false;
     }
     serial_letters_note_taken(queue, origin->position, origin->only_target);
+    serial_letters_note_takers(queue, origin->position, &origin->takers);
     dead_hand_back(queue, origin->position, origin->reason);
     return true;
 }
@@ -335,8 +337,10 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         return;
     }
     if (origin->reason != DEATH_DUE && must_arrive(queue, origin->reason) &&
-        (origin->has_several_targets || origin->only_target != 0))
+        (origin->has_several_targets || origin->only_target != 0 || origin->takers.count > 0)) {
         serial_letters_note_refusal(queue, origin->only_target);
+        serial_letters_note_takers(queue, origin->position, &origin->takers);
+    }
     origin->is_settled = true;
     try_later(letters, queue, origin);
 }
@@ -351,6 +355,8 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
         on_refused(letters, origin_at(letters, tag));
     settle_range(letters, answer == CONFIRM_ALL_UP_TO ? letters->first : tag, tag);
     while (letters->count > 0 && origin_at(letters, letters->first)->is_settled) {
+        if (UNLIKELY(origin_at(letters, letters->first)->takers.count > 0))
+            takers_fini(&origin_at(letters, letters->first)->takers);
         letters->first++;
         letters->count--;
     }
@@ -371,15 +377,14 @@ static void on_overflowed(struct session *session, uint64_t tag, struct str queu
 static void on_taken(struct session *session, uint64_t tag, const struct takers *takers)
 {
     struct dead_letters *letters = CONTAINER_OF(session, struct dead_letters, session);
-    const struct origin *origin = tag >= letters->first ? origin_at(letters, tag) : NULL;
-    struct queue *queue = origin && !origin->is_settled
-                              ? queue_find_for_letters(&session->broker->queues, origin->queue)
-                              : NULL;
+    struct origin *origin = tag >= letters->first ? origin_at(letters, tag) : NULL;
 
-    if (queue && origin->overdue)
+    if (!origin || origin->is_settled)
+        return;
+    if (origin->overdue)
         overdue_note_takers(origin->overdue, takers);
-    else if (queue && must_arrive(queue, origin->reason))
-        serial_letters_note_takers(queue, origin->position, takers);
+    else
+        takers_add(&origin->takers, takers->ids, takers->count);
 }
 
 static const struct session_events events = {
@@ -426,9 +431,13 @@ void dead_letters_free(struct broker_shard *here)
     timer_stop(&here->shard->timers, &letters->costly.timer);
     timer_stop(&here->shard->timers, &letters->stuck.timer);
     session_end(&letters->session);
-    for (uint64_t n = letters->first; n < letters->first + letters->count; n++)
-        if (!origin_at(letters, n)->is_settled && origin_at(letters, n)->overdue)
-            overdue_free(origin_at(letters, n)->overdue);
+    for (uint64_t n = letters->first; n < letters->first + letters->count; n++) {
+        struct origin *origin = origin_at(letters, n);
+
+        if (!origin->is_settled && origin->overdue)
+            overdue_free(origin->overdue);
+        takers_fini(&origin->takers);
+    }
     overdues_fini(&letters->overdues);
     letter_pace_fini(&letters->pace);
     letter_form_fini(&letters->form);

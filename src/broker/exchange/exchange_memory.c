@@ -246,7 +246,7 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     memory_follow_policies(here, memory, view, exchange);
     is_history = exchange_keeps_messages(exchange);
     is_kept = (exchange->type != EXCHANGE_RECENT_HISTORY || recent_keeps(&message)) &&
-              !itinerary_has(&message, taker_of_history(incarnation));
+              !itinerary_has(&message, taker_of_memory(incarnation));
     if (is_kept && UNLIKELY(sharing_begins(here, memory, view))) {
         if (is_history)
             shared_history_take(here, memory, view, exchange, &message, by);
@@ -256,7 +256,7 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     }
     if (is_history && is_kept) {
         recent_add(here, memory, exchange, &message);
-    } else if (!is_history && memory_has_key(here, memory, exchange, &message, &position)) {
+    } else if (is_kept && memory_has_key(here, memory, exchange, &message, &position)) {
         if (!itinerary_peek(&message).holds_key ||
             !memory_find_publish(memories_here(here), memory, position)) {
             const struct askers rest = pass_copy_on(here, &message, by);

@@ -106,7 +106,7 @@ struct relayed {
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
     struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
     /* These two serve a message whose itinerary reports takers. */
-    uint64_t only_target; /* This is its incarnation if the publish is a part of another, else 0. */
+    uint64_t taker_if_confirmed; /* It is 0 if there is none. */
     struct takers takers;
 };
 

@@ -97,13 +97,11 @@ static const struct publisher *publishers_of(const struct relayed *one)
     return one->transit ? one->transit->publishers : one->publishers;
 }
 
-/* The whole publish needs the takers of each part, because another part may be refused. */
+/* A confirmed publish reports them too, because it may be a part of one that is refused. */
 static void report_takers(struct broker_shard *here, struct relayed *one, bool is_refused)
 {
-    if (!is_refused) {
-        takers_fini(&one->takers);
-        takers_add(&one->takers, &one->only_target, one->only_target != 0);
-    }
+    if (!is_refused && one->taker_if_confirmed != 0)
+        takers_add(&one->takers, &one->taker_if_confirmed, 1);
     for (const struct publisher *to = publishers_of(one); to; to = to->next)
         if (one->takers.count > 0 && !to->is_of_duplicate)
             takers_tell(here, to->session, to->seq, &one->takers);
@@ -116,7 +114,7 @@ static void answer(struct broker_shard *here, struct relayed *one, bool is_refus
     struct publisher *publishers = one->publishers;
     lsn_t lsn = 0;
 
-    if (UNLIKELY(one->only_target != 0 || one->takers.count > 0))
+    if (UNLIKELY(one->taker_if_confirmed != 0 || one->takers.count > 0))
         report_takers(here, one, is_refused);
     if (memory && one->position != NO_POSITION && is_refused)
         message_keys_forget(memory->keys, one->position);
@@ -221,10 +219,11 @@ static COLD void send_to_each(struct broker_shard *here, const struct publicatio
 
     memcpy(targets, route->targets, count * sizeof *targets);
     for (uint32_t i = 0; i < count; i++) {
-        struct relayed part = {.position = NO_POSITION, .only_target = targets[i].incarnation};
+        struct relayed part = {.position = NO_POSITION};
         struct message copy = message_reference(here->shard, message);
 
         message_separate(here->shard, &here->queues.descriptors, &copy);
+        part.taker_if_confirmed = targets[i].slot == MEMORY_SLOT ? 0 : targets[i].incarnation;
         memory_add_askers(&part.publishers, &whole);
         add_relayed(memories, &part);
         session_set_route(&memories->session, route->vhost, &targets[i], 1);
@@ -240,7 +239,7 @@ static COLD void send_reported(struct broker_shard *here, const struct publicati
     struct session *session = &memories_here(here)->session;
 
     itinerary_advance(itinerary, session);
-    if (session->route->count > 1)
+    if (session->route->count > 0)
         send_to_each(here, publication, message, itinerary);
     else
         publication_send_step(session, publication, message, itinerary);
@@ -336,15 +335,18 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   struct relayed one, struct message *message)
 {
     struct publication publication;
-    const uint64_t history = taker_of_history(exchange->incarnation);
-    const bool is_kept_now = exchange_keeps_messages(exchange) && !itinerary_has(message, history);
+    const uint64_t remembered = taker_of_memory(exchange->incarnation);
+    const bool is_new = !itinerary_has(message, remembered);
     struct itinerary itinerary;
     bool is_routed;
 
     one.incarnation = exchange->incarnation;
     itinerary_take(here, message, &itinerary);
-    if (itinerary.reports_takers && is_kept_now)
-        takers_add(&one.takers, &history, 1);
+    /* A history has the message whatever its queues say, but a key is forgotten after a refusal. */
+    if (itinerary.reports_takers && is_new && exchange_keeps_messages(exchange))
+        takers_add(&one.takers, &remembered, 1);
+    else if (itinerary.reports_takers && is_new)
+        one.taker_if_confirmed = remembered;
     read_relayed(message, &publication);
     is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;

@@ -31,7 +31,6 @@ struct overdue {
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
     bool has_met_full_queue;
-    bool is_full_behind_memory; /* That queue is behind an exchange that remembers. */
     struct takers behind_memories;
     /* So many of the first queues were unavailable or full. The others were sent the message. */
     uint32_t left_out;
@@ -61,12 +60,10 @@ static void forget(struct overdues *all, struct overdue *overdue)
 
 /* ---- queues ---- */
 
-/* The queues behind an exchange that remembers may be on any node. */
 static bool depends_on_other_node(const struct node *node, const struct vhost_view *view,
                                   struct queue_ref queue)
 {
-    return queue.slot == MEMORY_SLOT || queue.shard == node_link_shard(node) ||
-           view_find_replicated(view, queue.incarnation);
+    return queue.shard == node_link_shard(node) || view_find_replicated(view, queue.incarnation);
 }
 
 static bool is_available(const struct node *node, const struct vhost_view *view,
@@ -116,7 +113,8 @@ static struct overdue *find_handed_back(const struct overdues *all, struct queue
                : NULL;
 }
 
-/* Removes the queues that have the message from the route. So a queue that was bound in place of a full one gets it. */
+/* Removes the queues that have the message from the route. So a queue that was bound in place of a full one gets it.
+ * Such a queue may be behind an exchange that remembers, which therefore stays. */
 static void keep_lacking(struct route_result *route, struct overdue *earlier)
 {
     struct queue_ref *takers = &earlier->queues[earlier->count];
@@ -125,7 +123,8 @@ static void keep_lacking(struct route_result *route, struct overdue *earlier)
 
     qsort(takers, count, sizeof *takers, compare_queues);
     for (uint32_t i = 0; i < route->count; i++)
-        if (!bsearch(&route->queues[i], takers, count, sizeof *takers, compare_queues))
+        if (route->queues[i].slot == MEMORY_SLOT ||
+            !bsearch(&route->queues[i], takers, count, sizeof *takers, compare_queues))
             route->queues[kept++] = route->queues[i];
     route->count = kept;
 }
@@ -143,9 +142,10 @@ static struct overdue *split_route(const struct overdues *all, const struct vhos
         return NULL;
     overdue = mem_alloc_zero(sizeof *overdue + ((size_t)count + takers) * sizeof *overdue->queues);
     overdue->count = count;
-    overdue->total = count + takers;
+    overdue->total = count;
     for (uint32_t i = 0; i < takers; i++)
-        overdue->queues[count + i] = earlier->queues[earlier->count + i];
+        if (earlier->queues[earlier->count + i].slot != MEMORY_SLOT)
+            overdue->queues[overdue->total++] = earlier->queues[earlier->count + i];
     for (uint32_t i = 0; i < route->count; i++) {
         struct queue_ref queue = route->queues[i];
 
@@ -227,8 +227,12 @@ void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str
     const struct queue_record *queue = view_find_queue(view, name);
 
     overdue->has_met_full_queue = true;
-    if (!queue || !drops_refused(all->here, view, queue))
+    if (!queue)
         return;
+    if (!drops_refused(all->here, view, queue)) {
+        takers_add(&overdue->behind_memories, &queue->ref.incarnation, 1);
+        return;
+    }
     if (all->full.count == 0)
         all->full_until_ms = all->here->shard->now_ms + FULL_PAUSE_MS;
     if (!id_map_find(&all->full, queue->ref.incarnation))
@@ -239,20 +243,20 @@ void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str
             return;
         }
     }
-    overdue->is_full_behind_memory = true;
 }
 
 /* Only a full queue names itself when it refuses, and beside it another one may have lost its node. Any other refusal may have
- * come from each queue that depends on another node. */
+ * come from each queue that depends on another node. An exchange that remembers reports its takers, so it can always be retried. */
 static bool may_have_refused(const struct node *node, const struct overdue *overdue,
                              struct queue_ref queue)
 {
     const struct vhost_view *view = catalog_view(overdue->vhost);
 
+    if (queue.slot == MEMORY_SLOT)
+        return true;
     if (!overdue->has_met_full_queue)
         return node->agreed && depends_on_other_node(node, view, queue);
-    return queue.slot == MEMORY_SLOT ? overdue->is_full_behind_memory
-                                     : !is_available(node, view, queue);
+    return !is_available(node, view, queue);
 }
 
 bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_answer answer)

@@ -83,6 +83,14 @@ static uint64_t name_of(struct queue_ref target)
     return target.slot == MEMORY_SLOT ? ALL_MEMORIES : target.incarnation;
 }
 
+static bool has_queue(const struct id_map *takers)
+{
+    for (uint32_t i = 0; takers && i < takers->capacity; i++)
+        if (takers->slots[i].value && !(takers->slots[i].id & TAKER_IS_NO_TARGET))
+            return true;
+    return false;
+}
+
 bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route,
                            uint64_t *target)
 {
@@ -101,6 +109,9 @@ bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_
         if (*target == 0 || name == serial->refuser)
             *target = name;
     }
+    /* The memories had no queue when they took the letter, and the queues that lacked it are gone. */
+    if (*target == 0 && !has_queue(takers))
+        *target = ALL_MEMORIES;
     for (uint32_t i = 0; i < route->count; i++)
         if (name_of(route->queues[i]) == *target)
             route->queues[kept++] = route->queues[i];
@@ -128,8 +139,9 @@ void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t 
 
 void serial_letters_note_takers(struct queue *queue, uint64_t position, const struct takers *takers)
 {
-    serial_letters_note_refusal(queue, ALL_MEMORIES);
-    for (uint32_t i = 0; i < takers->count && serial_of(queue)->taker_count < TAKERS_MAX; i++)
+    const struct serial_letters *serial = serial_of(queue);
+
+    for (uint32_t i = 0; serial && i < takers->count && serial->taker_count < TAKERS_MAX; i++)
         serial_letters_note_taken(queue, position, takers->ids[i]);
 }
 
@@ -138,15 +150,11 @@ bool serial_letters_exclude_takers(struct queue *queue, uint64_t position,
 {
     const struct serial_letters *serial = serial_of(queue);
     const struct id_map *takers = serial ? id_map_find(&serial->takers, position) : NULL;
-    bool has_target = false;
 
-    for (uint32_t i = 0; takers && i < takers->capacity; i++) {
-        if (!takers->slots[i].value)
-            continue;
-        itinerary_exclude(itinerary, takers->slots[i].id);
-        has_target |= !(takers->slots[i].id & TAKER_IS_NO_TARGET);
-    }
-    return has_target;
+    for (uint32_t i = 0; takers && i < takers->capacity; i++)
+        if (takers->slots[i].value)
+            itinerary_exclude(itinerary, takers->slots[i].id);
+    return has_queue(takers);
 }
 
 void serial_letters_end(struct queue *queue, uint64_t position)

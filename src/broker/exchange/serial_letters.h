@@ -26,10 +26,10 @@ bool serial_letters_are_on(struct queue *queue);
 bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route,
                            uint64_t *target);
 void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target);
-/* These have taken the letter behind an exchange that remembers, while another queue has refused it. */
+/* These have taken the letter behind an exchange that remembers. */
 void serial_letters_note_takers(struct queue *queue, uint64_t position,
                                 const struct takers *takers);
-/* Keeps the exchanges that remember from sending the letter to targets that have it. Returns whether there are any. */
+/* Keeps the exchanges that remember from sending the letter to targets that have it. Returns whether a queue has it. */
 bool serial_letters_exclude_takers(struct queue *queue, uint64_t position,
                                    struct itinerary *itinerary);
 /* Forgets which targets have the dead letter at `position`. Call this just before the message leaves its queue. */

@@ -24,7 +24,7 @@ struct itinerary {
     /* Routing has found a queue behind a memory, and the publisher relies on that. If the queue is unbound before the memory
      * routes the message, the publisher must get a nack. This is cleared by the first step that has a queue. */
     bool needs_queue;
-    bool reports_takers; /* The publisher wants them with a nack (takers.h). */
+    bool reports_takers; /* The publisher wants them with the answer (takers.h). */
 };
 
 static inline bool itinerary_is_empty(const struct itinerary *itinerary)

@@ -37,7 +37,7 @@ struct session_events {
     void (*confirm)(struct session *session, uint64_t tag, enum confirm_answer answer);
     /* Publish `tag` will be refused, because this queue is full (overflow.h). It may come within session_publish. May be NULL. */
     void (*overflowed)(struct session *session, uint64_t tag, struct str queue);
-    /* Publish `tag` will be refused, but these have taken it (takers.h). The list is borrowed. May be NULL. */
+    /* These have taken publish `tag`, whatever its answer will be (takers.h). The list is borrowed. May be NULL. */
     void (*taken)(struct session *session, uint64_t tag, const struct takers *takers);
     /* No queue takes a mandatory message. `message` is borrowed. May be NULL. */
     void (*unroutable)(struct session *session, struct message *message);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The list goes to the publisher's shard, ahead of the refusal and on the same way. */
+/* The list goes to the publisher's shard, ahead of the answer and on the same way. */
 #include "broker/session/takers.h"
 
 #include "base/array.h"

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A deduplication or recent-history exchange routes a message a moment after its publisher has done so.
+import itertools
+
 import codec
 from beyond import scenario
 from harness import eq, unique, until
@@ -77,6 +79,31 @@ def retries_for_a_full_queue_give_no_other_queue_or_history_a_second_copy(site):
         publisher.publish(crowd.exchanges[0], "", b"duplicate", keyed("one"))
         publisher.confirms(1, number)
         eq((ch.count(crowd.full), ch.count(crowd.healthy[0])), (0, 0))
+
+
+@scenario
+def a_queue_that_replaces_the_full_one_gets_the_message_behind_an_exchange_that_had_no_queue(site):
+    ch, ways = site.channel(), []
+    ch.rpc("confirm.select")
+    for origin, is_nested, empty_is_first in itertools.product((as_dead_letters, as_due_messages), *2 * [(False, True)]):
+        front, plain, empty = declare(ch, KINDS[0] if is_nested else "fanout"), declare(ch, "fanout"), declare(ch, KINDS[0])
+        for exchange in (empty, plain) if empty_is_first else (plain, empty):
+            chain(ch, front, exchange)
+        full = site.declare({"x-max-length": 0, "x-overflow": "reject-publish"})
+        ch.bind(full, plain)
+        ways.append((origin(site, ch, front), {"x-delay": 1} if origin is as_due_messages else {}, empty, full))
+    witness = Crowd(site, ch, as_dead_letters, KINDS[:1])
+    for address, delay, _, _ in ways:
+        ch.publish(*address, b"waits", keyed("one", **delay))
+    ch.publish(*witness.address, b"witness", keyed("one"))
+    until(lambda: ch.count(witness.healthy[0]), "the first try")
+    for _ in b"filler", b"witness":
+        until(lambda: ch.get(witness.full), "a retry")
+    new = site.declare()
+    for _, _, empty, full in ways:
+        ch.bind(new, empty)
+        ch.rpc("queue.delete", queue=full)
+    until(lambda: ch.count(new) >= len(ways), "the waiting messages")
 
 
 @scenario
