@@ -77,6 +77,19 @@ def so_it_does_behind_an_exchange_that_remembers(ch):
 
 
 @check
+def the_wait_for_room_behind_such_an_exchange_does_not_grow(ch):
+    """If the pause doubled with each refusal, the last message would wait for a minute."""
+    exchange, full = declare(ch, "fanout", auto_delete=True), ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+    between = ch.exchange(unique("x"), "x-recent-history", auto_delete=True)
+    ch.bind(full, between, "")
+    ch.rpc("exchange.bind", destination=between, source=exchange)
+    sent = [b"%d" % i for i in range(8)]
+    for body in sent:
+        ch.publish(exchange, "", body, later(1))
+    eq(sorted(until(lambda: ch.get(full), "the next message").body for _ in sent), sent)
+
+
+@check
 def a_due_message_outlives_the_full_queue_that_it_waits_for(ch):
     for has_sibling in False, True:
         exchange, new, sibling = declare(ch, "fanout"), ch.queue(), ch.queue()

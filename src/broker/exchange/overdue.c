@@ -15,7 +15,7 @@
 #define LOOKED_AT_ONCE 2048U
 #define SLICE_PAUSE_MS 10U
 #define FULL_PAUSE_MS 200U
-/* The pause after a refusal doubles. Each try may give the message's other queues a duplicate. */
+/* The pause doubles after a refusal of unknown cause, because each try may then give a queue a duplicate. */
 #define PAUSE_MIN_MS 1000U
 #define PAUSE_MAX_MS 300000U
 /* Only routing finds out that an unavailable queue was deleted or unbound. */
@@ -31,6 +31,7 @@ struct overdue {
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
     bool has_met_full_queue;
+    uint64_t full_behind_memory; /* The incarnation of such a queue that has refused it, or 0. */
     struct takers behind_memories;
     /* So many of the first queues were unavailable or full. The others were sent the message. */
     uint32_t left_out;
@@ -243,6 +244,7 @@ void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str
             return;
         }
     }
+    overdue->full_behind_memory = queue->ref.incarnation;
 }
 
 /* Only a full queue names itself when it refuses, and beside it another one may have lost its node. Any other refusal may have
@@ -270,7 +272,9 @@ bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_an
     overdue->count = overdue->left_out;
     overdue->earliest_ms = shard->now_ms;
     if (overdue->count > known) {
-        overdue->pause_ms = MIN(MAX(2 * overdue->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+        const uint32_t doubled = overdue->has_met_full_queue ? 0 : 2 * overdue->pause_ms;
+
+        overdue->pause_ms = MIN(MAX(doubled, PAUSE_MIN_MS), PAUSE_MAX_MS);
         overdue->earliest_ms += overdue->pause_ms;
     }
     if (overdue->count == 0) {
@@ -293,11 +297,14 @@ static bool can_go_on(const struct overdues *all, const struct overdue *overdue)
 {
     const struct broker_shard *here = all->here;
     const struct vhost_view *view = catalog_view(overdue->vhost);
+    const bool is_memory_blocked =
+        overdue->full_behind_memory != 0 && id_map_find(&all->full, overdue->full_behind_memory);
 
     if (here->shard->now_ms < overdue->earliest_ms)
         return false;
     for (uint32_t i = 0; i < overdue->count; i++)
-        if (can_take(all, view, overdue->queues[i]))
+        if (can_take(all, view, overdue->queues[i]) &&
+            !(is_memory_blocked && overdue->queues[i].slot == MEMORY_SLOT))
             return true;
     return here->shard->now_ms >= overdue->earliest_ms + ROUTE_AGAIN_MS;
 }
