@@ -625,11 +625,13 @@ static COLD void plan_itinerary(struct itinerary *itinerary, struct queue *queue
                                 const struct origin *origin)
 {
     if (origin->overdue) {
+        itinerary->must_arrive = true;
         itinerary->reports_takers = true;
         overdue_exclude_takers(origin->overdue, itinerary);
     } else if (awaits_route(queue, origin->reason)) {
         const bool has_arrived = serial_letters_exclude_takers(queue, origin->position, itinerary);
 
+        itinerary->must_arrive = true;
         itinerary->reports_takers = must_arrive(queue, origin->reason);
         itinerary->needs_queue =
             !has_arrived && (origin->only_target == 0 || origin->is_last_target);

@@ -103,6 +103,7 @@ struct relayed {
     uint64_t incarnation; /* of the exchange */
     uint64_t position;    /* of its key; NO_POSITION: it has none */
     bool is_answered;
+    bool forgets_key;             /* The key is not remembered even after a confirm. */
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
     struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
     /* These two serve a message whose itinerary reports takers. */

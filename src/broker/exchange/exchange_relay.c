@@ -116,14 +116,16 @@ static void answer(struct broker_shard *here, struct relayed *one, bool is_refus
 
     if (UNLIKELY(one->taker_if_confirmed != 0 || one->takers.count > 0))
         report_takers(here, one, is_refused);
-    if (memory && one->position != NO_POSITION && is_refused)
+    if (memory && one->position != NO_POSITION && (is_refused || one->forgets_key))
         message_keys_forget(memory->keys, one->position);
     else if (memory && one->position != NO_POSITION)
         lsn = memory_log_key(here, memory, one->position);
     one->is_answered = true;
     one->publishers = NULL;
-    if (UNLIKELY(one->transit != NULL))
+    if (UNLIKELY(one->transit != NULL)) {
+        one->transit->forgets_key = one->forgets_key;
         transit_relayed(here, one->transit, is_refused);
+    }
     one->transit = NULL;
     memory_answer_all(here, publishers, lsn, is_refused);
 }
@@ -330,6 +332,27 @@ void memory_refuse(struct broker_shard *here, const struct askers *by, struct me
     refuse_relayed(here, &one, message);
 }
 
+static bool has_only_memories(const struct route_result *route)
+{
+    for (uint32_t i = 0; i < route->count; i++)
+        if (route->queues[i].slot != MEMORY_SLOT)
+            return false;
+    return true;
+}
+
+/* Tries the whole way behind the exchange, which overwrites the shard's route. */
+static COLD bool reaches_queue(struct broker_shard *here, const struct vhost_view *view,
+                               const struct exchange *exchange,
+                               const struct publication *publication)
+{
+    bool is_routed;
+
+    here->route.passes_memories = true;
+    is_routed = publication_route(here, view, exchange, publication);
+    here->route.passes_memories = false;
+    return is_routed && here->route.count > 0;
+}
+
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange,
                   struct relayed one, struct message *message)
@@ -342,13 +365,19 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
 
     one.incarnation = exchange->incarnation;
     itinerary_take(here, message, &itinerary);
+    read_relayed(message, &publication);
+    is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
+    if (UNLIKELY(itinerary.must_arrive) && exchange->type == EXCHANGE_DEDUPLICATION && is_routed &&
+        has_only_memories(&here->route)) {
+        one.forgets_key = !reaches_queue(here, view, exchange, &publication);
+        is_routed =
+            publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
+    }
     /* A history has the message whatever its queues say, but a key is forgotten after a refusal. */
     if (itinerary.reports_takers && is_new && exchange_keeps_messages(exchange))
         takers_add(&one.takers, &remembered, 1);
-    else if (itinerary.reports_takers && is_new)
+    else if (itinerary.reports_takers && is_new && !one.forgets_key)
         one.taker_if_confirmed = remembered;
-    read_relayed(message, &publication);
-    is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
     if (UNLIKELY(!is_routed) ||
         !share_copies_fit(vhost, message,

@@ -214,12 +214,13 @@ static bool end_claim(struct broker_shard *here, struct transit *transit)
 {
     struct sharing *sharing = transit->sharing;
     bool serves = sharing->state == SHARING_SERVES;
+    bool forgets_key = transit->is_refused || transit->forgets_key;
 
-    if (transit->is_refused && transit->is_claimed && serves) {
+    if (forgets_key && transit->is_claimed && serves) {
         struct message release = record_of(here, sharing, MEMORY_RELEASE, &transit->key);
         memory_request_send(here, sharing, NULL, &release);
     }
-    if (transit->is_refused || transit->key.word[0] == 0) {
+    if (forgets_key || transit->key.word[0] == 0) {
         transit_end(here, transit, 0);
     } else if (serves && transit->deadline_ms != 0) {
         transit->request.answered = on_key_answered;

@@ -60,6 +60,7 @@ struct transit {
 
     struct message_key key; /* all 0: it has none */
     bool is_claimed;
+    bool forgets_key; /* The key is not remembered even after a confirm. */
     bool
         is_duplicate; /* It only keeps its place in the line, on its way to the next memory of its itinerary. */
     struct publisher *

@@ -13,7 +13,7 @@
 /* This is enough for the header's name, its type and length, and the fields before the targets. */
 #define HEADER_FIXED_BYTES 32U
 
-enum { HOLDS_KEY = 1, NEEDS_QUEUE = 2, REPORTS_TAKERS = 4 };
+enum { HOLDS_KEY = 1, NEEDS_QUEUE = 2, REPORTS_TAKERS = 4, MUST_ARRIVE = 8 };
 
 /* ---- in a message ---- */
 
@@ -41,6 +41,7 @@ static struct str read_header(const struct message *message, struct itinerary *o
     flags = cursor_u8(&in);
     out->holds_key = flags & HOLDS_KEY;
     out->needs_queue = flags & NEEDS_QUEUE;
+    out->must_arrive = flags & MUST_ARRIVE;
     out->reports_takers = flags & REPORTS_TAKERS;
     out->pending = cursor_u32(&in);
     return cursor_str(&in, cursor_left(&in));
@@ -70,6 +71,7 @@ static uint8_t flags_of(const struct itinerary *itinerary)
 {
     return (uint8_t)((itinerary->holds_key && itinerary->count > 0 ? HOLDS_KEY : 0) |
                      (itinerary->needs_queue ? NEEDS_QUEUE : 0) |
+                     (itinerary->must_arrive ? MUST_ARRIVE : 0) |
                      (itinerary->reports_takers ? REPORTS_TAKERS : 0));
 }
 

@@ -24,12 +24,16 @@ struct itinerary {
     /* Routing has found a queue behind a memory, and the publisher relies on that. If the queue is unbound before the memory
      * routes the message, the publisher must get a nack. This is cleared by the first step that has a queue. */
     bool needs_queue;
+    /* The publisher takes an ack to mean that a queue has the message. So a deduplication exchange that reaches no queue
+     * must not remember its key: it would drop the next try, for which a queue may have been bound. */
+    bool must_arrive;
     bool reports_takers; /* The publisher wants them with the answer (takers.h). */
 };
 
+/* Only a message that must arrive needs a queue or reports takers. */
 static inline bool itinerary_is_empty(const struct itinerary *itinerary)
 {
-    return itinerary->count == 0 && !itinerary->needs_queue && !itinerary->reports_takers;
+    return itinerary->count == 0 && !itinerary->must_arrive;
 }
 
 /* Returns the itinerary of a message without its targets, so it needs no itinerary_fini. */

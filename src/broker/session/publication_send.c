@@ -172,7 +172,8 @@ static bool relies_on_memories(const struct route_cache *route,
 static COLD void begin_itinerary(struct session *session, const struct publication *publication,
                                  struct message *message)
 {
-    struct itinerary itinerary = {.needs_queue = relies_on_memories(session->route, publication)};
+    struct itinerary itinerary = {.needs_queue = relies_on_memories(session->route, publication),
+                                  .must_arrive = publication->mandatory};
 
     itinerary_advance(&itinerary, session);
     publication_send_step(session, publication, message, &itinerary);
@@ -194,7 +195,7 @@ void publication_send(struct session *session, const struct publication *publica
                       struct message *message)
 {
     if (UNLIKELY(session->route->memory_count > 0) &&
-        (session->route->paths_meet || relies_on_memories(session->route, publication))) {
+        (session->route->paths_meet || publication->mandatory)) {
         begin_itinerary(session, publication, message);
         return;
     }

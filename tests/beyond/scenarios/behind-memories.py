@@ -107,6 +107,26 @@ def a_queue_that_replaces_the_full_one_gets_the_message_behind_an_exchange_that_
 
 
 @scenario
+def an_exchange_without_a_queue_does_not_take_the_next_try_for_a_duplicate(site):
+    ch = site.channel()
+    ch.rpc("confirm.select")
+    for first_kind, depth in itertools.product(("fanout", KINDS[0]), (1, 2)):
+        front, empty = declare(ch, first_kind), [declare(ch, KINDS[0]) for _ in range(depth)]
+        full, new = site.declare({"x-max-length": 1, "x-overflow": "reject-publish"}), site.declare()
+        chain(ch, front, *empty)
+        ch.bind(full, front)
+        site.fill(full, [b"filler"])
+        ch.publish(front, "", b"refused", keyed("one"), mandatory=True)
+        ch.wait("basic.nack")
+        ch.bind(new, empty[-1])
+        ch.rpc("queue.delete", queue=full)
+        for body in b"again", b"duplicate":
+            ch.publish(front, "", body, keyed("one"), mandatory=True)
+            ch.wait("basic.ack")
+        site.expect(new, [b"again"])
+
+
+@scenario
 def a_key_is_free_again_after_a_nack(site):
     """In a cluster, a claim that is not released holds up the next try for 10 s. Here claims leave the memory."""
     ch, answers = site.channel(), []
