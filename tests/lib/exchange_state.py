@@ -18,10 +18,10 @@ def declare_exchange(node, name, kind, arguments, *queues):
             channel.bind(queue, name, queue)
 
 
-def is_confirmed(node, exchange, body, headers=None, key=""):
+def is_confirmed(node, exchange, body, headers=None, key="", mandatory=False):
     with node.visit() as channel:
         channel.rpc("confirm.select")
-        channel.publish(exchange, key, body, {**PERSISTENT, "headers": headers or {}})
+        channel.publish(exchange, key, body, {**PERSISTENT, "headers": headers or {}}, mandatory)
         return channel.wait("basic.ack", "basic.nack", patience=60).name == "basic.ack"
 
 
