@@ -500,6 +500,17 @@ def links_move_in_a_step_of_their_own():
 
 
 @check
+def the_messages_in_a_delayed_exchange_are_counted():
+    move = Move("export-to", ours, remote)
+    move.old.ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+    move.old.fill("", numbers(3), "later", headers={"x-delay": 3_600_000})
+    until(lambda: move.old.api.get(f"/exchanges/{move.old.vhost}/later")["messages_delayed"] == 3, "the count")
+    eq(named(move.report(), "stays", "3 messages wait in a delayed exchange"), ["later"])
+    said = move.run()
+    assert f"'later' in vhost '{move.old.vhost}': 3 delayed messages left" in said and "moved, 3 left" in said, said
+
+
+@check
 def a_message_that_a_client_holds_is_in_the_account():
     move = Move("import-from", ours, remote)
     move.old.fill(move.old.queue("q"), numbers(3))

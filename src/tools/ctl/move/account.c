@@ -154,7 +154,7 @@ static bool is_unfinished(const struct queue_account *each)
 void account_print_totals(const struct account *account, const struct move *move)
 {
     long long moved = 0;
-    long long left = 0;
+    long long left = account->delayed;
     size_t planned = 0;
     size_t done = 0;
 
@@ -248,6 +248,23 @@ int account_name_unproven(struct move *move)
     }
     json_decref(queues);
     return code;
+}
+
+void account_name_delayed(struct account *account, struct move *move)
+{
+    json_t *exchanges = survey_delaying_exchanges(move);
+
+    FOR_EACH_OBJECT (exchange, exchanges) {
+        const long long count = object_number(exchange, "messages_delayed");
+
+        escape_print_line(stderr,
+                          "Exchange '%s' in vhost '%s': %lld delayed messages left. Keep the old "
+                          "broker, and run the command again when they are due",
+                          json_string_in(exchange, "name"), json_string_in(exchange, "vhost"),
+                          count);
+        account->delayed += count;
+    }
+    json_decref(exchanges);
 }
 
 bool account_close(const struct account *account, const struct move *move)

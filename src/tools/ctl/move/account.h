@@ -29,6 +29,7 @@ struct queue_account {
 struct account {
     struct queue_account *queues;
     size_t count;
+    long long delayed; /* So many messages are left in the source's delayed exchanges. */
 };
 
 /* Adds the queues of the survey that the account lacks. */
@@ -40,6 +41,8 @@ MUST_CHECK int account_verify(struct account *account, struct move *move, bool *
 const char *account_why_held(const struct move *move, const json_t *queue);
 void account_print_queue(const struct queue_account *each, const struct move *move);
 void account_print_totals(const struct account *account, const struct move *move);
+/* Names the source's delayed exchanges that still hold messages, and counts these as left. */
+void account_name_delayed(struct account *account, struct move *move);
 /* Prints a line for each queue, and the totals. False: something has stayed behind that was not announced. */
 MUST_CHECK bool account_close(const struct account *account, const struct move *move);
 /* Names the queues that an earlier run has followed, and that the source no longer has. */

@@ -60,6 +60,18 @@ static void check_exchange(struct move *move, const json_t *exchange)
                     "let its queues run empty before its publishers move");
 }
 
+/* These come from a listing, because the definitions no longer have an exchange whose type the target lacks. */
+static void check_delayed_messages(struct move *move)
+{
+    json_t *exchanges = survey_delaying_exchanges(move);
+
+    FOR_EACH_OBJECT (exchange, exchanges)
+        report_warn(&move->report, PART_STAYS, exchange,
+                    "%lld messages wait in a delayed exchange, and can move only when they are due",
+                    object_number(exchange, "messages_delayed"));
+    json_decref(exchanges);
+}
+
 static void check_stream_entries(struct move *move, const json_t *stream)
 {
     struct move_report *report = &move->report;
@@ -300,6 +312,7 @@ struct move_totals move_check_messages(struct move *move)
                         json_string_in(node, "name"));
     FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
         check_exchange(move, exchange);
+    check_delayed_messages(move);
     FOR_EACH_OBJECT (queue, move->survey.queues)
         check_queue(move, queue, &totals);
     check_retained(move);

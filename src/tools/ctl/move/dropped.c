@@ -187,7 +187,7 @@ static int import_kept(struct move *move, const struct place *remote, json_t *qu
 
     if (!declare_queue(&own) || !outrank_limits(&own))
         return side_complain(own.side, "declare queue '" MIGRATION_DROPPED "' on");
-    code = transfer_run(move, &(struct account){&row, 1});
+    code = transfer_run(move, &(struct account){.queues = &row, .count = 1});
     account_print_queue(&row, move);
     if (code == EXIT_SUCCESS && (row.outcome != OUTCOME_DONE || !await_shovels(move, remote)))
         return EXIT_UNAVAILABLE;

@@ -258,8 +258,10 @@ static int move_messages(struct move *move, struct invocation *invocation)
     if (!follows && forwarding == EXIT_SUCCESS &&
         !(move->options.retained_file && move->options.with_definitions))
         code = first_error(code, retained_update(move));
-    if (!follows)
+    if (!follows) {
         batches_count(move, &account);
+        account_name_delayed(&account, move);
+    }
     if (!account_close(&account, move))
         code = first_error(code, EXIT_UNAVAILABLE);
     if (!follows)

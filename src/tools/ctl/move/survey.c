@@ -63,6 +63,25 @@ json_t *survey_queues(const struct move *move, struct side *side)
     return queues;
 }
 
+static bool holds_delayed_messages(void *context, json_t *exchange)
+{
+    (void)context;
+    return object_number(exchange, "messages_delayed") > 0;
+}
+
+json_t *survey_delaying_exchanges(struct move *move)
+{
+    const json_t *types = json_object_get(move->source.overview, "exchange_types");
+    json_t *exchanges;
+
+    if (!objects_first(types, "name", "x-delayed-message"))
+        return NULL;
+    exchanges =
+        side_get(&move->source, "exchanges", move->options.vhost, "vhost,name,messages_delayed");
+    objects_filter(exchanges, holds_delayed_messages, NULL);
+    return exchanges;
+}
+
 json_t *survey_policies(const struct move *move, struct side *side)
 {
     json_t *policies = side_get(side, "policies", move->options.vhost, NULL);
