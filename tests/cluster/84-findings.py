@@ -2,6 +2,7 @@
 # timeout: 900
 # Real clients cause each kind of finding, which is seen through another node and ends when its cause is mended.
 # Findings take up to two minutes to begin, so this runs only with TOKKI_LONG_WAITS=1, as in `make torture-cluster`.
+import functools
 import itertools
 import json
 import os
@@ -212,6 +213,8 @@ def cause_other_troubles():
     leaking, numbers = client(), itertools.count(2)
     steps.extend([leaking.queue, lambda: leaking.c.channel(next(numbers))] * 2)
     steps.extend([lambda: leaking.publish("amq.direct", "nobody"), lambda: a.connect().end()] * 2)
+    for kind in "x-lvc", "x-recent-history":  # They keep their messages for later bindings, which is no trouble.
+        steps.append(functools.partial(leaking.publish, leaking.exchange(kind, kind)))
     returning = client()
     steps.append(lambda: returning.publish("amq.headers", mandatory=True))
     api.put("/vhosts/small")

@@ -4,6 +4,7 @@
 
 #include "admin/views/reasons.h"
 #include "base/mem.h"
+#include "broker/exchange/exchange_memory.h"
 #include "broker/policy/queue_controls.h"
 #include "broker/state/connection_name.h"
 #include "broker/state/queue_names.h"
@@ -265,6 +266,14 @@ static void look_at_session(struct listing *symptoms, const struct session *sess
             symptom_add(symptoms, FINDING_STUCK_PUBLISHERS, session->vhost->name, name);
 }
 
+/* A history or a last value is meant for later bindings, so a message without a queue is not lost there. */
+static bool keeps_unroutable(const struct tally_key *key)
+{
+    const struct exchange *exchange = view_find_exchange(catalog_view(key->vhost), key->name);
+
+    return exchange && exchange_keeps_messages(exchange);
+}
+
 static void look_at_tally(struct listing *symptoms, const struct broker_shard *here,
                           const struct tally *tally)
 {
@@ -275,7 +284,7 @@ static void look_at_tally(struct listing *symptoms, const struct broker_shard *h
     if (tally->short_connections > 0)
         symptom_add(symptoms, FINDING_CHURN, str_of(NULL, 0), key->name)->amount =
             tally->short_connections;
-    if (tally->outcomes.dropped > 0)
+    if (tally->outcomes.dropped > 0 && !keeps_unroutable(key))
         symptom_add(symptoms, FINDING_UNROUTABLE_DROPPED, key->vhost->name, exchange)->amount =
             tally->outcomes.dropped;
     if (tally->outcomes.returned > 0)
