@@ -85,8 +85,9 @@ def retries_for_a_full_queue_give_no_other_queue_or_history_a_second_copy(site):
 def a_queue_that_replaces_the_full_one_gets_the_message_behind_an_exchange_that_had_no_queue(site):
     ch, ways = site.channel(), []
     ch.rpc("confirm.select")
-    for origin, is_nested, empty_is_first in itertools.product((as_dead_letters, as_due_messages), *2 * [(False, True)]):
-        front, plain, empty = declare(ch, KINDS[0] if is_nested else "fanout"), declare(ch, "fanout"), declare(ch, KINDS[0])
+    origins = as_dead_letters, as_due_messages
+    for origin, first_kind, empty_is_first in itertools.product(origins, ("fanout", KINDS[0]), (False, True)):
+        front, plain, empty = declare(ch, first_kind), declare(ch, "fanout"), declare(ch, KINDS[0])
         for exchange in (empty, plain) if empty_is_first else (plain, empty):
             chain(ch, front, exchange)
         full = site.declare({"x-max-length": 0, "x-overflow": "reject-publish"})
