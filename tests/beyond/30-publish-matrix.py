@@ -41,6 +41,16 @@ federate()
 
 
 @check
+def at_max_bytes():
+    """This runs first. A full vhost accepts a new shovel only while it has few definitions."""
+    cells = cells_of(site, ORIGINS, [alarm])
+    run(cells, Cell.declare, Cell.prepare)
+    broker.ctl("set_vhost_limits", '{"max-bytes": 0}')
+    site.all_tried = threading.Barrier(len(cells), lambda: broker.ctl("clear_vhost_limits"))
+    run(cells, Cell.finish, threads=len(cells))
+
+
+@check
 def all_targets():
     run(cells_of(site, ORIGINS, TARGETS), *WHOLE)
 
@@ -60,15 +70,6 @@ def during_an_alarm():
     broker.ctl("set_vm_memory_high_watermark", "0")
     until(lambda: broker.status()["alarms"] != "none", "the alarm")
     site.all_tried = threading.Barrier(len(cells), lambda: broker.ctl("set_vm_memory_high_watermark", "0.9"))
-    run(cells, Cell.finish, threads=len(cells))
-
-
-@check
-def at_max_bytes():
-    cells = cells_of(site, ORIGINS, [alarm])
-    run(cells, Cell.declare, Cell.prepare)
-    broker.ctl("set_vhost_limits", '{"max-bytes": 0}')
-    site.all_tried = threading.Barrier(len(cells), lambda: broker.ctl("clear_vhost_limits"))
     run(cells, Cell.finish, threads=len(cells))
 
 
