@@ -3,7 +3,7 @@
 import amqp10_client
 import codec
 from cluster import await_cluster
-from harness import check, eq, unique
+from harness import SLOWNESS, check, eq, unique, until
 from mqtt_accounting import resume
 from mqtt_brokers import MqttNode, run
 
@@ -11,6 +11,25 @@ a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
 b.join(a)
 c.join(a)
 await_cluster([a, b, c])
+
+
+@check
+def a_redeclaration_keeps_a_quorum_queue_from_expiring_and_a_passive_one_does_not():
+    arguments = {"x-queue-type": "quorum", "x-expires": int(2000 * SLOWNESS)}
+    kept, watched = unique(), unique()
+
+    def has_expired():
+        b.declare(kept, arguments)
+        with b.visit() as ch:
+            ch.send("queue.declare", queue=watched, passive=True)
+            return ch.wait("queue.declare-ok", "channel.close").name == "channel.close"
+
+    a.declare(kept, arguments)
+    a.publish(kept, "waits")
+    a.declare(watched, arguments)
+    until(has_expired, "the end of the watched queue")
+    with b.visit() as ch:
+        eq(ch.drain(kept), ["waits"])
 
 
 @check

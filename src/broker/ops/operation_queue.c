@@ -390,6 +390,12 @@ static void declare_counted_far(struct operation *operation, struct broker_shard
     declare_counted(declare, here);
 }
 
+/* A monitor's passive declarations do not keep a quorum queue alive, as in RabbitMQ. */
+static bool only_looks(const struct queue_declare *declare)
+{
+    return declare->passive && !declare->renews;
+}
+
 /* On the queue's shard: it is there already; tell its counts. */
 static void declare_count(struct operation *operation, struct broker_shard *here)
 {
@@ -404,7 +410,8 @@ static void declare_count(struct operation *operation, struct broker_shard *here
                 &(struct far_question){.kind = FAR_COUNT,
                                        .queue = declare->queue,
                                        .vhost = declare->vhost->name,
-                                       .name = declare->name},
+                                       .name = declare->name,
+                                       .only_looks = only_looks(declare)},
                 declare_counted_far);
         return;
     }
@@ -425,8 +432,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
             operation_return(operation, here);
         return;
     }
-    /* A monitor's passive declarations do not keep a quorum queue alive, as in RabbitMQ. */
-    if (queue->ref.type == QUEUE_CLASSIC || !declare->passive)
+    if (queue->ref.type == QUEUE_CLASSIC || !only_looks(declare))
         queue_touch(queue);
     if (queue->settings.durable)
         operation_wait_for_catalog(operation, here);

@@ -13,6 +13,7 @@ struct queue_declare {
     struct str arguments; /* table */
     bool passive;         /* only ask whether it is there */
     bool ignores_owner;   /* passive: also of another connection's exclusive queue */
+    bool renews;          /* passive: it stands for a redeclaration that another node has checked */
     bool durable;
     bool exclusive;
     bool auto_delete;

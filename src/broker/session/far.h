@@ -52,6 +52,7 @@ struct far_question {
     bool if_unused;
     bool if_empty;
     bool is_leaving;
+    bool only_looks;       /* FAR_COUNT: it is no redeclaration, which would renew x-expires */
     bool lends_places;     /* FAR_CONSUME: places_can_lend_ahead */
     bool keeps_turn;       /* FAR_CONSUME: consumer.keeps_turn */
     bool is_for_any_queue; /* FAR_ANNOTATE: as for session_annotate */

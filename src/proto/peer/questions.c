@@ -70,6 +70,7 @@ static uint8_t flags_of(const struct far_question *asked)
                      (asked->if_unused ? PEER_IF_UNUSED : 0) |
                      (asked->if_empty ? PEER_IF_EMPTY : 0) |
                      (asked->is_for_any_queue ? PEER_FOR_ANY_QUEUE : 0) |
+                     (asked->only_looks ? PEER_ONLY_LOOKS : 0) |
                      (asked->is_leaving ? PEER_IS_LEAVING : 0));
 }
 

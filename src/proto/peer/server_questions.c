@@ -340,8 +340,11 @@ static void count(struct peer_server *server, struct vhost *vhost,
                   const struct peer_question *question)
 {
     /* The asker has checked the owner, if its request needs that. */
-    struct queue_declare declare = {
-        .vhost = vhost, .name = question->queue, .passive = true, .ignores_owner = true};
+    struct queue_declare declare = {.vhost = vhost,
+                                    .name = question->queue,
+                                    .passive = true,
+                                    .ignores_owner = true,
+                                    .renews = !has(question, PEER_ONLY_LOOKS)};
 
     declare.operation = operation_for(server, question, on_counted);
     queue_declare_start(server->links->here, &declare);
