@@ -79,7 +79,9 @@ def wire(kind: str, suite: str, group: str, jobs: int, slow: int = 4, is_alone: 
         command += " --short"
     if suite == "cluster-long" or (suite, group) == ("cluster", "torture"):  # The tests of upgrades are long ones.
         needs.append("build-old")
-    return Step(f"{kind}-{suite}", group, command, tuple(needs), is_alone=is_alone)
+    # Each file has a time limit of its own, so this one only ends a runner that hangs.
+    seconds = 7200 if group == "torture" else 3000
+    return Step(f"{kind}-{suite}", group, command, tuple(needs), is_alone=is_alone, seconds=seconds)
 
 
 def release_suite(suite: str, jobs: int) -> Step:
