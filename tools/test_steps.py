@@ -146,7 +146,7 @@ STEPS = [
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),
          is_alone=False),
-    wire("release", "medium", "test-full", 3),
+    wire("release", "medium", "torture", 3),
     wire("release", "cluster-long", "test-full", SUITES["cluster"]),
     upgrade_from_oldest(),
     # The longest unit tests mostly wait for etcd.
