@@ -106,8 +106,9 @@ struct relayed {
     bool forgets_key;             /* The key is not remembered even after a confirm. */
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
     struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
-    /* These two serve a message whose itinerary reports takers. */
-    uint64_t taker_if_confirmed; /* It is 0 if there is none. */
+    /* If the publisher retries after a nack, `takers` collects the queues and exchanges that have the message (takers.h).
+     * A confirm adds `taker_if_confirmed` to them, unless that is 0. */
+    uint64_t taker_if_confirmed;
     struct takers takers;
 };
 
@@ -200,7 +201,7 @@ struct askers memory_split_askers(struct broker_shard *here, const struct askers
 
 /* Adds those who wait to a list of publishers. */
 void memory_add_askers(struct publisher **publishers, const struct askers *by);
-/* The same for a message that was dropped as a duplicate, and gets the answer of its original. */
+/* Adds the publishers of a dropped duplicate to its original's list, so that they get the same ack or nack. */
 void memory_add_duplicate(struct publisher **publishers, const struct askers *by);
 /* Gives each publisher a nack, or a confirm once the log is durable up to `lsn`, and frees the list. */
 void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,

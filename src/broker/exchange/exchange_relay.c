@@ -97,7 +97,8 @@ static const struct publisher *publishers_of(const struct relayed *one)
     return one->transit ? one->transit->publishers : one->publishers;
 }
 
-/* A confirmed publish reports them too, because it may be a part of one that is refused. */
+/* Tells the publishers which queues have the message. A confirmed publish does so too, because another branch of the same
+ * message may be refused, and the retry must then skip these queues. */
 static void report_takers(struct broker_shard *here, struct relayed *one, bool is_refused)
 {
     if (!is_refused && one->taker_if_confirmed != 0)

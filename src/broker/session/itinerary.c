@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The hidden header is a byte array: flags u8 | pending u32 | targets, in the machine's byte order. */
+/* A message carries its itinerary in a header that clients never see. The value is a byte array: the flags (u8), the number
+ * of targets still to be visited (u32), and the targets' ids (u64 each, in the machine's byte order). */
 #include "broker/session/itinerary.h"
 
 #include "base/array.h"

@@ -178,7 +178,8 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
         add_long_key(core->broker, long_key, &message, refusal) != 0)
         return ERR_REFUSED;
     core->is_confirming = !link->in.is_settled;
-    /* During a migration the default exchange forwards the names that it does not know. */
+    /* An unsettled transfer is mandatory, since it is released if it reaches no queue. The default exchange is left out,
+     * because during a migration it forwards the names that it does not know. */
     return client_publish(&link->conn->client, core, &message,
                           core->is_confirming && message_exchange(&message).len > 0, refusal);
 }

@@ -41,7 +41,7 @@ MUST_CHECK int account_verify(struct account *account, struct move *move, bool *
 const char *account_why_held(const struct move *move, const json_t *queue);
 void account_print_queue(const struct queue_account *each, const struct move *move);
 void account_print_totals(const struct account *account, const struct move *move);
-/* Names the source's delayed exchanges that still hold messages, and counts these as left. */
+/* Prints a line for each delayed exchange of the old broker that still holds messages, and adds them to the total left. */
 void account_name_delayed(struct account *account, struct move *move);
 /* Prints a line for each queue, and the totals. False: something has stayed behind that was not announced. */
 MUST_CHECK bool account_close(const struct account *account, const struct move *move);
