@@ -185,9 +185,11 @@ class TokkiMQ:
         deadline = time.monotonic() + SLOW
         while not has_served(self.port, SLOW):
             if not self.alive() or time.monotonic() > deadline:
-                log = self.log().decode(errors="replace")
+                log = self.log()[self.log_begin :].decode(errors="replace").strip()
+                state = "it still runs" if self.alive() else f"it ended with {self.process.returncode}"
+                last_line = log.rpartition("\n")[2]  # A summary of failures shows only the first line of an error.
                 self.remove()
-                raise RuntimeError(f"{self.binary} did not start listening on {self.port}:\n{log}")
+                raise RuntimeError(f"{self.binary} did not start listening on {self.port}; {state}: {last_line}\n{log}")
             time.sleep(0.01)  # a process that starts tells nobody; this is the poll of a condition
 
     def all_logs(self):

@@ -284,10 +284,10 @@ def the_node_gets_another_name():
         ch.publish(name, f"key {i}", str(i), {"delivery_mode": 2})
     ch.confirms(50)
     broker.halt()
-    broker.options[-1] = "rabbit@other"
+    broker.options[-1] = "rabbit@divided-again"  # No other test may name it: tools find any node of this machine.
     broker.start()
     eq(queues(name), {0: 0, 1: 0})
-    assert f"sharding: {name} - rabbit@other" not in ctl("list_queues", "name")
+    assert f"sharding: {name} - rabbit@divided-again" not in ctl("list_queues", "name")
     ch = channel()
     for _ in range(2):
         ch.consume(name, no_ack=True)

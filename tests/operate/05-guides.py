@@ -38,7 +38,7 @@ SCRIPT = r"""
 0 rabbitmqctl report
 0 rabbitmqctl stop_app
 0 rabbitmqctl reset
-69 rabbitmqctl join_cluster rabbit@other
+69 rabbitmqctl join_cluster nowhere@nohost
 0 rabbitmqctl start_app
 0 rabbitmqctl stop
 """
