@@ -53,6 +53,21 @@ def a_name_that_leads_the_others_elsewhere():
 
 
 @check
+def a_single_node_that_cannot_be_reached_stays_single():
+    """The tools find it on this machine although its name does not resolve. A cluster of one would need that name."""
+    other = Host("g", options=["--shards", "1"], starts=False)
+    other.name, other.port, other.far_port = "hare@unknown", 5673, 25673
+    other.on_host, other.address, other.wrapper = b.on_host, b.address, [*b.on_host, "env"]
+    other.start()
+    text = refusal(b, other)
+    assert f"node {b.name} cannot connect to node {other.name} at unknown" in text, text
+    eq(other.halt(), [])
+    other.name = "hare@renamed"
+    other.start()
+    eq(other.stop(), [])
+
+
+@check
 def a_member_that_is_refused_stays_in_its_cluster():
     b.join(a)
     b.declare("kept")

@@ -66,6 +66,18 @@ static int tell_unreachable(const struct errand *errand, const char *name, const
         name, name, error);
 }
 
+/* The node `name` may have answered through its local socket. The way that cluster nodes take is tried before the
+ * admission, because that turns a single node into a cluster for good. Nodes before 0.12.0 do not tell their port. */
+static int check_stated_port(const struct errand *errand, const char *name, const json_t *answer)
+{
+    json_int_t port = json_integer_value(json_object_get(answer, "port"));
+
+    if (port <= 0 || port > UINT16_MAX)
+        return 0;
+    return errand_check_reach(errand,
+                              &(struct neighbour){name, node_name_host(name), (uint16_t)port});
+}
+
 /* Who the cluster of `name` has. */
 static int ask_roll(const struct errand *errand, const char *name, struct roll *out)
 {
@@ -87,6 +99,8 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
     else if (!json_is_true(json_object_get(reply.body, "running")))
         rc = errand_decline(errand, ERR_REFUSED, "mnesia_not_running");
     else
+        rc = check_stated_port(errand, name, reply.body);
+    if (rc == 0)
         roll_read(reply.body, out);
     json_decref(reply.body);
     return rc;

@@ -22,6 +22,9 @@ int task_show(const struct errand *errand)
                                      "node", errand_own_name(errand), "running",
                                      errand->node != NULL, "links",
                                      cluster_life_links(errand->life, errand->node)));
+    if (errand->life->door) /* The list of a single node is empty, so it does not tell the port. */
+        json_object_set_new(errand->answer->json, "port",
+                            json_integer(door_port(errand->life->door)));
     if (!errand->node && roll.count > 0)
         json_object_set_new(errand->answer->json, "standing",
                             standing_describe(errand->life, &roll));
