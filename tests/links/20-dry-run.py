@@ -18,15 +18,15 @@ no_node = SimpleNamespace(binary=ours.binary, data=os.path.join(ours.directory, 
 
 
 def import_from_mock(answers):
-    """Serves these paths below /api, and empty lists for all others. A function gets the request's path.
-    Returns the words of the command."""
+    """Serves these paths below /api, and empty lists for all others. A function gets the request's path,
+    and None stands for an error. Returns the words of the command."""
     answers = {"overview": {"rabbitmq_version": "3.13.7"}, **answers}
 
     class Management(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            self.send_response(200)
-            self.end_headers()
             answer = answers.get(self.path.split("?")[0].removeprefix("/api/"), [])
+            self.send_response(503 if answer is None else 200)
+            self.end_headers()
             self.wfile.write(json.dumps(answer(self.path) if callable(answer) else answer).encode())
 
         def log_message(self, *_):
@@ -67,6 +67,15 @@ def what_we_lack_is_named_and_does_not_stop_the_move():
         assert "queue_federation" not in said and "Left out" not in said, said
     moved = Site(ours, "shop").api.get("/queues/shop/older")
     eq((moved["type"], moved["effective_policy_definition"]), ("classic", {"max-length": 5}))
+
+
+@check
+def delayed_messages_that_cannot_be_counted_are_named():
+    overview = {"rabbitmq_version": "3.13.7", "exchange_types": [{"name": "x-delayed-message"}]}
+    words = import_from_mock({"overview": overview, "exchanges": None})
+    eq(named(report_of(no_node, *words), "unseen", "delayed exchanges of the old broker cannot be counted"), [])
+    said = ctl(ours, *words, "--no-definitions")
+    assert "delayed messages may be left there" in said, said
 
 
 @check

@@ -254,6 +254,11 @@ void account_name_delayed(struct account *account, struct move *move)
 {
     json_t *exchanges = survey_delaying_exchanges(move);
 
+    if (!exchanges)
+        escape_print_line(stderr,
+                          "The exchanges of the old broker cannot be read, so delayed messages "
+                          "may be left there: %s. Keep the old broker, and run the command again",
+                          move->source.error);
     FOR_EACH_OBJECT (exchange, exchanges) {
         const long long count = object_number(exchange, "messages_delayed");
 

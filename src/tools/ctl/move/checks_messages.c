@@ -65,6 +65,10 @@ static void check_delayed_messages(struct move *move)
 {
     json_t *exchanges = survey_delaying_exchanges(move);
 
+    if (!exchanges)
+        report_warn(&move->report, PART_UNSEEN, NULL,
+                    "The messages in delayed exchanges of the old broker cannot be counted: %s",
+                    move->source.error);
     FOR_EACH_OBJECT (exchange, exchanges)
         report_warn(&move->report, PART_STAYS, exchange,
                     "%lld messages wait in a delayed exchange, and can move only when they are due",

@@ -75,7 +75,7 @@ json_t *survey_delaying_exchanges(struct move *move)
     json_t *exchanges;
 
     if (!objects_first(types, "name", "x-delayed-message"))
-        return NULL;
+        return json_array();
     exchanges =
         side_get(&move->source, "exchanges", move->options.vhost, "vhost,name,messages_delayed");
     objects_filter(exchanges, holds_delayed_messages, NULL);

@@ -19,7 +19,8 @@ void survey_fini(struct survey *survey);
 json_t *survey_queues(const struct move *move, struct side *side);
 /* Lists its policies in the same way. */
 json_t *survey_policies(const struct move *move, struct side *side);
-/* Lists the source's delayed exchanges that hold messages, with their number as "messages_delayed". It may return NULL. */
+/* Lists the source's delayed exchanges that hold messages, with their number as "messages_delayed". It returns NULL
+ * if the source does not answer. */
 json_t *survey_delaying_exchanges(struct move *move);
 
 /* Is the member `key` a name that only a broker gives? */
