@@ -150,7 +150,7 @@ enum peer_question_flag {
     PEER_IS_LEAVING = 1 << 4,
     /* Since version 9. */
     PEER_FOR_ANY_QUEUE = 1 << 0, /* FAR_ANNOTATE, which has no use for PEER_NO_ACK */
-    PEER_ONLY_LOOKS = 1 << 0,    /* FAR_COUNT, likewise; an older node takes each count for a use */
+    PEER_ONLY_LOOKS = 1 << 0,    /* FAR_COUNT, likewise; an older node ignores this flag */
     PEER_KEEPS_TURN = 1 << 2,    /* FAR_CONSUME, which has no use for PEER_IF_UNUSED */
     PEER_HAS_STANDING = 1 << 5,  /* `standing` follows the arguments */
     PEER_HAS_CONSUMER = 1 << 6,  /* FAR_CLAIM: `consumer` is to hold the deliveries */
