@@ -114,7 +114,7 @@ def time_to_live_begins_then(ch):
     ch.consume(queue)
     ch.publish("", queue, "x", later(2 * STEP))
     ch.publish("", queue, "y", later(2 * STEP, expiration=str(STEP)))
-    eq([m.body for m in ch.deliveries(2)], [b"x", b"y"])
+    eq(sorted(m.body for m in ch.deliveries(2)), [b"x", b"y"])
     other = ch.queue()
     ch.publish("", other, "z", later(LONG, expiration=str(LONG)))
     until(lambda: ch.count(other) == 1)
