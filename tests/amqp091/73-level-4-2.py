@@ -223,6 +223,12 @@ def a_direct_reply_stays_in_its_vhost():
         stranger.refused(404, missing, "queue.declare", queue=address, passive=True)
     channel().publish("", address, "own")
     eq(ch.delivery().body, b"own")
+    if TOKKI:
+        arguments = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": address, "x-message-ttl": 0}
+        for sender, body in (stranger, "foreign letter"), (connect(port=port).channel(), "own letter"):
+            sender.publish("", dying := sender.queue(arguments=arguments), body)
+            sender.quiet(dying)
+        eq(ch.delivery().body, b"own letter")
     api.delete(f"/vhosts/{vhost}")
 
 

@@ -112,6 +112,21 @@ def a_dead_letter_is_the_first_message_of_a_start():
 
 
 @check
+def a_dead_letter_for_a_reply_address_of_a_missing_thread_is_dropped():
+    """Such an address is left from a start with more threads, or is made up."""
+    ch = connect(port=broker.port).channel()
+    ch.consume("amq.rabbitmq.reply-to", no_ack=True)
+    ch.publish("", asked := ch.queue(), "question", {"reply_to": "amq.rabbitmq.reply-to"})
+    address = until(lambda: ch.get(asked)).props["reply_to"]
+    prefix = "amq.rabbitmq.reply-to."
+    for key in f"{prefix}ffff{address[len(prefix) + 4 :]}", address:
+        arguments = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": key, "x-message-ttl": 0}
+        ch.publish("", ch.queue(arguments=arguments), key)
+    eq(ch.delivery().body.decode(), address)
+    until(lambda: b"the node of the requester is not there" in broker.all_logs(), "the report of the drop")
+
+
+@check
 def the_broker_stops():
     eq(broker.stop(), [])
 

@@ -5,6 +5,7 @@ from cluster import Node
 from harness import check, eq, main, until
 from management import Api
 from replicated import QUORUM, bodies, empty, fill, numbers, shows, tool
+from wire import connect
 
 a, b, c = nodes = [Node(name, options=["--shards=2"], starts=False) for name in "abc"]
 for node in nodes:
@@ -42,6 +43,23 @@ def the_level_takes_effect_with_the_last_node():
     c.start()
     await_level("4.2", a, b, c)
     declare_and_fill("new")
+
+
+@check
+def a_direct_reply_through_another_node_stays_in_its_vhost():
+    Api(b.http_port()).put("/vhosts/other")
+    b.declare("asked")
+    with a.visit() as asker, b.visit() as server:
+        asker.consume("amq.rabbitmq.reply-to", no_ack=True)
+        asker.publish("", "asked", "question", {"reply_to": "amq.rabbitmq.reply-to"})
+        address = until(lambda: server.get("asked")).props["reply_to"]
+        stranger = connect(port=b.port, vhost="other").channel()
+        stranger.publish("", address, "foreign")
+        missing = f"NOT_FOUND - no queue '{address}' in vhost 'other'"
+        stranger.refused(404, missing, "queue.declare", queue=address, passive=True)
+        stranger.c.close()
+        server.publish("", address, "own")
+        eq(asker.delivery().body, b"own")
 
 
 @check

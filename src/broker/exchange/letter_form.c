@@ -168,6 +168,7 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
     if (!exchange || !effective->dead_letter_exchange.data)
         return;
     publication_read_address(letter, !effective->dead_letter_key.data);
+    letter->letter_vhost = form->vhost;
     if (UNLIKELY(letter->delay_ms != 0) && !letter->has_replies)
         form->reaches_no_queue = delayed_would_be_dropped(here, view, exchange, letter);
     form->is_too_costly = !publication_route(here, view, exchange, letter);

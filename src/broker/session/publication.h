@@ -29,6 +29,8 @@ struct publication {
     bool has_mqtt_headers;   /* private ones (core/mqtt_names.h), as it was published */
     bool wants_reply;        /* reply-to is the direct reply-to name */
     bool has_replies; /* one of its keys for the default exchange is a direct reply-to address */
+    /* The session that sends dead letters has no vhost, so a letter with replies names its own. */
+    const struct vhost *letter_vhost;
 };
 
 /* Fill `out` with what `message` says, but for `mandatory`. ERR_CORRUPT: its properties cannot be read. ERR_REFUSED: a

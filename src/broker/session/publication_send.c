@@ -136,11 +136,9 @@ static void send_in_parts(struct session *session, const struct publication *pub
         unrouted.message = message_reference(here->shard, message);
     if (publication->has_bcc)
         publication_hide_bcc(here, message);
-    for (uint32_t i = 0; i < reply_count; i++) {
-        /* A session of the broker's own, such as that for dead letters, has no vhost. */
-        replies[i].sender_vhost = session->vhost ? reply_vhost_number(session->vhost) : 0;
-        session_reply(session, &replies[i], message);
-    }
+    for (uint32_t i = 0; i < reply_count; i++)
+        publish_reply(here, session->vhost ? session->vhost : publication->letter_vhost, replies[i],
+                      message);
     mem_free(replies);
     if (reply_count == 0)
         return_if_unroutable(session, publication, message);

@@ -24,14 +24,15 @@ static inline bool offers_tickets(const struct session *session)
     return is_client(session) && !session->needs_disk;
 }
 
-void session_reply(struct session *session, const struct reply_address *to, struct message *message)
+void publish_reply(struct broker_shard *broker, const struct vhost *vhost, struct reply_address to,
+                   struct message *message)
 {
-    struct broker_shard *broker = session->broker;
     struct message reply;
     uint16_t shard;
 
-    if (!reply_address_shard(broker->node, to, &shard)) {
-        drops_note(broker->node, DROP_DIRECT_REPLY, session->vhost->name,
+    to.sender_vhost = reply_vhost_number(vhost);
+    if (!reply_address_shard(broker->node, &to, &shard)) {
+        drops_note(broker->node, DROP_DIRECT_REPLY, vhost->name,
                    STR("the node of the requester is not there"));
         return;
     }
@@ -39,9 +40,9 @@ void session_reply(struct session *session, const struct reply_address *to, stru
     reply.flags &= (uint8_t) ~(MESSAGE_PERSISTENT | MESSAGE_DELAYED); /* no queue keeps it */
     reply.expires_ms = 0;
     if (shard == broker->shard->id)
-        deliver_reply(broker, to, &reply);
+        deliver_reply(broker, &to, &reply);
     else
-        mail_reply(broker, shard, to, &reply);
+        mail_reply(broker, shard, &to, &reply);
 }
 
 void session_publish_done(struct session *session, struct message *message)

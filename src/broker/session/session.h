@@ -348,8 +348,8 @@ struct unrouted {
  * both messages. */
 void session_publish_with(struct session *session, struct message *message,
                           struct unrouted *unrouted);
-/* Send a direct reply to the requester's session. `message` is borrowed, and no confirm waits for it. */
-void session_reply(struct session *session, const struct reply_address *to,
+/* Sends a direct reply from `vhost` to the requester's session. `message` is borrowed, and no confirm waits for it. */
+void publish_reply(struct broker_shard *broker, const struct vhost *vhost, struct reply_address to,
                    struct message *message);
 /* Instead of session_publish, when replies were all that the message was for. */
 void session_publish_done(struct session *session, struct message *message);

@@ -28,7 +28,7 @@ struct session_ref {
 struct reply_address {
     struct session_ref session;
     uint32_t home;         /* the number of its node (peers.h) */
-    uint32_t sender_vhost; /* reply_vhost_number; 0: unknown, as for a reply from another node */
+    uint32_t sender_vhost; /* reply_vhost_number; 0: a node before 0.12.0 has not said it */
     uint64_t token;
 };
 

@@ -142,14 +142,18 @@ void far_recall(struct broker_shard *here, struct consumer_ref consumer)
 void far_reply(struct broker_shard *here, const struct reply_address *to, struct message *message)
 {
     struct peer_client *client = client_by_home(links_of(here), to->home);
-    uint8_t head[18];
+    bool names_vhost = client && client->wire.version >= PEER_VERSION_0_12;
+    uint8_t head[22];
     struct writer w = writer_of(head, sizeof head);
 
+    if (names_vhost)
+        writer_u32(&w, to->sender_vhost);
     writer_u16(&w, to->session.shard);
     writer_u32(&w, to->session.slot);
     writer_u32(&w, to->session.generation);
     writer_u64(&w, to->token);
     if (client && client->is_up)
-        link_send_message(&client->wire, PEER_REPLY, str_of(head, sizeof head), message, 0);
+        link_send_message(&client->wire, names_vhost ? PEER_REPLY_FROM : PEER_REPLY,
+                          writer_text(&w), message, 0);
     message_unref(here->shard, &here->queues.descriptors, message);
 }

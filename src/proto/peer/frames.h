@@ -49,6 +49,7 @@
  *     DELIVER   <-  consumer:32 tag:64 message      since version 9 the tag's top byte is the lane of a classic queue
  *     DELIVER_NAMED <- consumer:32 tag:64 sequence:64 epoch:32 message      of a replicated queue; since version 9
  *     REPLY     ->  shard:16 slot:32 generation:32 token:64 message      a direct reply
+ *     REPLY_FROM -> vhost:32 and the same, with the reply_vhost_number of the sender; since version 9
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
  *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
@@ -93,6 +94,7 @@ enum peer_frame {
     PEER_DELIVER_NAMED,
     PEER_ABSENT,
     PEER_DECLINE,
+    PEER_REPLY_FROM,
 };
 
 #define PEER_VERSION_LOWEST 1U

@@ -233,13 +233,15 @@ static enum link_progress on_settle_safely(struct peer_server *server, const str
     return progress;
 }
 
-static enum link_progress on_reply(struct peer_server *server, struct cursor *in)
+static enum link_progress on_reply(struct peer_server *server, struct cursor *in, bool names_vhost)
 {
     struct broker_shard *here = server->links->here;
     struct reply_address to = {.home = server->node->home};
     struct peer_message read;
     struct message message;
 
+    if (names_vhost)
+        to.sender_vhost = cursor_u32(in);
     to.session.shard = cursor_u16(in);
     to.session.slot = cursor_u32(in);
     to.session.generation = cursor_u32(in);
@@ -304,8 +306,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return replication_on_order(server, in);
     if (type == PEER_QUESTION)
         return server_on_question(server, in);
-    if (type == PEER_REPLY)
-        return on_reply(server, in);
+    if (type == PEER_REPLY || type == PEER_REPLY_FROM)
+        return on_reply(server, in, type == PEER_REPLY_FROM);
     if (type == PEER_USAGE)
         return usage_report_take(link, in);
     if (type == PEER_FULL_SHARE)
