@@ -152,6 +152,28 @@ def question_and_answer():
 
 
 @check
+def a_wrong_reply_address_breaks_no_link():
+    """Each number of the address gets values that no requester has, as after a restart with fewer threads."""
+    name, asker = queue(), channel(b)
+    asker.consume(PSEUDO, no_ack=True)
+    asker.publish("", name, "question", {"reply_to": PSEUDO})
+    reply_to = until(lambda: there.get(name)).props["reply_to"]
+    for start, digits in (0, 4), (4, 8), (12, 8), (20, 8):
+        at = len(PSEUDO) + 1 + start
+        for value in *range(6), 16**digits - 1:
+            wrong = f"{reply_to[:at]}{value:0{digits}x}{reply_to[at + digits :]}"
+            if wrong != reply_to:
+                server = channel(a)
+                server.publish("", wrong, "astray")
+                server.refused(404, f"NOT_FOUND - no queue '{wrong}' in vhost '/'", "queue.declare", queue=wrong, passive=True)
+                server.c.end()
+    there.publish("", reply_to, "answer")
+    eq(asker.delivery().body, b"answer")
+    asker.c.end()
+    assert b"invalid frame" not in b.log()
+
+
+@check
 def dead_letters_and_fanouts_go_there():
     target = queue()
     source = here.queue(unique(), durable=True, exclusive=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target})

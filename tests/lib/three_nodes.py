@@ -220,7 +220,10 @@ class Cluster(broker.Alone):
 
     def end_halt(self, patience):
         named = zip(self.names[1:], self.others)
-        return [f"{name}: {complaint}" for name, node in named for complaint in node.await_end(patience)]
+        complaints = [f"{name}: {complaint}" for name, node in named for complaint in node.await_end(patience)]
+        if b"the remote node sent an invalid frame" in self.first.all_logs():  # No client may be able to cause this.
+            complaints.append("a node has closed a link because of an invalid frame")
+        return complaints
 
     def remove(self):
         self.stop_moves()

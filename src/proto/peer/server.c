@@ -14,6 +14,7 @@
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
 #include "broker/state/closed_queues.h"
+#include "broker/state/drops.h"
 #include "broker/state/usage.h"
 #include "io/tls.h"
 #include "proto/peer/client.h"
@@ -246,10 +247,15 @@ static enum link_progress on_reply(struct peer_server *server, struct cursor *in
     to.session.slot = cursor_u32(in);
     to.session.generation = cursor_u32(in);
     to.token = cursor_u64(in);
-    if (peer_message_read(in, &read) != 0 || to.session.shard >= server->node->settings.shards ||
-        link_take_message(&server->wire, &read, &message) != 0)
+    if (peer_message_read(in, &read) != 0 || link_take_message(&server->wire, &read, &message) != 0)
         return LINK_BROKEN;
-    mail_reply(here, to.session.shard, &to, &message);
+    /* A client has written the address, so a wrong one is no fault of the other node. */
+    if (to.session.shard < server->node->settings.shards) {
+        mail_reply(here, to.session.shard, &to, &message);
+    } else {
+        drops_note(server->node, DROP_DIRECT_REPLY, STR(""), STR("the requester has gone"));
+        message_unref(here->shard, &here->queues.descriptors, &message);
+    }
     return LINK_TAKEN;
 }
 
