@@ -116,6 +116,7 @@ torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated one
 	TOKKI_PAIRS='$(or $(PAIRS),.)' TOKKI_OLD_BIN=$(abspath $(BUILD))/old/tokkimq tests/run --bin $(BUILD)/release/tokkimq --suite cluster -v 70-pairs
 	tests/run --bin $(BUILD)/release/tokkimq --suite protocols --slow 4 --jobs 2 --three-nodes
 	tests/run --bin $(BUILD)/release/tokkimq --suite protocols --slow 4 --jobs 2 --three-nodes --move-leaders 1
+	tests/run --bin $(BUILD)/release/tokkimq --suite hostile --slow 4 --three-nodes 26-boundaries-of-protocols
 
 asan: ## build/asan: debug with AddressSanitizer and UBSan
 	@$(CONFIGURE) --kind asan $(BUILD)/asan

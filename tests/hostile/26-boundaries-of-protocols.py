@@ -26,6 +26,11 @@ BYTES = [raw(text) for text in TEXTS]
 SHORT = [text for text in BYTES if len(text) < 256]
 # Every name of an argument, header or annotation that the broker knows.
 X_NAMES = literals(r'"(x-[a-z-]+[a-z])"', "broker/**/*.c", "core/**/*.[ch]", "proto/**/*.c") + ("CC", "BCC")
+# A direct reply address has the numbers of a thread, a session, its generation and a node. The first node's is 0.
+REPLY_ADDRESSES = [
+    "amq.rabbitmq.reply-to.%04x%08x%08x%08x.0123456789abcdef" % numbers
+    for numbers in itertools.product((0, 2, 2**16 - 1), *3 * [(0, 2**32 - 1)])
+]
 # The broker has refused the input by closing a link, the channel or the connection. A timeout is not among these.
 REFUSED = AssertionError, Closed, ConnectionError, EOFError
 
@@ -154,6 +159,11 @@ def amqp_0_9_1():
             target.furnish()
         for name in SHORT:
             client.send(client.publish({}, key=name) + client.publish({}, exchange=name))
+        for address in REPLY_ADDRESSES:
+            dying = {"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": address}
+            declaration = codec.method_frame(1, "queue.declare", queue=address[4:], arguments=dying)
+            client.send(declaration + client.publish({"headers": {"CC": [address]}}, "", address[4:]))
+            client.send(codec.method_frame(1, "queue.declare", queue=address, passive=True))
         for field, kind in codec.PROPERTIES:
             for value in OF_KIND[kind]:
                 client.send(client.publish({field: value}))

@@ -17,6 +17,7 @@ from broker import TESTS, free_port
 from configured import Configured
 from harness import PATIENCE, eq
 from management import Api
+from wire import THREE_NODES
 
 # Without this, a parameter gets the lengths 255, 256 and 65,536, and one value of each other kind.
 IS_FULL = os.environ.get("TOKKI_ALL_BOUNDARIES") == "1"
@@ -168,12 +169,15 @@ class Target(Configured):
 
     def __init__(self, conf=""):
         self.ports = {name: free_port() for name in ("mqtt", "stomp", "stream")}
-        conf += "".join(f"{name}.listeners.tcp.1 = 127.0.0.1:{port}\n" for name, port in self.ports.items())
+        host = "" if THREE_NODES else "127.0.0.1:"  # Each of three nodes has an address of its own.
+        conf += "".join(f"{name}.listeners.tcp.1 = {host}{port}\n" for name, port in self.ports.items())
         conf += "stream.advertised_host = 127.0.0.1\ndefault_vhost = n\nmqtt.vhost = n\nstomp.default_vhost = n\n"
         conf += "event_exchange.vhost = n\n"
         plugins = "[" + ",".join("rabbitmq_" + name for name in PLUGINS) + "]."
         self.node, self.last, self.count, self.accepted = f"sweep{os.getpid()}@localhost", "", 0, 0
-        super().__init__(conf, plugins=plugins, options=["--node-name", self.node, "--spin", "0"], starts=False)
+        self.name = self.node  # The first of three nodes gets this name from its company.
+        options = [] if THREE_NODES else ["--node-name", self.node]
+        super().__init__(conf, plugins=plugins, options=[*options, "--spin", "0"], starts=False)
         self.binary = os.path.abspath(self.binary)
         # The name of another node leads to a port that this test holds and then to this broker, not to the usual ports.
         self.environment |= {"ERL_EPMD_PORT": str(free_port()), "RABBITMQ_DIST_PORT": str(self.port + 20000)}
