@@ -101,6 +101,8 @@ KNOWN = [
     # If such an old counter is that of empty gets, RabbitMQ shows the other counters of deliveries beside it.
     r"^GET /vhosts\S* \S*\.message_stats\.get_empty(_details)?: missing \|",
     r"^GET /vhosts\S* \S*\.message_stats\.(ack|(re)?deliver|get)\w*: missing \| (in \[.*\] )?(0|\{'rate': 0\.0\})$",
+    # RabbitMQ takes a queue's policy from its statistics, which follow a change only after collect_statistics_interval.
+    r"^GET /queues/detailed \[\]\.policy: null against text \|",
     # A trace has a channel and a consumer in RabbitMQ. Without a client there are no others.
     r"^GET /(consumers\S*|(vhosts/:vhost/)?channels) : other rows \| only RabbitMQ has",
     r"^GET /overview \.object_totals\.channels: other value \| \d+ against 0$",
