@@ -31,7 +31,8 @@ struct overdue {
     uint32_t pause_ms; /* after the last refusal; 0 if there was none */
     bool is_handed_back;
     bool has_met_full_queue;
-    /* This is the incarnation of a full queue behind an exchange that remembers, which has refused the message, or 0. */
+    /* A full queue behind a deduplication, history or lvc exchange may have refused the message.
+     * This is that queue's incarnation, or 0. */
     uint64_t full_behind_memory;
     struct takers behind_memories;
     /* So many of the first queues were unavailable or full. The others were sent the message. */

@@ -42,7 +42,7 @@ struct overdue *overdue_choose_targets(struct overdues *all, const struct queue 
 void overdue_free(struct overdue *overdue);
 /* Keeps the exchanges that remember from sending the message to queues that have it. */
 void overdue_exclude_takers(const struct overdue *overdue, struct itinerary *itinerary);
-/* Notes the queues behind an exchange that remembers which have the message, so that a retry skips them. */
+/* Records which queues got the message through a deduplication, history or lvc exchange, so that a retry skips them. */
 void overdue_note_takers(struct overdue *overdue, const struct takers *takers);
 /* The queue `name` is about to refuse the message because of its length limit. */
 void overdue_note_full(struct overdues *all, struct overdue *overdue, struct str name);

@@ -26,7 +26,8 @@ bool serial_letters_are_on(struct queue *queue);
 bool serial_letters_choose(struct queue *queue, uint64_t position, struct route_result *route,
                            uint64_t *target);
 void serial_letters_note_taken(struct queue *queue, uint64_t position, uint64_t target);
-/* Notes the queues behind an exchange that remembers which have the dead letter, so that a retry skips them. */
+/* Records which queues got the dead letter through a deduplication, history or lvc exchange.
+ * A retry skips them. */
 void serial_letters_note_takers(struct queue *queue, uint64_t position,
                                 const struct takers *takers);
 /* Keeps the exchanges that remember from sending the letter to targets that have it. Returns whether a queue has it. */

@@ -27,7 +27,7 @@ struct itinerary {
     /* The publisher takes an ack to mean that a queue has the message. So a deduplication exchange that reaches no queue
      * must not remember its key: it would drop the next try, for which a queue may have been bound. */
     bool must_arrive;
-    /* The publisher is told with the ack or nack which queues have the message (takers.h). */
+    /* The ack or nack tells the broker's own publisher which queues have the message (takers.h). */
     bool reports_takers;
 };
 
