@@ -20,6 +20,8 @@ from urllib.parse import quote
 import broker
 
 ADDRESSES = "127.0.0.1", "127.0.0.2", "127.0.0.3"
+# Clients must not be able to cause these between healthy nodes. The nodes recover from them, so no check would notice.
+NEVER_LOGGED = "the remote node sent an invalid frame", "an MQTT session is taken from a node"
 SETTINGS = """
 queue_leader_locator = random
 distribution.listener.interface = 127.0.0.1
@@ -221,9 +223,8 @@ class Cluster(broker.Alone):
     def end_halt(self, patience):
         named = zip(self.names[1:], self.others)
         complaints = [f"{name}: {complaint}" for name, node in named for complaint in node.await_end(patience)]
-        if b"the remote node sent an invalid frame" in self.first.all_logs():  # No client may be able to cause this.
-            complaints.append("a node has closed a link because of an invalid frame")
-        return complaints
+        logs = self.first.all_logs()
+        return complaints + [f"a node has logged that {line}" for line in NEVER_LOGGED if line.encode() in logs]
 
     def remove(self):
         self.stop_moves()

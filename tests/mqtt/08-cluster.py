@@ -30,6 +30,17 @@ def a_client_id_is_taken_over_from_another_node():
 
 
 @check
+def every_node_makes_way_when_another_asks_for_a_session():
+    for old_node, new_node in itertools.permutations([a, b, c], 2):
+        for connect in MqttNode.client, MqttNode.lasting:
+            old = connect(old_node, unique("asked"))
+            new = connect(new_node, old.id)
+            old.ends(0x8E)
+            new.disconnect()
+    eq([node.name for node in (a, b, c) if b"an MQTT session is taken from a node" in node.log()], [])
+
+
+@check
 def a_session_avoids_the_queue_that_its_rival_declared_during_the_takeover():
     a.lasting("rivals").disconnect()
     with a.visit() as rival:  # It stands for a clean connection that has not heard of the takeover yet.

@@ -27,7 +27,8 @@ struct mqtt_session {
     struct timer timer;
     uint64_t claim_until_ms; /* `next` waits so long for another node */
     uint64_t links_until_ms; /* a will from before this node's start waits so long for its links */
-    uint32_t asked_home;     /* the node that was last asked to make way for `next`, or 0 */
+    uint32_t asked_home;     /* the node that was last asked; the cluster's founder has number 0 */
+    bool has_asked;          /* a node was asked to make way for `next` */
     bool is_wanted;          /* another node has asked for the end of `conn` */
     bool is_ours;            /* this node is responsible, and `record` is valid */
     bool exists;             /* it has begun and not ended */

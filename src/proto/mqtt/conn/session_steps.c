@@ -152,9 +152,18 @@ static bool must_wait_for_home(const struct mqtt_session *session,
                                const struct session_record *stored)
 {
     const struct broker_shard *here = session->shard->broker;
+    struct peer_facts home;
 
-    return stored->ended_ms == 0 && here->shard->now_ms < session->claim_until_ms &&
-           is_up(here->node, stored->home);
+    if (stored->ended_ms != 0 || !is_up(here->node, stored->home))
+        return false;
+    if (here->shard->now_ms < session->claim_until_ms)
+        return true;
+    if (peer_find(here->node, stored->home, &home))
+        log_warn_rarely("an MQTT session is taken from a node that has not closed the client's "
+                        "former connection in time. Check that node and the network",
+                        "node='%.*s' vhost='%.*s'", STR_ARG(home.name),
+                        STR_ARG(session->vhost->name));
+    return false;
 }
 
 static bool acquire(struct mqtt_session *session, const struct session_record *stored)
@@ -169,8 +178,9 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
         return stored && !session->is_stored && store(session);
     }
     mqtt_session_wake_in(session, CLAIM_POLL_MS);
-    if (session->asked_home == stored->home)
+    if (session->has_asked && session->asked_home == stored->home)
         return false;
+    session->has_asked = true;
     session->asked_home = stored->home;
     session_record_ask(session->shard->broker, session->vhost, session->item.key, &operation);
     return true;
