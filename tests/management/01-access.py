@@ -133,6 +133,22 @@ def who_may_pause_an_exclusive_queue():
 
 
 @check
+def the_overview_counts_the_empty_gets_of_the_users_own_vhosts():
+    vhosts = unique("v"), unique("v")
+    for vhost in vhosts:
+        admin.put(f"/vhosts/{vhost}", {})
+    tenants = [user("management", [vhost]) for vhost in vhosts]
+    for tenant, vhost, gets in zip(tenants, vhosts, (1, 2)):
+        tenant.put(f"/queues/{vhost}/empty", {"durable": True})
+        for _ in range(gets):
+            body = {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+            tenant.call("POST", f"/queues/{vhost}/empty/get", body, status=200)
+    until(lambda: [tenant.get("/overview")["message_stats"].get("get_empty") for tenant in tenants] == [1, 2])
+    for vhost in vhosts:
+        admin.delete(f"/vhosts/{vhost}")
+
+
+@check
 def paths():
     eq(admin.get("/nothing", status=404), {"error": "Object Not Found", "reason": "Not Found"})
     status, headers, _ = admin.send("POST", "/overview")
