@@ -41,6 +41,19 @@ def every_node_makes_way_when_another_asks_for_a_session():
 
 
 @check
+def a_shared_subscription_is_joined_while_its_last_member_leaves():
+    publisher = c.client()
+    for node in [a, b] * 10:
+        topic = unique("jobs")
+        last, new = a.client().subscribe(f"$share/workers/{topic}"), node.client()
+        last.disconnect()
+        new.subscribe(f"$share/workers/{topic}")
+        publisher.publish(topic, "job")
+        new.gets("job")
+        new.disconnect()
+
+
+@check
 def a_session_avoids_the_queue_that_its_rival_declared_during_the_takeover():
     a.lasting("rivals").disconnect()
     with a.visit() as rival:  # It stands for a clean connection that has not heard of the takeover yet.

@@ -119,6 +119,8 @@ struct mqtt_request *mqtt_request_begin(struct mqtt_conn *conn, uint32_t reason_
 void mqtt_request_end(struct mqtt_conn *conn);
 /* For an operation of the connection's user. A refusal lands in the request. */
 struct operation mqtt_request_operation(struct mqtt_conn *conn);
+/* This is the `done` of such an operation. */
+void mqtt_request_done(struct operation *operation, struct broker_shard *here);
 /* Let other connections have a turn. Returns ERR_AGAIN. */
 int mqtt_yield(struct mqtt_conn *conn);
 /* May the user publish (PERMISSION_WRITE) or subscribe (PERMISSION_READ) with `key`? 0, ERR_AGAIN or ERR_REFUSED. */

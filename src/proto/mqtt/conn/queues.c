@@ -140,7 +140,7 @@ static void declare(struct mqtt_conn *conn, enum mqtt_queue kind, struct str nam
     queue_declare_start(conn->client.broker, &request);
 }
 
-int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch)
+int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch, operation_step done)
 {
     struct consume request = {.session = &conn->channel,
                               .queue_name = name,
@@ -150,7 +150,7 @@ int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch)
 
     if (session_find_subscription(&conn->channel, name))
         return 0;
-    request.operation = mqtt_request_operation(conn);
+    request.operation = client_operation(&conn->client, done);
     consume_start(conn->client.broker, &request);
     return ERR_AGAIN;
 }
@@ -168,7 +168,7 @@ int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
     if (conn->is_connected)
         mqtt_session_set_queues(conn->session, conn->session->record.queues |
                                                    mqtt_subscription_queues(conn->session));
-    return mqtt_consume(conn, name, kind == MQTT_QUEUE_QOS0 ? 0 : conn->window);
+    return mqtt_consume(conn, name, kind == MQTT_QUEUE_QOS0 ? 0 : conn->window, mqtt_request_done);
 }
 
 /* ---- bindings ---- */

@@ -43,8 +43,9 @@ void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,
 
 /* Declare and consume the queue, as far as that is not done. */
 MUST_CHECK int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind);
-/* Consume this queue. The tag is its name. `prefetch` 0: without acknowledgements. */
-MUST_CHECK int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch);
+/* Consume this queue. The tag is its name. `prefetch` 0: without acknowledgements. `done` calls mqtt_request_done. */
+MUST_CHECK int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch,
+                            operation_step done);
 /* Let the session have one binding with `key` and these options; NULL: none. Those of other spellings stay. */
 MUST_CHECK int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, uint64_t spelling,
                                  const struct mqtt_options *options);

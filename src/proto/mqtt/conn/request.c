@@ -23,7 +23,7 @@ void mqtt_request_end(struct mqtt_conn *conn)
     session_set_gate(&conn->channel, GATE_FLOW_STOPPED, false);
 }
 
-static void on_done(struct operation *operation, struct broker_shard *here)
+void mqtt_request_done(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_conn *conn = mqtt_conn_of(operation->context);
 
@@ -37,7 +37,7 @@ static void on_done(struct operation *operation, struct broker_shard *here)
 
 struct operation mqtt_request_operation(struct mqtt_conn *conn)
 {
-    return client_operation(&conn->client, on_done);
+    return client_operation(&conn->client, mqtt_request_done);
 }
 
 int mqtt_yield(struct mqtt_conn *conn)

@@ -111,6 +111,22 @@ static void set_source(struct subscription *consumer, struct str key,
     consumer->context = source;
 }
 
+/* The last member may have left and deleted the queue meanwhile. A declaration waits for that, and then the join begins
+ * again. If the queue's node is down instead, the declaration is refused, too. */
+static void on_consuming(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_conn *conn = mqtt_conn_of(operation->context);
+
+    if (operation->refusal.code == REFUSAL_NOT_FOUND) {
+        const struct operation declaration = mqtt_request_operation(conn);
+
+        operation->refusal.code = REFUSAL_NONE;
+        mqtt_queue_declare_durable(
+            conn, CONTAINER_OF(operation, struct consume, operation)->queue_name, &declaration);
+    }
+    mqtt_request_done(operation, here);
+}
+
 /* The consumer comes before the binding: it keeps a member that leaves from deleting the queue. */
 int mqtt_share_join(struct mqtt_conn *conn, struct str filter, const struct mqtt_options *options)
 {
@@ -121,8 +137,8 @@ int mqtt_share_join(struct mqtt_conn *conn, struct str filter, const struct mqtt
     describe_membership(conn->session, filter, &member);
     queue = view_find_queue(broker_view(conn->client.broker, bind->vhost), bind->destination);
     if (queue) {
-        if (mqtt_consume(conn, bind->destination,
-                         options->qos > 0 ? conn->window : QOS0_PREFETCH) != 0)
+        if (mqtt_consume(conn, bind->destination, options->qos > 0 ? conn->window : QOS0_PREFETCH,
+                         on_consuming) != 0)
             return ERR_AGAIN;
         set_source(session_find_subscription(&conn->channel, bind->destination), bind->routing_key,
                    options);
