@@ -3,16 +3,22 @@
 #include "broker/exchange/divided.h"
 
 #include "broker/policy/policy.h"
+#include "broker/session/far.h"
 
+#include <ctype.h>
 #include <stdio.h>
+
+/* The highest digit of a queue's number is worth at most so much, so that the number fits 32 bits. */
+#define DIGIT_WORTH_MAX 100000000U
+#define RANK_REMOTE (UINT64_C(1) << 32)
 
 /* ---- names ---- */
 
-struct str divided_name(const struct node *node, struct str exchange, uint32_t number,
+struct str divided_name(struct str node, struct str exchange, uint32_t number,
                         char text[DIVIDED_NAME_MAX])
 {
     int len = snprintf(text, DIVIDED_NAME_MAX, DIVIDED_QUEUE_PREFIX "%.*s - %.*s - %u",
-                       STR_ARG(exchange), STR_ARG(node->settings.name), number);
+                       STR_ARG(exchange), STR_ARG(node), number);
     return len < (int)DIVIDED_NAME_MAX ? str_of(text, (size_t)len) : STR("");
 }
 
@@ -29,25 +35,36 @@ bool divided_has_made(const struct binding *binding)
                            STR(" - "));
 }
 
-static bool ends_with(struct str text, struct str end)
+bool divided_read_number(const struct binding *binding, uint32_t *number)
 {
-    return text.len >= end.len && str_equals(str_of(text.data + text.len - end.len, end.len), end);
+    struct str name = binding->destination;
+    uint32_t factor = 1;
+
+    if (!divided_has_made(binding))
+        return false;
+    /* The name's prefix ends this loop at the latest. */
+    for (*number = 0; isdigit((unsigned char)name.data[name.len - 1]); factor *= 10) {
+        if (factor > DIGIT_WORTH_MAX)
+            return false;
+        *number += factor * (uint32_t)(name.data[--name.len] - '0');
+    }
+    return factor > 1 && str_equals(str_of(name.data + name.len - 3, 3), STR(" - "));
 }
 
-const struct queue_record *divided_find(const struct node *node, const struct vhost_view *view,
-                                        const struct exchange *exchange, uint32_t number)
+/* Returns the queue with the number 0, or NULL. This node's comes first, and an unreachable one last. */
+static const struct queue_record *find_first(const struct node *node, const struct vhost_view *view,
+                                             const struct exchange *exchange)
 {
     char text[DIVIDED_NAME_MAX];
     const struct queue_record *queue =
-        view_find_queue(view, divided_name(node, exchange->name, number, text));
+        view_find_queue(view, divided_name(node->settings.name, exchange->name, 0, text));
     const struct binding *binding;
     struct hamt_iter iter;
-    struct str end;
+    uint32_t number;
 
-    end = str_of(text, (size_t)snprintf(text, sizeof text, " - %u", number));
     hamt_iter_init(&iter, &exchange->bindings_from);
-    while (!queue && (binding = view_next_binding(&iter)))
-        if (ends_with(binding->destination, end) && divided_has_made(binding))
+    while ((!queue || far_is_unlinked(node, queue->ref)) && (binding = view_next_binding(&iter)))
+        if (divided_read_number(binding, &number) && number == 0)
             queue = view_find_queue(view, binding->destination);
     return queue;
 }
@@ -67,10 +84,13 @@ static const struct exchange *find_divided(struct broker_shard *here, const stru
     return exchange && policy_divides(&here->policies, view, name, &division) ? exchange : NULL;
 }
 
-static uint64_t count_consumers(const struct node *node, struct queue_ref queue)
+uint64_t divided_rank(const struct node *node, struct queue_ref queue)
 {
-    struct queue_table *table = node->brokers[queue.shard]->queues.table;
-    uint64_t count = shared_numbers_get(&table->consumers, queue);
+    uint64_t count;
+
+    if (queue.shard == node_link_shard(node))
+        return RANK_REMOTE + far_is_unlinked(node, queue);
+    count = shared_numbers_get(&node->brokers[queue.shard]->queues.table->consumers, queue);
     return count == SHARED_NUMBER_NONE ? 0 : count;
 }
 
@@ -88,9 +108,8 @@ struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *
         return name;
     hamt_iter_init(&iter, &exchange->bindings_from);
     while ((binding = view_next_binding(&iter))) {
-        uint64_t count = divided_has_made(binding)
-                             ? count_consumers(here->node, binding->target.queue)
-                             : UINT64_MAX;
+        uint64_t count = divided_has_made(binding) ? divided_rank(here->node, binding->target.queue)
+                                                   : UINT64_MAX;
         if (count < least ||
             (count == least && count != UINT64_MAX && str_compare(binding->destination, best) < 0))
             least = count, best = binding->destination;
@@ -103,7 +122,7 @@ const struct queue_record *divided_first_queue(struct broker_shard *here, const 
 {
     const struct vhost_view *view = broker_view(here, vhost);
     const struct exchange *exchange = find_divided(here, view, name);
-    return exchange ? divided_find(here->node, view, exchange, 0) : NULL;
+    return exchange ? find_first(here->node, view, exchange) : NULL;
 }
 
 int check_undivided(struct broker_shard *here, struct requester by, const struct vhost *vhost,

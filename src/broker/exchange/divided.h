@@ -14,7 +14,10 @@
  * names a lower number: they may have messages. Their bindings go then, since nobody would consume by the exchange's name
  * what came later. So the bindings from the exchange to these queues are always those that its policy asks for.
  *
- * A queue may have the name of another node: this one had that name before, or the definitions come from there. While it is
+ * In a cluster each node has a set of such queues, as in RabbitMQ. An exchange that has only one set, as all had before 0.12.0,
+ * gets no more until a node joins: its consumers may be too few for them, and messages would wait unread after an upgrade.
+ *
+ * A queue may have the name of no member: a node had that name before, or the definitions come from another broker. While it is
  * bound it counts like the others, so that nobody misses its messages.
  *
  * (A shard is a thread here, so this has another name.) */
@@ -22,9 +25,11 @@
 /* ---- by the name of the exchange ---- */
 
 /* What clients mean who read from `name`: the queue with the fewest consumers behind the divided exchange of that name,
- * else `name` itself. Borrowed from the catalog, within the turn. */
+ * else `name` itself. Borrowed from the catalog, within the turn. This node's queues come first (ops/divided_consume.h). */
 struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *vhost,
                                  struct str name);
+/* Returns the number of consumers of a local queue. A remote one ranks above any number, and an unreachable one highest. */
+uint64_t divided_rank(const struct node *node, struct queue_ref queue);
 /* What they mean who declare it: the first one. NULL: it is an ordinary name. */
 const struct queue_record *divided_first_queue(struct broker_shard *here, const struct vhost *vhost,
                                                struct str name);
@@ -35,16 +40,24 @@ MUST_CHECK int check_undivided(struct broker_shard *here, struct requester by,
 
 /* ---- the queues follow the policy ---- */
 
+enum divided_layout { DIVIDED_UNDECIDED, DIVIDED_ONE_SET, DIVIDED_SET_PER_NODE };
+
+struct divided_progress {
+    bool has_joined; /* The caller sets it if this node is new in its cluster. */
+    enum divided_layout layout;
+    uint32_t next; /* The queues with lower numbers are as they should be. */
+};
+
 /* Make the queues and bindings that an exchange should have, and remove bindings that it should not have. What cannot be
  * made is logged. operation.h tells how a request is used; on the catalog shard. */
 struct divided_follow {
     struct operation operation;
     struct vhost *vhost;
     struct str exchange;
+    struct divided_progress progress;
 
     /* On the way. */
     struct deferred again;
-    uint32_t next;      /* queues before this one are as they should be */
     uint32_t under_way; /* requests, and 1 while more are started */
     bool has_changed;
     bool has_failed;
@@ -54,15 +67,16 @@ void divided_follow_start(struct broker_shard *here, const struct divided_follow
 /* The same for all exchanges of a vhost, and of all vhosts. Waits for the end. Any thread that is no shard. */
 void vhost_follow_divisions(struct node *node, struct str vhost);
 void node_follow_divisions(struct node *node);
+/* The same when this node has started for the first time, so that every such exchange gets queues here. */
+void node_join_divisions(struct node *node);
 
 /* Was the queue of this binding made for its exchange? */
 bool divided_has_made(const struct binding *binding);
-/* The queue with this number; NULL: it is missing. */
-const struct queue_record *divided_find(const struct node *node, const struct vhost_view *view,
-                                        const struct exchange *exchange, uint32_t number);
+/* The same, and it reads the number at the end of that queue's name. */
+bool divided_read_number(const struct binding *binding, uint32_t *number);
 /* The name of a new one; "": it would be longer than a queue's name may be. */
 #define DIVIDED_NAME_MAX 256U
-struct str divided_name(const struct node *node, struct str exchange, uint32_t number,
+struct str divided_name(struct str node, struct str exchange, uint32_t number,
                         char text[DIVIDED_NAME_MAX]);
 
 #endif

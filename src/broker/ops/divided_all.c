@@ -20,6 +20,7 @@ struct follow_call {
     struct call call;
     struct str vhost;
     struct str exchange;
+    bool has_joined;
     char text[];
 };
 
@@ -49,16 +50,18 @@ static void start(struct call *call, struct shard *shard)
     divided_follow_start(
         here, &(struct divided_follow){.operation = {.done = on_followed, .context = self},
                                        .vhost = vhost,
-                                       .exchange = self->exchange});
+                                       .exchange = self->exchange,
+                                       .progress.has_joined = self->has_joined});
 }
 
-static int follow(struct node *node, struct str vhost, struct str exchange)
+static int follow(struct node *node, struct str vhost, struct str exchange, bool has_joined)
 {
     struct follow_call *self = mem_alloc_zero(sizeof *self + vhost.len + exchange.len);
     char *at = self->text;
     int rc;
 
     self->call.ended = on_given_up;
+    self->has_joined = has_joined;
     self->vhost = str_place(vhost, &at);
     self->exchange = str_place(exchange, &at);
     rc = call_wait(&self->call, node->shards->shards[CATALOG_SHARD], start, TIMEOUT_MS);
@@ -138,7 +141,7 @@ static void add_bound(const struct vhost_view *view, struct names *names)
     }
 }
 
-void vhost_follow_divisions(struct node *node, struct str vhost)
+static void follow_in_vhost(struct node *node, struct str vhost, bool has_joined)
 {
     struct names names = {0};
     const struct vhost *found;
@@ -153,7 +156,7 @@ void vhost_follow_divisions(struct node *node, struct str vhost)
         add_bound(catalog_view(found), &names);
     reclaim_unpin(node->reclaim, &pin);
     for (uint32_t i = 0; i < names.count && rc == 0; i++)
-        rc = follow(node, vhost, names.all[i]);
+        rc = follow(node, vhost, names.all[i], has_joined);
     if (rc != 0)
         log_warn("cannot apply the sharding policies to all exchanges yet",
                  "vhost='%.*s' error='%s' next='the next start or change of a policy'",
@@ -161,7 +164,12 @@ void vhost_follow_divisions(struct node *node, struct str vhost)
     names_fini(&names);
 }
 
-void node_follow_divisions(struct node *node)
+void vhost_follow_divisions(struct node *node, struct str vhost)
+{
+    follow_in_vhost(node, vhost, false);
+}
+
+static void follow_in_all_vhosts(struct node *node, bool has_joined)
 {
     struct names names = {0};
     struct reclaim_pin pin;
@@ -174,6 +182,16 @@ void node_follow_divisions(struct node *node)
         add_name(&names, vhost->name);
     reclaim_unpin(node->reclaim, &pin);
     for (uint32_t i = 0; i < names.count; i++)
-        vhost_follow_divisions(node, names.all[i]);
+        follow_in_vhost(node, names.all[i], has_joined);
     names_fini(&names);
+}
+
+void node_follow_divisions(struct node *node)
+{
+    follow_in_all_vhosts(node, false);
+}
+
+void node_join_divisions(struct node *node)
+{
+    follow_in_all_vhosts(node, true);
 }

@@ -4,15 +4,9 @@
  * It is looked at, changes are requested, and when they have ended it is looked at again, until nothing is missing. So
  * it does not matter what others change meanwhile, nor whether a crash has left half of it. */
 #include "base/log.h"
-#include "broker/exchange/divided.h"
+#include "broker/exchange/divided_plan.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
-#include "broker/policy/policy.h"
-
-/* Changes that are requested at a time. */
-#define AT_ONCE 64U
-
-/* ---- requests ---- */
 
 static void look(struct divided_follow *follow, struct broker_shard *here);
 
@@ -53,97 +47,36 @@ static struct operation begin_one(struct divided_follow *follow)
     return (struct operation){.done = on_changed, .context = follow};
 }
 
-static void change_binding(struct divided_follow *follow, struct broker_shard *here,
-                           struct str queue, struct str routing_key, bool is_unbind)
+static void make_change(struct divided_follow *follow, struct broker_shard *here,
+                        const struct divided_change *change, bool is_durable)
 {
-    bind_start(here, &(struct bind){.operation = begin_one(follow),
-                                    .vhost = follow->vhost,
-                                    .source = follow->exchange,
-                                    .destination = queue,
-                                    .routing_key = routing_key,
-                                    .is_unbind = is_unbind});
-}
-
-/* ---- what is missing ---- */
-
-/* A binding from the exchange with this key, or with another one. */
-static const struct binding *find_binding(const struct vhost_view *view,
-                                          const struct queue_record *queue, struct str exchange,
-                                          struct str routing_key, bool with_key)
-{
-    const struct binding *binding;
-    struct hamt_iter iter;
-
-    hamt_iter_init(&iter, &queue->bindings_to);
-    while ((binding = view_next_binding_to(view, &iter)))
-        if (binding->arguments.len == 0 && str_equals(binding->source, exchange) &&
-            str_equals(binding->routing_key, routing_key) == with_key)
-            return binding;
-    return NULL;
-}
-
-/* The new binding comes before the old one goes: an auto-delete exchange would end in between. */
-static void change_queue(struct divided_follow *follow, struct broker_shard *here,
-                         const struct division *division, uint32_t number,
-                         const struct queue_record *queue)
-{
-    const struct vhost_view *view = broker_view(here, follow->vhost);
-    struct str key = division->routing_key;
-    const struct binding *binding = find_binding(view, queue, follow->exchange, key, true);
-    bool is_needed = number < division->queues;
-
-    if (is_needed && !binding) {
-        change_binding(follow, here, queue->name, key, false);
-        return;
-    }
-    if (is_needed || !binding)
-        binding = find_binding(view, queue, follow->exchange, key, false);
-    if (binding)
-        change_binding(follow, here, queue->name, binding->routing_key, true);
-}
-
-/* False: neither this queue nor a later one is there or needed. */
-static bool look_at_queue(struct divided_follow *follow, struct broker_shard *here,
-                          const struct division *division, uint32_t number)
-{
-    const struct vhost_view *view = broker_view(here, follow->vhost);
-    const struct exchange *exchange = view_find_exchange(view, follow->exchange);
-    char text[DIVIDED_NAME_MAX];
-    struct str name = divided_name(here->node, follow->exchange, number, text);
-    const struct queue_record *queue =
-        exchange ? divided_find(here->node, view, exchange, number) : NULL;
-
-    if (!exchange || name.len == 0 || (!queue && number >= division->queues))
-        return false;
-    if (queue)
-        change_queue(follow, here, division, number, queue);
+    if (change->action == DIVIDED_BIND || change->action == DIVIDED_UNBIND)
+        bind_start(here, &(struct bind){.operation = begin_one(follow),
+                                        .vhost = follow->vhost,
+                                        .source = follow->exchange,
+                                        .destination = change->queue,
+                                        .routing_key = change->routing_key,
+                                        .is_unbind = change->action == DIVIDED_UNBIND});
     else
-        queue_declare_start(here, &(struct queue_declare){.operation = begin_one(follow),
-                                                          .vhost = follow->vhost,
-                                                          .name = name,
-                                                          .durable = exchange->durable});
-    return true;
+        queue_declare_start(
+            here, &(struct queue_declare){.operation = begin_one(follow),
+                                          .vhost = follow->vhost,
+                                          .name = change->queue,
+                                          .durable = is_durable,
+                                          .has_home = change->action == DIVIDED_DECLARE_AT_HOME,
+                                          .home = change->home});
 }
 
-/* The catalog changes with each request, so nothing found there is kept; the policy stays as it is for this turn. */
 static void look(struct divided_follow *follow, struct broker_shard *here)
 {
-    struct division division;
-    uint32_t number = follow->next;
-    uint32_t changing = 0;
+    struct divided_plan plan;
 
     follow->has_changed = false;
     follow->under_way = 1;
-    (void)policy_divides(&here->policies, broker_view(here, follow->vhost), follow->exchange,
-                         &division);
-    /* A request may end at once, so `under_way` does not tell how many this turn has made. */
-    while (changing < AT_ONCE && !follow->has_failed &&
-           look_at_queue(follow, here, &division, number)) {
-        number++;
-        changing += follow->has_changed;
-        if (!follow->has_changed)
-            follow->next = number;
-    }
+    divided_plan_make(here, follow->vhost, follow->exchange, &follow->progress, &plan);
+    for (uint32_t i = 0; i < plan.count && !follow->has_failed; i++)
+        make_change(follow, here, &plan.changes[i], plan.is_durable);
+    divided_plan_fini(&plan);
     end_one(follow, here);
 }
 

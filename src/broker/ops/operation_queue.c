@@ -265,7 +265,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         agreed_retry(here->node->agreed, operation, declare_propose);
         return;
     }
-    if (!declare->exclusive && !declare->place_here)
+    if (!declare->exclusive && !declare->place_here && !declare->has_home)
         declare->home = locate_queue(here, catalog_working_view(declare->vhost), declare->name,
                                      declare->arguments);
     if (declare->home == here->node->home && here->node->settings.is_witness) {
@@ -648,7 +648,8 @@ void queue_declare_start(struct broker_shard *here, const struct queue_declare *
         operation_return(operation, here);
         return;
     }
-    declare->home = here->node->home;
+    if (!declare->has_home)
+        declare->home = here->node->home;
     declare->placement = declare->exclusive || declare->place_here
                              ? here->shard->id
                              : node_place_queue(here->node, declare->name);

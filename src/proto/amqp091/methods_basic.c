@@ -2,6 +2,7 @@
 /* Methods of class basic: qos, consume, cancel, get, ack, nack, reject, recover. */
 #include "base/err.h"
 #include "broker/exchange/interceptors.h"
+#include "broker/ops/divided_consume.h"
 #include "broker/ops/operation_barrier.h"
 #include "broker/events/trace.h"
 #include "broker/exchange/divided.h"
@@ -98,13 +99,9 @@ static void consume_replies(struct amqp_channel *channel, const struct amqp_basi
         send_consume_ok(channel, tag);
 }
 
-/* As channel_queue_name, for who reads from the queue. */
-static bool find_queue_to_read(struct amqp_channel *channel, struct str *name, uint32_t id)
+static struct str queue_to_read(struct amqp_channel *channel, struct str name)
 {
-    if (!channel_queue_name(channel, name, id))
-        return false;
-    *name = divided_queue_to_read(channel->session.broker, channel->session.vhost, *name);
-    return true;
+    return divided_queue_to_read(channel->session.broker, channel->session.vhost, name);
 }
 
 static bool move_to_queue(struct amqp_channel *channel, struct str name)
@@ -116,7 +113,7 @@ static bool move_to_queue(struct amqp_channel *channel, struct str name)
 }
 
 static void start_consume(struct amqp_channel *channel, const struct amqp_basic_consume *consume,
-                          struct str tag, int32_t priority)
+                          struct str asked_name, struct str tag, int32_t priority)
 {
     struct consume request = {
         .operation.nowait = consume->nowait,
@@ -131,7 +128,7 @@ static void start_consume(struct amqp_channel *channel, const struct amqp_basic_
     };
 
     channel_begin_queue_operation(channel, &request.operation, on_consuming);
-    consume_start(channel->session.broker, &request);
+    divided_consume_start(channel->session.broker, &request, asked_name);
 }
 
 /* Fills `*priority`. RabbitMQ looks for the queue first. */
@@ -154,6 +151,7 @@ void channel_basic_consume(struct amqp_channel *channel, union amqp_args *args, 
 {
     struct amqp_basic_consume *consume = &args->basic_consume;
     char generated[GENERATED_NAME_MAX];
+    struct str asked_name = consume->queue;
     struct str tag = consume->consumer_tag;
     struct refusal refusal;
     int32_t priority;
@@ -175,14 +173,15 @@ void channel_basic_consume(struct amqp_channel *channel, union amqp_args *args, 
         consume_replies(channel, consume, tag, id);
         return;
     }
-    if (!find_queue_to_read(channel, &consume->queue, id))
+    if (!channel_queue_name(channel, &asked_name, id))
         return;
+    consume->queue = queue_to_read(channel, asked_name);
     if (check_arguments(&channel->session, consume, &priority, &refusal) != 0) {
         channel_refuse(channel, &refusal, id);
         return;
     }
     if (!move_to_queue(channel, consume->queue))
-        start_consume(channel, consume, tag, priority);
+        start_consume(channel, consume, asked_name, tag, priority);
 }
 
 /* ---- cancel ---- */
@@ -307,8 +306,10 @@ void channel_basic_get(struct amqp_channel *channel, union amqp_args *args, uint
         .no_ack = args->basic_get.no_ack,
     };
 
-    if (!find_queue_to_read(channel, &request.queue_name, id) ||
-        move_to_queue(channel, request.queue_name))
+    if (!channel_queue_name(channel, &request.queue_name, id))
+        return;
+    request.queue_name = queue_to_read(channel, request.queue_name);
+    if (move_to_queue(channel, request.queue_name))
         return;
     channel->conn->gets++;
     channel_begin_queue_operation(channel, &request.operation, on_got);

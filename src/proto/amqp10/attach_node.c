@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "broker/exchange/divided.h"
+#include "broker/ops/divided_consume.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
@@ -167,7 +168,7 @@ static void start_consumer(struct amqp10_link *link, struct consume *consume)
     consume->operation = progress_operation(progress_of(link), STAGE_COMPLETE);
     consume->operation.done = on_consuming;
     consume->operation.context = link;
-    consume_start(consume->session->broker, consume);
+    divided_consume_start(consume->session->broker, consume, queue_of(link));
 }
 
 static enum handled consume_with_terms(struct amqp10_link *link, struct str queue,

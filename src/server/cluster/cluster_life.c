@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/control/administration.h"
+#include "broker/exchange/divided.h"
 #include "broker/ops/remote_changes.h"
 
 #include <stdio.h>
@@ -199,8 +200,10 @@ int life_delete_node(struct node *node, const struct roll_node *gone)
         return rc;
     log_warn("removing a node from the cluster: the queues that only it had are deleted", "name=%s",
              gone->name);
-    return setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(gone->name),
-                          STR(""));
+    rc = setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(gone->name), STR(""));
+    if (rc == 0)
+        node_follow_divisions(node); /* A sharded exchange may have lost all its queues. */
+    return rc;
 }
 
 static bool shows(struct node *node, const struct peer_facts *facts)

@@ -210,9 +210,12 @@ static int serve_clients(struct node *node, const struct settings *settings,
         rc = definitions_file_import(definitions, node, errors);
     if (rc != 0)
         return rc;
-    node_follow_divisions(node);
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
+    if (preparation->is_first_start)
+        node_join_divisions(node);
+    else
+        node_follow_divisions(node);
     start_protocols(node);
     if (node_set_drained(node, false) != 0) /* a restart ends maintenance mode */
         log_warn("the other nodes still see this node in maintenance mode; run 'rabbitmq-upgrade "

@@ -38,6 +38,7 @@ struct node_preparation {
     void *context;
     const char *plugins_file; /* says which protocols it speaks */
     bool runs_links;          /* shovels and federation */
+    bool is_first_start;      /* The node had no data, as after it has joined a cluster. */
 };
 
 /* Load what the logs hold, listen, start all threads. Takes the logs and the seat. What is wrong is in `errors`, and nothing is left.

@@ -118,7 +118,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     const struct settings *settings = &program->configuration->settings;
     bool is_drill = backup_status_role(&program->backup_status) == BACKUP_ROLE_DRILL;
     const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data,
-                                                 !is_drill};
+                                                 !is_drill, log_is_new(log)};
     const struct node *node;
     struct cluster_seat seat = {0};
     int rc = reset_guard_check(settings, log_is_new(log), reasons);

@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 300
+# Each node has queues of a sharded exchange, and consumers on any nodes leave none of them unread.
+import json
+import os
+
+import amqp10_client
+import stomp_client
+from broker import free_port
+from cluster import Node
+from harness import check, eq, main, skip, unique, until
+from management import Api
+
+VHOST = "tenant"
+LOGIN = {"vhost": VHOST, "user": "tenant", "password": "secret"}
+
+
+def start(letter, **options):
+    node = Node(letter, starts=False, options=["--shards=2"], **options)
+    node.stomp_port = free_port()
+    with open(f"{node.directory}/plugins", "w") as file:
+        file.write("[rabbitmq_management,rabbitmq_sharding,rabbitmq_stomp,rabbitmq_amqp1_0].")
+    node.wrapper += [f"RABBITMQ_ENABLED_PLUGINS_FILE={node.directory}/plugins"]
+    node.configure(f"stomp.listeners.tcp.1 = {node.stomp_port}")
+    node.start()
+    return node
+
+
+def add_tenant(node):
+    node.ctl("add_vhost", VHOST)
+    node.ctl("add_user", "tenant", "secret")
+    for user in "tenant", "guest":
+        node.ctl("set_permissions", "-p", VHOST, user, ".*", ".*", ".*")
+
+
+a, b, c = nodes = [start(letter) for letter in "abc"]
+b.join(a)
+c.join(a)
+add_tenant(a)
+
+
+def channel(node):
+    return node.connect(**LOGIN).channel()
+
+
+def set_policy(node, exchange, count, **more):
+    definition = json.dumps({"shards-per-node": count, **more})
+    node.ctl("set_policy", "-p", VHOST, "--apply-to", "exchanges", exchange, f"^{exchange}$", definition)
+
+
+def declare(node, count):
+    exchange = unique("images")
+    set_policy(node, exchange, count)
+    return channel(node).exchange(exchange, "x-modulus-hash", durable=True, auto_delete=False)
+
+
+def shard_names(exchange, owners, count):
+    return sorted(f"sharding: {exchange} - {owner} - {number}" for owner in owners for number in range(count))
+
+
+def bound(node, exchange):
+    rows = Api(node.http_port()).get(f"/exchanges/{VHOST}/{exchange}/bindings/source")
+    return sorted(row["destination"] for row in rows)
+
+
+def consumer_counts(node, exchange):
+    ch = channel(node)
+    return [ch.rpc("queue.declare", queue=name, passive=True).consumer_count for name in bound(node, exchange)]
+
+
+def publish(node, exchange, count):
+    ch = channel(node)
+    ch.rpc("confirm.select")
+    for number in range(count):
+        ch.publish(exchange, f"key {number}", str(number), {"delivery_mode": 2}, mandatory=True)
+    ch.confirms(count)
+
+
+def import_shards(owners, count):
+    """Imports a sharded exchange as another broker has exported it. Its queues are all placed on node a."""
+    exchange = unique("images")
+    names = shard_names(exchange, owners, count)
+    about = {"vhost": VHOST, "durable": True, "auto_delete": False, "arguments": {}}
+    binding = {**about, "source": exchange, "destination_type": "queue", "routing_key": ""}
+    policy = {"vhost": VHOST, "name": exchange, "pattern": f"^{exchange}$", "definition": {"shards-per-node": count}}
+    definitions = {
+        "policies": [policy],
+        "exchanges": [{**about, "name": exchange, "type": "x-modulus-hash", "internal": False}],
+        "queues": [{**about, "name": name} for name in names],
+        "bindings": [{**binding, "destination": name} for name in names],
+    }
+    Api(a.http_port()).call("POST", "/definitions", definitions)
+    eq(bound(a, exchange), names)
+    return exchange
+
+
+@check
+def each_node_has_its_own_queues_and_they_follow_the_policy():
+    exchange, owners = declare(b, 2), [node.name for node in nodes]
+    eq(bound(c, exchange), shard_names(exchange, owners, 2))
+    for node in nodes:
+        for name in shard_names(exchange, [node.name], 2):
+            eq(Api(a.http_port()).get(f"/queues/{VHOST}/{name.replace(' ', '%20')}")["node"], node.name)
+    for node, count, key in (c, 3, ""), (a, 1, "new"), (b, 2, "new"):
+        set_policy(node, exchange, count, **{"routing-key": key})
+        eq(bound(node, exchange), shard_names(exchange, owners, count))
+    a.ctl("clear_policy", "-p", VHOST, exchange)
+    eq(bound(a, exchange), [])
+
+
+@check
+def a_consumer_gets_a_queue_of_its_own_node_first():
+    exchange = declare(a, 2)
+    consumers = [channel(c), channel(c)]
+    for ch in consumers:
+        ch.consume(exchange)
+    eq(consumer_counts(a, exchange), [0, 0, 0, 0, 1, 1])
+
+
+@check
+def consumers_of_one_node_read_the_queues_of_all():
+    exchange = declare(a, 40)  # That is more than one batch of questions.
+    ch = channel(b)
+    for _ in range(120):
+        ch.consume(exchange, no_ack=True)
+    eq(consumer_counts(a, exchange), [1] * 120)
+    publish(c, exchange, 300)
+    eq(sorted(int(message.body) for message in ch.deliveries(300)), list(range(300)))
+
+
+@check
+def imported_queues_are_shared_out_among_the_consumers_of_all_nodes():
+    exchange = import_shards(["rabbit@x", "rabbit@y", "rabbit@z"], 2)
+    consumers = [channel(node) for node in (b, c, a, c, b, a)]
+    for ch in consumers:
+        ch.consume(exchange)
+    eq(consumer_counts(b, exchange), [1] * 6)
+
+
+@check
+def stomp_and_amqp_1_0_are_spread_too():
+    exchange = import_shards(["rabbit@x"], 4)
+    stomp = stomp_client.Client(stomp_client.dial(b.stomp_port))
+    stomp.login(host=VHOST, login="tenant", passcode="secret")
+    session = amqp10_client.session_at(c, hostname=f"vhost:{VHOST}")
+    for number in range(2):
+        stomp.subscribe(f"/amq/queue/{exchange}", id=str(number))
+        session.receiver(f"/amq/queue/{exchange}", 1)
+    eq(consumer_counts(a, exchange), [1] * 4)
+
+
+@check
+def a_node_that_was_down_gets_its_queues_at_its_start():
+    eq(c.halt(), [])
+    exchange = declare(a, 2)
+    eq(bound(a, exchange), shard_names(exchange, [a.name, b.name], 2))
+    publish(b, exchange, 20)
+    c.start()
+    eq(bound(c, exchange), shard_names(exchange, [node.name for node in nodes], 2))
+
+
+@check
+def the_queues_of_a_dead_node_get_no_consumers():
+    exchange = declare(a, 1)
+    c.power_off()
+    until(lambda: a.nodes() == ("abc", "ab"), "the loss of c")
+    ch = channel(a)
+    for _ in range(4):
+        ch.consume(exchange)
+    c.start()
+    eq(consumer_counts(a, exchange), [2, 2, 0])
+
+
+@check
+def a_node_that_joins_gets_queues_and_one_that_is_forgotten_leaves_some():
+    grows = import_shards([a.name], 2)
+    d = start("d")
+    d.join(a)
+    eq(bound(d, grows), shard_names(grows, [node.name for node in (a, b, c, d)], 2))
+    only_there = declare(d, 1)
+    for name in shard_names(only_there, [node.name for node in nodes], 1):
+        channel(a).rpc("queue.delete", queue=name)
+    d.power_off()
+    until(lambda: a.tool("forget_cluster_node", d.name)[0] == 0, "the removal", 60)
+    for exchange, count in (grows, 2), (only_there, 1):
+        eq(bound(a, exchange), shard_names(exchange, [node.name for node in nodes], count))
+        publish(a, exchange, 20)
+
+
+@check
+def all_stop_cleanly():
+    eq([node.stop() for node in nodes], [[], [], []])
+
+
+@check
+def an_upgrade_adds_no_queues_that_the_consumers_would_miss():
+    old = os.environ.get("TOKKI_OLD_BIN") or skip("needs an earlier build: make test-upgrade")
+    first, *others = cluster = [start(letter, binary=old) for letter in "efg"]
+    for node in others:
+        node.join(first)
+    add_tenant(first)
+    exchange = declare(first, 2)
+    for node in cluster:
+        eq(node.halt(), [])
+        node.binary = os.environ["TOKKI_BIN"]
+        node.start()
+    set_policy(others[0], exchange, 2)
+    eq(bound(first, exchange), shard_names(exchange, [first.name], 2))
+    first.ctl("clear_policy", "-p", VHOST, exchange)
+    set_policy(others[0], exchange, 2)
+    eq(bound(first, exchange), shard_names(exchange, [node.name for node in cluster], 2))
+    eq([node.stop() for node in cluster], [[], [], []])
+
+
+main()
