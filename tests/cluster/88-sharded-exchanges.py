@@ -3,6 +3,7 @@
 # Each node has queues of a sharded exchange, and consumers on any nodes leave none of them unread.
 import json
 import os
+import tempfile
 
 import amqp10_client
 import stomp_client
@@ -15,13 +16,13 @@ VHOST = "tenant"
 LOGIN = {"vhost": VHOST, "user": "tenant", "password": "secret"}
 
 
-def start(letter, **options):
+def start(letter, settings="", **options):
     node = Node(letter, starts=False, options=["--shards=2"], **options)
     node.stomp_port = free_port()
     with open(f"{node.directory}/plugins", "w") as file:
         file.write("[rabbitmq_management,rabbitmq_sharding,rabbitmq_stomp,rabbitmq_amqp1_0].")
     node.wrapper += [f"RABBITMQ_ENABLED_PLUGINS_FILE={node.directory}/plugins"]
-    node.configure(f"stomp.listeners.tcp.1 = {node.stomp_port}")
+    node.configure(f"stomp.listeners.tcp.1 = {node.stomp_port}\n{settings}")
     node.start()
     return node
 
@@ -76,21 +77,25 @@ def publish(node, exchange, count):
     ch.confirms(count)
 
 
-def import_shards(owners, count):
-    """Imports a sharded exchange as another broker has exported it. Its queues are all placed on node a."""
-    exchange = unique("images")
+def exported(exchange, owners, count):
+    """Returns the definitions of a sharded exchange, as another broker exports them."""
     names = shard_names(exchange, owners, count)
     about = {"vhost": VHOST, "durable": True, "auto_delete": False, "arguments": {}}
     binding = {**about, "source": exchange, "destination_type": "queue", "routing_key": ""}
     policy = {"vhost": VHOST, "name": exchange, "pattern": f"^{exchange}$", "definition": {"shards-per-node": count}}
-    definitions = {
+    return {
         "policies": [policy],
         "exchanges": [{**about, "name": exchange, "type": "x-modulus-hash", "internal": False}],
         "queues": [{**about, "name": name} for name in names],
         "bindings": [{**binding, "destination": name} for name in names],
     }
-    Api(a.http_port()).call("POST", "/definitions", definitions)
-    eq(bound(a, exchange), names)
+
+
+def import_shards(owners, count):
+    """The imported queues are all placed on node a."""
+    exchange = unique("images")
+    Api(a.http_port()).call("POST", "/definitions", exported(exchange, owners, count))
+    eq(bound(a, exchange), shard_names(exchange, owners, count))
     return exchange
 
 
@@ -190,6 +195,30 @@ def a_node_that_joins_gets_queues_and_one_that_is_forgotten_leaves_some():
 @check
 def all_stop_cleanly():
     eq([node.stop() for node in nodes], [[], [], []])
+
+
+@check
+def definitions_that_wait_for_the_cluster_get_no_queues_beside_their_own():
+    owners = "rabbit@x", "rabbit@y"
+    with_queues, without = exported("old", owners, 2), exported("new", [], 1)
+    everything = {"configure": ".*", "write": ".*", "read": ".*"}
+    definitions = {
+        **{kind: with_queues[kind] + without[kind] for kind in with_queues},
+        "vhosts": [{"name": VHOST}],
+        "users": [{"name": "guest", "password": "guest", "tags": "administrator"}],
+        "permissions": [{"user": "guest", "vhost": VHOST, **everything}],
+    }
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+        json.dump(definitions, file)
+        file.flush()
+        settings = f"load_definitions = {file.name}\ncluster_formation.target_cluster_size_hint = 2"
+        first, second = pair = [start(letter, settings) for letter in "hi"]
+        second.join(first)
+    wanted = shard_names("new", [node.name for node in pair], 1)
+    until(lambda: bound(first, "new") == wanted, "a queue on each node")
+    until(lambda: set(bound(first, "old")) >= set(shard_names("old", owners, 2)), "the imported queues")
+    eq(bound(first, "old"), shard_names("old", owners, 2))
+    eq([node.stop() for node in pair], [[], []])
 
 
 @check

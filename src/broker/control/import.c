@@ -351,6 +351,7 @@ static void begin_step(struct call *call, struct shard *shard)
 static int run(struct node *node, struct import_call *self, call_step *first,
                struct lines *left_out)
 {
+    bool awaits_queues = self->import.awaits_queues;
     int rc;
 
     self->left_out = *left_out;
@@ -363,7 +364,7 @@ static int run(struct node *node, struct import_call *self, call_step *first,
     *left_out = self->left_out;
     self->left_out = (struct lines){0};
     free_call(self);
-    if (rc == 0)
+    if (rc == 0 && !awaits_queues)
         node_follow_divisions(node);
     return rc;
 }

@@ -28,6 +28,7 @@ struct import {
     struct import_piece *pieces;
     uint32_t count;
     uint32_t capacity;
+    bool awaits_queues; /* A later import brings the queues, so sharded exchanges get none yet. */
 };
 
 /* Add the making of something (borrowed); version and incarnation need not be set. They are applied

@@ -67,8 +67,8 @@ void divided_follow_start(struct broker_shard *here, const struct divided_follow
 /* The same for all exchanges of a vhost, and of all vhosts. Waits for the end. Any thread that is no shard. */
 void vhost_follow_divisions(struct node *node, struct str vhost);
 void node_follow_divisions(struct node *node);
-/* The same when this node has started for the first time, so that every such exchange gets queues here. */
-void node_join_divisions(struct node *node);
+/* The same at a start. If the node has just joined its cluster, exchanges with one set get a set for each node. */
+void node_start_divisions(struct node *node, bool has_joined);
 
 /* Was the queue of this binding made for its exchange? */
 bool divided_has_made(const struct binding *binding);

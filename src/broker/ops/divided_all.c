@@ -169,7 +169,7 @@ void vhost_follow_divisions(struct node *node, struct str vhost)
     follow_in_vhost(node, vhost, false);
 }
 
-static void follow_in_all_vhosts(struct node *node, bool has_joined)
+void node_start_divisions(struct node *node, bool has_joined)
 {
     struct names names = {0};
     struct reclaim_pin pin;
@@ -188,10 +188,5 @@ static void follow_in_all_vhosts(struct node *node, bool has_joined)
 
 void node_follow_divisions(struct node *node)
 {
-    follow_in_all_vhosts(node, false);
-}
-
-void node_join_divisions(struct node *node)
-{
-    follow_in_all_vhosts(node, true);
+    node_start_divisions(node, false);
 }

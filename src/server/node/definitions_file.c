@@ -7,6 +7,7 @@
 #include "base/file_replace.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/exchange/divided.h"
 #include "server/node/definitions_download.h"
 #include "storage/log/log.h"
 
@@ -277,6 +278,7 @@ static int import_without_queues(struct definitions_file *self, struct node *nod
     if (self->definitions.errors.count > 0)
         return add_errors(errors, &self->definitions.errors);
     read_part(self, THE_REST, node, &rest);
+    rest.import.awaits_queues = true;
     rc = import(&rest, self->count, "all_but_queues_bindings_and_shovels", node, errors);
     definitions_fini(&rest);
     self->has_queues_left = rc == 0;
@@ -302,6 +304,8 @@ int definitions_file_import_queues(const struct definitions_file *self, struct n
     }
     definitions_fini(&shovels);
     definitions_fini(&queues);
+    if (rc == 0)
+        node_start_divisions(node, self->is_first_start);
     return rc;
 }
 
@@ -374,7 +378,8 @@ int definitions_file_import_restored(const struct settings *settings, struct nod
 void definitions_file_copy(const struct definitions_file *self, struct definitions_file *out)
 {
     *out = (struct definitions_file){.skips_unchanged = self->skips_unchanged,
-                                     .size_hint = self->size_hint};
+                                     .size_hint = self->size_hint,
+ .is_first_start = self->is_first_start};
     for (size_t i = 0; i < self->count; i++)
         add_document(out, json_incref(self->documents[i]));
 }

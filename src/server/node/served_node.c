@@ -212,10 +212,9 @@ static int serve_clients(struct node *node, const struct settings *settings,
         return rc;
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
-    if (preparation->is_first_start)
-        node_join_divisions(node);
-    else
-        node_follow_divisions(node);
+    definitions->is_first_start = preparation->is_first_start;
+    if (!definitions->has_queues_left)
+        node_start_divisions(node, preparation->is_first_start);
     start_protocols(node);
     if (node_set_drained(node, false) != 0) /* a restart ends maintenance mode */
         log_warn("the other nodes still see this node in maintenance mode; run 'rabbitmq-upgrade "
