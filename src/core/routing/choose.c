@@ -202,6 +202,8 @@ static int hash_check_arguments(struct str arguments, char *text, size_t cap)
 
 /* ---- without weights ---- */
 
+#define LOCAL_DRAWS 8U
+
 static void plain_bind(struct exchange *exchange, const struct edit *edit,
                        const struct binding *binding)
 {
@@ -237,6 +239,11 @@ static HOT void modulus_route(const struct vhost_view *view, const struct exchan
                       ->target);
 }
 
+static uint32_t draw(struct route_result *out, uint32_t count)
+{
+    return scale(hamt_hash_integer(out->chance++), count);
+}
+
 static HOT void random_route(const struct vhost_view *view, const struct exchange *exchange,
                              const struct route_input *input, struct route_result *out)
 {
@@ -245,9 +252,42 @@ static HOT void random_route(const struct vhost_view *view, const struct exchang
     (void)view;
     (void)input;
     if (list)
-        route_add_inline(
-            out,
-            &choice_list_at(list, scale(hamt_hash_integer(out->chance++), list->count))->target);
+        route_add_inline(out, &choice_list_at(list, draw(out, list->count))->target);
+}
+
+/* The queues of other nodes are on the link shard, whose number follows the others. */
+static bool is_local(const struct route_result *out, const struct destination *target)
+{
+    return target->queue.shard < out->shards;
+}
+
+/* A few draws usually find a local queue. Otherwise all are looked at, and each local one has the same chance. Without any,
+ * the message goes to another node, where RabbitMQ would drop it. */
+static HOT void local_random_route(const struct vhost_view *view, const struct exchange *exchange,
+                                   const struct route_input *input, struct route_result *out)
+{
+    const struct choice_list *list = exchange->state.choices.ranked;
+    const struct destination *chosen = NULL;
+    uint32_t locals = 0;
+
+    (void)view;
+    (void)input;
+    if (!list)
+        return;
+    for (unsigned i = 0; i < LOCAL_DRAWS && locals == 0; i++) {
+        chosen = &choice_list_at(list, draw(out, list->count))->target;
+        locals = is_local(out, chosen);
+    }
+    if (locals == 0) {
+        out->steps += list->count;
+        for (uint32_t i = 0; i < list->count; i++) {
+            const struct destination *target = &choice_list_at(list, i)->target;
+
+            if (is_local(out, target) && draw(out, ++locals) == 0)
+                chosen = target;
+        }
+    }
+    route_add_inline(out, chosen);
 }
 
 static int local_random_check_binding(struct str key, struct str arguments, char *text, size_t cap)
@@ -289,7 +329,6 @@ const struct exchange_ops random_exchange_ops = {
     .clear = choose_clear,
 };
 
-/* All queues are on this node. */
 const struct exchange_ops local_random_exchange_ops = {
     .name = "x-local-random",
     .depends_on_message = true,
@@ -298,6 +337,6 @@ const struct exchange_ops local_random_exchange_ops = {
     .check_binding = local_random_check_binding,
     .bind = plain_bind,
     .unbind = plain_unbind,
-    .route = random_route,
+    .route = local_random_route,
     .clear = choose_clear,
 };

@@ -45,7 +45,7 @@ struct route_result {
 
     /* The caller's, too: where random choices begin. Another number for each thread. */
     uint64_t chance;
-    uint16_t shards; /* to which memories of exchanges are spread */
+    uint16_t shards; /* hold this node's queues, and memories of exchanges are spread to them */
     bool
         passes_memories; /* the message comes from one: all exchanges that remember are fanouts now */
     bool passes_deduplication; /* Only deduplication exchanges are treated as fanouts. */

@@ -131,6 +131,7 @@ static void explain(struct request *request, const struct vhost *vhost,
     }
     route_result_init(&router.route);
     router.route.find_alternate = find_alternate;
+    router.route.shards = request->node->settings.shards;
     if (route_explain(view, exchange, input, &router.route, &hops))
         request_answer(request, describe_ways(vhost, &hops));
     else
