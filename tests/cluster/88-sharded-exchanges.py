@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 300
 # Each node has queues of a sharded exchange, and consumers on any nodes leave none of them unread.
+# The exchange type x-local-random, too, tells the queues of its node from the others.
 import json
 import os
 import tempfile
@@ -131,6 +132,46 @@ def consumers_of_one_node_read_the_queues_of_all():
     eq(consumer_counts(a, exchange), [1] * 120)
     publish(c, exchange, 300)
     eq(sorted(int(message.body) for message in ch.deliveries(300)), list(range(300)))
+
+
+@check
+def consumers_that_start_together_leave_no_queue_unread():
+    for places in [a] * 6, [a, b, c] * 2, [b, b, b, b, c, a]:
+        for exchange in declare(a, 2), import_shards(["rabbit@x"], 6):
+            consumers = [channel(node) for node in places]
+            for ch in consumers:
+                ch.send("basic.consume", queue=exchange)
+            for ch in consumers:
+                ch.wait("basic.consume-ok")
+            eq(consumer_counts(a, exchange), [1] * 6)
+
+
+@check
+def the_queues_that_a_limit_allows_are_bound():
+    room = len(Api(a.http_port()).get(f"/queues/{VHOST}")) + 5
+    a.ctl("set_vhost_limits", "-p", VHOST, json.dumps({"max-queues": room}))
+    exchange = declare(a, 2)
+    a.ctl("clear_vhost_limits", "-p", VHOST)
+    eq(len(bound(a, exchange)), 5)
+    publish(b, exchange, 20)
+
+
+@check
+def a_local_random_exchange_prefers_the_queues_of_the_publishers_node():
+    channels = {node: channel(node) for node in nodes}
+    exchange = channels[a].exchange(unique("rpc"), "x-local-random")
+    queues = {node: [channels[node].queue(exclusive=True) for _ in range(count)] for node, count in ((a, 40), (b, 2))}
+
+    def counts(node):
+        return [channels[node].count(queue) for queue in queues[node]]
+
+    for node, names in queues.items():
+        for name in names:
+            channels[node].bind(name, exchange, "")
+    publish(b, exchange, 200)
+    eq((sum(counts(a)), sum(counts(b)), min(counts(b)) > 50), (0, 200, True))
+    publish(c, exchange, 100)
+    eq(sum(counts(a) + counts(b)), 300)
 
 
 @check

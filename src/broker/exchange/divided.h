@@ -44,6 +44,7 @@ enum divided_layout { DIVIDED_UNDECIDED, DIVIDED_ONE_SET, DIVIDED_SET_PER_NODE }
 
 struct divided_progress {
     bool has_joined; /* The caller sets it if this node is new in its cluster. */
+    bool only_binds; /* A declaration has failed, so only the queues that exist are bound. */
     enum divided_layout layout;
     uint32_t next; /* The queues with lower numbers are as they should be. */
 };

@@ -22,9 +22,11 @@ struct planner {
     const struct exchange *exchange;
     struct division division;
     struct divided_plan *plan;
+    bool only_binds;
     uint32_t *bound; /* For each number, it counts the queues that are bound. */
     struct member *members;
     uint32_t member_count;
+    bool has_older_member; /* Unlike peers_have_older, this never lags behind the catalog. */
 };
 
 static bool is_full(const struct divided_plan *plan)
@@ -111,6 +113,7 @@ static void list_members(struct planner *planner)
     while (node->agreed && peer_next(&iter, &facts)) {
         if (facts.is_witness)
             continue;
+        planner->has_older_member |= facts.home != node->home && facts.version < PEER_VERSION_0_12;
         ARRAY_RESERVE(planner->members, capacity, planner->member_count + 1, 8);
         planner->members[planner->member_count++] = (struct member){
             facts.name, facts.home, facts.home == node->home || peer_is_heard(node, facts.home)};
@@ -128,7 +131,7 @@ static enum divided_layout choose_layout(const struct planner *planner, bool has
 
     for (uint32_t number = 0; number < planner->division.queues; number++)
         most = MAX(most, planner->bound[number]);
-    if (peers_have_older(planner->node, PEER_VERSION_0_12) || (most == 1 && !has_joined))
+    if (planner->has_older_member || (most == 1 && !has_joined))
         return DIVIDED_ONE_SET;
     return DIVIDED_SET_PER_NODE;
 }
@@ -150,7 +153,7 @@ static void add_queue(const struct planner *planner, enum divided_action action,
     char text[DIVIDED_NAME_MAX];
     struct str name = divided_name(member->name, planner->exchange->name, number, text);
 
-    if (name.len > 0)
+    if (name.len > 0 && !planner->only_binds)
         add(planner->plan, (struct divided_change){action, name, STR(""), member->home});
 }
 
@@ -196,9 +199,9 @@ static void complete_all_sets(const struct planner *planner, uint32_t number)
 
 static void complete(struct planner *planner, struct divided_progress *progress)
 {
+    list_members(planner);
     if (progress->layout == DIVIDED_UNDECIDED)
         progress->layout = choose_layout(planner, progress->has_joined);
-    list_members(planner);
     for (uint32_t number = progress->next;
          number < planner->division.queues && !is_full(planner->plan); number++) {
         if (progress->layout == DIVIDED_ONE_SET)
@@ -214,7 +217,10 @@ static void complete(struct planner *planner, struct divided_progress *progress)
 void divided_plan_make(struct broker_shard *here, const struct vhost *vhost, struct str exchange,
                        struct divided_progress *progress, struct divided_plan *plan)
 {
-    struct planner planner = {.node = here->node, .view = broker_view(here, vhost), .plan = plan};
+    struct planner planner = {.node = here->node,
+                              .view = broker_view(here, vhost),
+                              .plan = plan,
+                              .only_binds = progress->only_binds};
 
     *plan = (struct divided_plan){0};
     planner.exchange = view_find_exchange(planner.view, exchange);

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Passive declarations count the consumers of the remote queues, a batch at a time, until one has none. */
+/* Passive declarations count the consumers of the remote queues, a batch at a time, until one has none.
+ * A queue that seemed to have none takes the consumer only if that is still so. Otherwise the choice is made again. */
 #include "broker/ops/divided_consume.h"
 
 #include "base/mem.h"
 #include "broker/exchange/divided.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/session/far.h"
+#include "broker/state/names.h"
 
 #define BATCH_MAX 64U
 
-/* Owner: its questions. Thread: the session's shard. Freed by: consume_best. */
+/* Owner: its operations. Thread: the session's shard. Freed by: on_consuming. */
 struct choice {
     struct consume request; /* Its `queue_name` is the best queue so far. */
     struct str exchange;
@@ -17,12 +19,15 @@ struct choice {
     bool is_stream;     /* The protocol has prepared the request for a stream, or for a queue. */
     uint32_t visited;   /* So many of the exchange's bindings have been looked at. */
     uint32_t under_way; /* It counts the questions, and 1 while more are asked. */
+    uint32_t unused;    /* So many of the remote queues have no consumer. */
+    uint64_t refused;   /* It is the hash of the last queue's name that has refused. */
     bool is_last_batch;
     char best[DIVIDED_NAME_MAX];
     char text[];
 };
 
 static void ask_batch(struct choice *choice, struct broker_shard *here);
+static void choose(struct choice *choice, struct broker_shard *here, struct str local_best);
 
 static void set_best(struct choice *choice, struct str queue, uint64_t consumers)
 {
@@ -32,10 +37,31 @@ static void set_best(struct choice *choice, struct str queue, uint64_t consumers
     choice->least = consumers;
 }
 
+static void on_consuming(struct operation *operation, struct broker_shard *here)
+{
+    struct choice *choice = operation->context;
+
+    if (CONTAINER_OF(operation, struct consume, operation)->if_unused &&
+        operation->refusal.code == REFUSAL_RESOURCE_LOCKED) {
+        choice->refused = str_hash(choice->request.queue_name, 0);
+        choose(choice, here,
+               divided_queue_to_read(here, choice->request.session->vhost, choice->exchange));
+        return;
+    }
+    operation->context = choice->request.operation.context;
+    choice->request.operation.done(operation, here);
+    mem_free(choice);
+}
+
+/* A queue that still seems unused after its refusal had another reason, which the client is to hear. */
 static void consume_best(struct choice *choice, struct broker_shard *here)
 {
-    consume_start(here, &choice->request);
-    mem_free(choice);
+    struct consume request = choice->request;
+
+    request.operation.done = on_consuming;
+    request.operation.context = choice;
+    request.if_unused = choice->least == 0 && str_hash(request.queue_name, 0) != choice->refused;
+    consume_start(here, &request);
 }
 
 static void end_one(struct choice *choice, struct broker_shard *here)
@@ -48,13 +74,16 @@ static void end_one(struct choice *choice, struct broker_shard *here)
         ask_batch(choice, here);
 }
 
-/* A queue that gives no answer is passed over. Of two with as many consumers, this node's stays the best. */
+/* A queue that gives no answer is passed over. Of two with as many consumers, this node's stays the best. Among
+ * unused remote queues chance decides, so that consumers that start together seldom meet. */
 static void on_counted(struct operation *operation, struct broker_shard *here)
 {
     const struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
     struct choice *choice = operation->context;
 
-    if (operation->refusal.code == REFUSAL_NONE && declare->consumer_count < choice->least)
+    if (operation->refusal.code == REFUSAL_NONE &&
+        (declare->consumer_count == 0 ? token_generate() % ++choice->unused == 0
+                                      : declare->consumer_count < choice->least))
         set_best(choice, declare->name, declare->consumer_count);
     end_one(choice, here);
 }
@@ -94,30 +123,32 @@ static void ask_batch(struct choice *choice, struct broker_shard *here)
     end_one(choice, here);
 }
 
-/* Returns the request's queue if another node may have a better one, or else NULL. */
-static const struct queue_record *find_doubtful(struct broker_shard *here,
-                                                const struct consume *request,
-                                                struct str asked_name)
+/* If the exchange has lost its queues meanwhile, `local_best` names none, and the request gets the usual refusal. */
+static void choose(struct choice *choice, struct broker_shard *here, struct str local_best)
 {
-    const struct queue_record *queue;
+    const struct queue_record *queue =
+        view_find_queue(broker_view(here, choice->request.session->vhost), local_best);
 
-    if (LIKELY(!here->node->agreed || str_equals(request->queue_name, asked_name)))
-        return NULL;
-    queue = view_find_queue(broker_view(here, request->session->vhost), request->queue_name);
-    return queue && divided_rank(here->node, queue->ref) > 0 ? queue : NULL;
+    set_best(choice, local_best, queue ? divided_rank(here->node, queue->ref) : 0);
+    choice->visited = choice->unused = 0;
+    if (choice->least > 0 && here->node->agreed)
+        ask_batch(choice, here);
+    else
+        consume_best(choice, here);
 }
 
 void divided_consume_start(struct broker_shard *here, const struct consume *request,
                            struct str asked_name)
 {
-    const struct queue_record *queue = find_doubtful(here, request, asked_name);
+    const struct queue_record *queue;
     struct choice *choice;
     char *at;
 
-    if (!queue) {
+    if (LIKELY(str_equals(request->queue_name, asked_name))) {
         consume_start(here, request);
         return;
     }
+    queue = view_find_queue(broker_view(here, request->session->vhost), request->queue_name);
     choice =
         mem_alloc_zero(sizeof *choice + asked_name.len + request->tag.len + request->arguments.len);
     at = choice->text;
@@ -125,7 +156,6 @@ void divided_consume_start(struct broker_shard *here, const struct consume *requ
     choice->request.tag = str_place(request->tag, &at);
     choice->request.arguments = str_place(request->arguments, &at);
     choice->exchange = str_place(asked_name, &at);
-    choice->is_stream = queue->ref.type == QUEUE_STREAM;
-    set_best(choice, queue->name, divided_rank(here->node, queue->ref));
-    ask_batch(choice, here);
+    choice->is_stream = queue && queue->ref.type == QUEUE_STREAM;
+    choose(choice, here, request->queue_name);
 }

@@ -26,32 +26,46 @@ static void end_one(struct divided_follow *follow, struct broker_shard *here)
         operation_return(&follow->operation, here);
 }
 
-static void on_changed(struct operation *operation, struct broker_shard *here)
+static bool warn_if_refused(const struct divided_follow *follow, const struct operation *operation)
+{
+    if (operation->refusal.code == 0)
+        return false;
+    log_warn("cannot declare or bind a queue of a sharded exchange; remove the cause and set "
+             "the sharding policy again",
+             "exchange='%.*s' vhost='%.*s' error='%s'", STR_ARG(follow->exchange),
+             STR_ARG(follow->vhost->name), operation->refusal.text);
+    return true;
+}
+
+static void on_bound(struct operation *operation, struct broker_shard *here)
 {
     struct divided_follow *follow = operation->context;
 
-    if (operation->refusal.code != 0) {
-        follow->has_failed = true;
-        log_warn("cannot declare or bind a queue of a sharded exchange; remove the cause and set "
-                 "the sharding policy again",
-                 "exchange='%.*s' vhost='%.*s' error='%s'", STR_ARG(follow->exchange),
-                 STR_ARG(follow->vhost->name), operation->refusal.text);
-    }
+    follow->has_failed |= warn_if_refused(follow, operation);
     end_one(follow, here);
 }
 
-static struct operation begin_one(struct divided_follow *follow)
+/* The queues that were made must be bound all the same, or the exchange would route nothing. */
+static void on_declared(struct operation *operation, struct broker_shard *here)
+{
+    struct divided_follow *follow = operation->context;
+
+    follow->progress.only_binds |= warn_if_refused(follow, operation);
+    end_one(follow, here);
+}
+
+static struct operation begin_one(struct divided_follow *follow, operation_step done)
 {
     follow->has_changed = true;
     follow->under_way++;
-    return (struct operation){.done = on_changed, .context = follow};
+    return (struct operation){.done = done, .context = follow};
 }
 
 static void make_change(struct divided_follow *follow, struct broker_shard *here,
                         const struct divided_change *change, bool is_durable)
 {
     if (change->action == DIVIDED_BIND || change->action == DIVIDED_UNBIND)
-        bind_start(here, &(struct bind){.operation = begin_one(follow),
+        bind_start(here, &(struct bind){.operation = begin_one(follow, on_bound),
                                         .vhost = follow->vhost,
                                         .source = follow->exchange,
                                         .destination = change->queue,
@@ -59,7 +73,7 @@ static void make_change(struct divided_follow *follow, struct broker_shard *here
                                         .is_unbind = change->action == DIVIDED_UNBIND});
     else
         queue_declare_start(
-            here, &(struct queue_declare){.operation = begin_one(follow),
+            here, &(struct queue_declare){.operation = begin_one(follow, on_declared),
                                           .vhost = follow->vhost,
                                           .name = change->queue,
                                           .durable = is_durable,

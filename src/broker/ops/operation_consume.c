@@ -20,6 +20,7 @@
 #include "core/queue/model/consumer.h"
 #include "core/queue/replica/copy.h"
 #include "core/stream/reader.h"
+#include "core/stream/stream.h"
 #include "core/table.h"
 
 /* What a consumer takes in its session and its queue, without names and arguments. */
@@ -148,6 +149,7 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
         .name = consume->queue_name,
         .no_ack = settings->no_ack,
         .exclusive = settings->exclusive,
+        .if_unread = consume->if_unused,
         .lends_places = consume->lends_places,
         .keeps_turn = consume->keeps_turn,
         .priority = settings->priority,
@@ -214,6 +216,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     } else if (had_turn && !settings.kept) {
         refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED,
                "another consumer of the group may be active by now");
+    } else if (consume->if_unused && queue_listed_consumers(queue) > 0) {
+        refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED, "the queue has a consumer by now");
     } else if (consumer_add(queue, &settings, &consumer) != 0) {
         refuse(&operation->refusal, REFUSAL_ACCESS_REFUSED,
                "queue '%.*s' in vhost '%.*s' in exclusive use", STR_ARG(consume->queue_name),

@@ -15,6 +15,8 @@ struct consume {
     struct str arguments; /* a table, for listings */
     bool no_ack;
     bool exclusive;
+    bool
+        if_unused; /* A queue that has a consumer refuses with 405. Nodes before 0.12.0 ignore this. */
     bool needs_credit; /* nothing is delivered before places_set_credit */
     int32_t priority;
     uint32_t prefetch;

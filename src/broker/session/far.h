@@ -55,6 +55,7 @@ struct far_question {
     bool only_looks;       /* FAR_COUNT: it is no redeclaration, which would renew x-expires */
     bool lends_places;     /* FAR_CONSUME: places_can_lend_ahead */
     bool keeps_turn;       /* FAR_CONSUME: consumer.keeps_turn */
+    bool if_unread;        /* FAR_CONSUME: consume.if_unused */
     bool is_for_any_queue; /* FAR_ANNOTATE: as for session_annotate */
     int32_t priority;
     uint32_t prefetch;

@@ -154,8 +154,9 @@ enum peer_question_flag {
     PEER_FOR_ANY_QUEUE = 1 << 0, /* FAR_ANNOTATE, which has no use for PEER_NO_ACK */
     PEER_ONLY_LOOKS = 1 << 0,    /* FAR_COUNT, likewise; an older node ignores this flag */
     PEER_KEEPS_TURN = 1 << 2,    /* FAR_CONSUME, which has no use for PEER_IF_UNUSED */
-    PEER_HAS_STANDING = 1 << 5,  /* `standing` follows the arguments */
-    PEER_HAS_CONSUMER = 1 << 6,  /* FAR_CLAIM: `consumer` is to hold the deliveries */
+    PEER_IF_UNREAD = 1 << 3, /* FAR_CONSUME, in place of PEER_IF_EMPTY; an older node ignores it */
+    PEER_HAS_STANDING = 1 << 5, /* `standing` follows the arguments */
+    PEER_HAS_CONSUMER = 1 << 6, /* FAR_CLAIM: `consumer` is to hold the deliveries */
     PEER_LENDS_PLACES =
         1 << 7, /* FAR_CONSUME: the answer's `first` says how many the consumer has taken */
 };

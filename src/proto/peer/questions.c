@@ -68,6 +68,7 @@ static uint8_t flags_of(const struct far_question *asked)
 {
     return (uint8_t)((asked->no_ack ? PEER_NO_ACK : 0) | (asked->exclusive ? PEER_EXCLUSIVE : 0) |
                      (asked->if_unused ? PEER_IF_UNUSED : 0) |
+                     (asked->if_unread ? PEER_IF_UNREAD : 0) |
                      (asked->if_empty ? PEER_IF_EMPTY : 0) |
                      (asked->is_for_any_queue ? PEER_FOR_ANY_QUEUE : 0) |
                      (asked->only_looks ? PEER_ONLY_LOOKS : 0) |

@@ -250,6 +250,7 @@ static enum link_progress start_consumer(struct peer_server *server, struct vhos
         .arguments = question->arguments,
         .no_ack = has(question, PEER_NO_ACK),
         .exclusive = has(question, PEER_EXCLUSIVE),
+        .if_unused = has(question, PEER_IF_UNREAD),
         .priority = question->priority,
         .prefetch = question->prefetch,
         .standing = question->standing,

@@ -379,7 +379,7 @@ void definitions_file_copy(const struct definitions_file *self, struct definitio
 {
     *out = (struct definitions_file){.skips_unchanged = self->skips_unchanged,
                                      .size_hint = self->size_hint,
- .is_first_start = self->is_first_start};
+                                     .is_first_start = self->is_first_start};
     for (size_t i = 0; i < self->count; i++)
         add_document(out, json_incref(self->documents[i]));
 }
