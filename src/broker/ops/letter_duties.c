@@ -32,7 +32,10 @@ static const struct setting *find_duty(const struct letter_duties *duties, uint3
 
 bool letter_duties_are_possible(const struct node *node)
 {
-    return node->agreed && !peers_have_older(node, PEER_VERSION_0_12);
+    struct peer_facts own;
+
+    return node->agreed && !peers_have_older(node, PEER_VERSION_0_12) &&
+           peer_find(node, node->home, &own);
 }
 
 struct str letter_duty_of(const struct letter_duties *duties, uint32_t home)

@@ -29,7 +29,8 @@ struct letter_duties {
     uint64_t incarnation;
 };
 
-/* Returns false on a single node, and while a node of the cluster could not read a duty. */
+/* Returns false on a single node, on a founder that the catalog does not list yet, and while a node of the cluster could
+ * not read a duty. */
 bool letter_duties_are_possible(const struct node *node);
 /* Returns the description in this node's duty. It has no data if there is none. */
 struct str letter_duty_find(const struct letter_duties *duties);
