@@ -84,7 +84,7 @@ static const struct exchange *find_divided(struct broker_shard *here, const stru
     return exchange && policy_divides(&here->policies, view, name, &division) ? exchange : NULL;
 }
 
-uint64_t divided_rank(const struct node *node, struct queue_ref queue)
+static uint64_t rank_of(const struct node *node, struct queue_ref queue)
 {
     uint64_t count;
 
@@ -94,27 +94,35 @@ uint64_t divided_rank(const struct node *node, struct queue_ref queue)
     return count == SHARED_NUMBER_NONE ? 0 : count;
 }
 
-struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *vhost,
-                                 struct str name)
+struct str divided_rank_queues(struct broker_shard *here, const struct vhost *vhost,
+                               struct str name, uint64_t *least)
 {
     const struct vhost_view *view = broker_view(here, vhost);
     const struct exchange *exchange = find_divided(here, view, name);
     const struct binding *binding;
     struct hamt_iter iter;
     struct str best = name;
-    uint64_t least = UINT64_MAX;
 
+    *least = UINT64_MAX;
     if (LIKELY(!exchange))
         return name;
     hamt_iter_init(&iter, &exchange->bindings_from);
     while ((binding = view_next_binding(&iter))) {
-        uint64_t count = divided_has_made(binding) ? divided_rank(here->node, binding->target.queue)
-                                                   : UINT64_MAX;
-        if (count < least ||
-            (count == least && count != UINT64_MAX && str_compare(binding->destination, best) < 0))
-            least = count, best = binding->destination;
+        uint64_t count =
+            divided_has_made(binding) ? rank_of(here->node, binding->target.queue) : UINT64_MAX;
+        if (count < *least ||
+            (count == *least && count != UINT64_MAX && str_compare(binding->destination, best) < 0))
+            *least = count, best = binding->destination;
     }
     return best;
+}
+
+struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *vhost,
+                                 struct str name)
+{
+    uint64_t least;
+
+    return divided_rank_queues(here, vhost, name, &least);
 }
 
 const struct queue_record *divided_first_queue(struct broker_shard *here, const struct vhost *vhost,

@@ -28,8 +28,10 @@
  * else `name` itself. Borrowed from the catalog, within the turn. This node's queues come first (ops/divided_consume.h). */
 struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *vhost,
                                  struct str name);
-/* Returns the number of consumers of a local queue. A remote one ranks above any number, and an unreachable one highest. */
-uint64_t divided_rank(const struct node *node, struct queue_ref queue);
+/* The same, with the rank that the queue had in that choice. A local queue's rank is the number of its consumers. A remote
+ * one ranks above any number, and an unreachable one highest. */
+struct str divided_rank_queues(struct broker_shard *here, const struct vhost *vhost,
+                               struct str name, uint64_t *least);
 /* What they mean who declare it: the first one. NULL: it is an ordinary name. */
 const struct queue_record *divided_first_queue(struct broker_shard *here, const struct vhost *vhost,
                                                struct str name);

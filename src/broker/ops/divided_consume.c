@@ -27,7 +27,7 @@ struct choice {
 };
 
 static void ask_batch(struct choice *choice, struct broker_shard *here);
-static void choose(struct choice *choice, struct broker_shard *here, struct str local_best);
+static void choose(struct choice *choice, struct broker_shard *here);
 
 static void set_best(struct choice *choice, struct str queue, uint64_t consumers)
 {
@@ -44,8 +44,7 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
     if (CONTAINER_OF(operation, struct consume, operation)->if_unused &&
         operation->refusal.code == REFUSAL_RESOURCE_LOCKED) {
         choice->refused = str_hash(choice->request.queue_name, 0);
-        choose(choice, here,
-               divided_queue_to_read(here, choice->request.session->vhost, choice->exchange));
+        choose(choice, here);
         return;
     }
     operation->context = choice->request.operation.context;
@@ -123,13 +122,14 @@ static void ask_batch(struct choice *choice, struct broker_shard *here)
     end_one(choice, here);
 }
 
-/* If the exchange has lost its queues meanwhile, `local_best` names none, and the request gets the usual refusal. */
-static void choose(struct choice *choice, struct broker_shard *here, struct str local_best)
+/* If the exchange has lost its queues meanwhile, its own name is the best, and the request gets the usual refusal. */
+static void choose(struct choice *choice, struct broker_shard *here)
 {
-    const struct queue_record *queue =
-        view_find_queue(broker_view(here, choice->request.session->vhost), local_best);
+    uint64_t rank;
+    struct str best =
+        divided_rank_queues(here, choice->request.session->vhost, choice->exchange, &rank);
 
-    set_best(choice, local_best, queue ? divided_rank(here->node, queue->ref) : 0);
+    set_best(choice, best, rank);
     choice->visited = choice->unused = 0;
     if (choice->least > 0 && here->node->agreed)
         ask_batch(choice, here);
@@ -157,5 +157,5 @@ void divided_consume_start(struct broker_shard *here, const struct consume *requ
     choice->request.arguments = str_place(request->arguments, &at);
     choice->exchange = str_place(asked_name, &at);
     choice->is_stream = queue && queue->ref.type == QUEUE_STREAM;
-    choose(choice, here, request->queue_name);
+    choose(choice, here);
 }
