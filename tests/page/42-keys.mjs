@@ -53,6 +53,7 @@ check("menus", async ({ open }) => {
   const page = await open();
   await page.goto("/#/exchanges");
   await control(page, "Add exchange").press("Enter");
+  await page.waitForSelector("main form:focus-within"); // A form that took the focus later would close the menu.
   await control(page, "Columns").press("Enter");
   await page.waitForSelector(".menu:focus-within");
   await page.keyboard.press("Escape");
