@@ -139,6 +139,11 @@ static uint64_t disconnected_timeout_ms(const struct queue_host *host)
 }
 
 /* A shovel may store the delivery again, so the message store needs their format, too. */
+static bool keeps_old_deliveries(const struct queue_host *host)
+{
+    return peers_have_older(broker_of(host->shard)->node, PEER_VERSION_0_12);
+}
+
 static bool allow_hidden_headers(const struct queue_host *host)
 {
     return hidden_headers_allow(broker_of(host->shard)->node);
@@ -165,6 +170,7 @@ static const struct queue_host_events host_events = {
     .undo_window_ms = undo_window_ms,
     .disconnected_timeout_ms = disconnected_timeout_ms,
     .allow_hidden_headers = allow_hidden_headers,
+    .keeps_old_deliveries = keeps_old_deliveries,
     .configured = on_queue_configured,
     .traced = biography_in_queue,
 };

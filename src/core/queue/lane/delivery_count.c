@@ -151,12 +151,18 @@ static uint32_t returns_in_advance(const struct lane *lane, uint64_t position)
 
 /* The records of a replicated queue also go to its replicas, which take the number for their own. That would slow every
  * delivery down, so such a queue counts in advance only for a limit, and only from a message's second delivery on. A poison
- * message still reaches its limit, one delivery later. */
+ * message still reaches its limit, one delivery later.
+ * Without claims, a former leader would learn that count from its successor. If it led again when the delivery came back,
+ * it would count it twice, and drop the message too early. */
 static bool counts_in_advance(const struct queue *queue)
 {
     uint64_t limit = queue->settings.effective.delivery_limit;
+    const struct queue_host_events *events = queue->host->events;
 
-    return queue->copy ? limit != QUEUE_NO_LIMIT && limit > 0 : tells_returns(queue);
+    if (!queue->copy)
+        return tells_returns(queue);
+    return limit != QUEUE_NO_LIMIT && limit > 0 &&
+           !(events->keeps_old_deliveries && events->keeps_old_deliveries(queue->host));
 }
 
 static bool is_counted(const struct lane *lane, bool is_stored, bool is_redelivered)

@@ -95,6 +95,8 @@ struct queue_host_events {
     uint64_t (*disconnected_timeout_ms)(const struct queue_host *host);
     /* A delivery is about to get hidden headers (core/content.h). False, or NULL: it must not. */
     bool (*allow_hidden_headers)(const struct queue_host *host);
+    /* Returns true while sessions keep a former leader's deliveries, because they cannot claim them. NULL: never. */
+    bool (*keeps_old_deliveries)(const struct queue_host *host);
     /* The shard starts to use the queue or replica, or has given it other settings. This function is optional. */
     void (*configured)(struct queue *queue);
     /* Something has happened to a marked message (stories.h). */
