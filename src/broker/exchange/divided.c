@@ -8,7 +8,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-/* The highest digit of a queue's number is worth at most so much, so that the number fits 32 bits. */
+/* A queue's number has at most nine digits, so that it fits 32 bits. */
 #define DIGIT_WORTH_MAX 100000000U
 #define RANK_REMOTE (UINT64_C(1) << 32)
 

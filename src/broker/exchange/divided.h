@@ -28,8 +28,8 @@
  * else `name` itself. Borrowed from the catalog, within the turn. This node's queues come first (ops/divided_consume.h). */
 struct str divided_queue_to_read(struct broker_shard *here, const struct vhost *vhost,
                                  struct str name);
-/* The same, with the rank that the queue had in that choice. A local queue's rank is the number of its consumers. A remote
- * one ranks above any number, and an unreachable one highest. */
+/* Returns the queue that divided_queue_to_read returns, and its rank in `least`. A local queue's rank is the number of its
+ * consumers. A remote one ranks above any number, and an unreachable one highest. */
 struct str divided_rank_queues(struct broker_shard *here, const struct vhost *vhost,
                                struct str name, uint64_t *least);
 /* What they mean who declare it: the first one. NULL: it is an ordinary name. */
@@ -70,12 +70,13 @@ void divided_follow_start(struct broker_shard *here, const struct divided_follow
 /* The same for all exchanges of a vhost, and of all vhosts. Waits for the end. Any thread that is no shard. */
 void vhost_follow_divisions(struct node *node, struct str vhost);
 void node_follow_divisions(struct node *node);
-/* The same at a start. If the node has just joined its cluster, exchanges with one set get a set for each node. */
+/* This is node_follow_divisions for a starting node. If it has just joined its cluster, an exchange whose queues are all
+ * on one node gets queues on each node. */
 void node_start_divisions(struct node *node, bool has_joined);
 
 /* Was the queue of this binding made for its exchange? */
 bool divided_has_made(const struct binding *binding);
-/* The same, and it reads the number at the end of that queue's name. */
+/* Returns true if the binding leads to a queue "sharding: EXCHANGE - NODE - N" of its exchange, and sets `number` to N. */
 bool divided_read_number(const struct binding *binding, uint32_t *number);
 /* The name of a new one; "": it would be longer than a queue's name may be. */
 #define DIVIDED_NAME_MAX 256U

@@ -34,7 +34,7 @@ static bool is_full(const struct divided_plan *plan)
     return plan->count == DIVIDED_PLAN_MAX;
 }
 
-/* A change that does not fit comes with a later plan. */
+/* A full plan ignores the change. The next plan finds it again, because it is made from the catalog. */
 static void add(struct divided_plan *plan, struct divided_change change)
 {
     if (is_full(plan))
@@ -172,7 +172,8 @@ static void complete_one_set(const struct planner *planner, uint32_t number)
         add_queue(planner, DIVIDED_DECLARE, &own, number);
 }
 
-/* Each bound queue that is not named after a member stands in for the missing queue of one. */
+/* Every node needs one queue with this number. An imported queue has the name of a node that is not in the cluster, and
+ * counts as the queue of a node that has none. So an import does not double the queues that need consumers. */
 static void complete_all_sets(const struct planner *planner, uint32_t number)
 {
     uint32_t stand_ins = planner->bound[number];

@@ -45,7 +45,8 @@ static void on_bound(struct operation *operation, struct broker_shard *here)
     end_one(follow, here);
 }
 
-/* The queues that were made must be bound all the same, or the exchange would route nothing. */
+/* After a refused declaration, as at max-queues, the other queues are still bound. Otherwise the exchange would route
+ * nothing. */
 static void on_declared(struct operation *operation, struct broker_shard *here)
 {
     struct divided_follow *follow = operation->context;
