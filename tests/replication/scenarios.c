@@ -339,6 +339,10 @@ static const struct scenario scenarios[] = {
     {"claimed-count",
      .script = "synced 012 limit; subscribe 2; publish 0; hand-over 0 1; wait 2000; convert; wait "
                "1000; hand-over 1 0; wait 2000; keeps 2, nack 2; wait 1000"},
+    /* A second delivery that nobody claims is still out when its leader leads again, and has one retry left. */
+    {"unclaimed-count",
+     .script = "quorum 012 retries; consume 0; publish 0; requeue 0; hand-over 0 1; wait 2000; "
+               "hand-over 1 0; wait 2000; requeue 0; has-ready 0"},
     /* The leader restarts until its oldest gaps are joined over the commit point of an absent mirror. */
     {"joined-gaps",
      .script = "synced 01; publish 0; kill 01, heal 0; serves; heal 1; wait 3000; publish 0; stall "

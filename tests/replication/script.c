@@ -45,6 +45,8 @@ static bool found_queue(struct sim *sim, const char *verb, const char *members, 
     queue->settings.effective.deduplication_window_ms = is(option, "once") ? HOUR_MS : 0;
     if (is(option, "limit"))
         queue->settings.effective.delivery_limit = 1;
+    if (is(option, "retries"))
+        queue->settings.effective.delivery_limit = 2;
     if (is(option, "last"))
         queue->settings.effective.last_value_header = STR("k");
     for (queue->wanted = 0; *members; members++)

@@ -138,12 +138,12 @@ static uint64_t disconnected_timeout_ms(const struct queue_host *host)
     return node_limits(broker_of(host->shard)->node)->disconnected_timeout_ms;
 }
 
-/* A shovel may store the delivery again, so the message store needs their format, too. */
 static bool keeps_old_deliveries(const struct queue_host *host)
 {
     return peers_have_older(broker_of(host->shard)->node, PEER_VERSION_0_12);
 }
 
+/* A shovel may store the delivery again, so the message store needs their format, too. */
 static bool allow_hidden_headers(const struct queue_host *host)
 {
     return hidden_headers_allow(broker_of(host->shard)->node);

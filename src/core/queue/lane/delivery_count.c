@@ -152,8 +152,7 @@ static uint32_t returns_in_advance(const struct lane *lane, uint64_t position)
 /* The records of a replicated queue also go to its replicas, which take the number for their own. That would slow every
  * delivery down, so such a queue counts in advance only for a limit, and only from a message's second delivery on. A poison
  * message still reaches its limit, one delivery later.
- * Without claims, a former leader would learn that count from its successor. If it led again when the delivery came back,
- * it would count it twice, and drop the message too early. */
+ * Without claims, a mere move of the leader would count as a failure, and drop a message that is on its last delivery. */
 static bool counts_in_advance(const struct queue *queue)
 {
     uint64_t limit = queue->settings.effective.delivery_limit;
@@ -261,6 +260,28 @@ void lane_resume_delivery(struct lane *lane, uint64_t position)
     if (counts_in_advance(lane->queue) && stored <= RETURNS_MAX &&
         lane_read_returns(lane, position).all > lane_read_returns(lane, position).releases)
         entries_set_returns(&lane->entries, &lane->host->store, position, stored - 1);
+}
+
+static void resume_deliveries(struct lane *lane)
+{
+    for (const struct returned_chunk *chunk = return_counts_next(lane->entries.returns, 0); chunk;
+         chunk = return_counts_next(lane->entries.returns, chunk->number + 1)) {
+        uint64_t first = chunk->number * ENTRIES_PER_CHUNK;
+        struct entry_bits counted = counted_in_chunk(lane, first);
+
+        for (uint32_t i = bits_next(&counted, 0); i < ENTRIES_PER_CHUNK;
+             i = bits_next(&counted, i + 1))
+            lane_resume_delivery(lane, first + i);
+    }
+}
+
+void queue_resume_deliveries(struct queue *queue)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        if (lane->unacked > lane->held + lane->retired)
+            resume_deliveries(lane);
 }
 
 void queue_recount_deliveries(struct queue *queue)

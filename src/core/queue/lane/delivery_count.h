@@ -73,6 +73,8 @@ void lane_uncount_deliveries(struct lane *lane, uint64_t first, uint64_t end);
 /* A consumer still holds a redelivered message that an earlier leader has counted in advance. This replica has taken that
  * number for its own, so its memory goes one back. */
 void lane_resume_delivery(struct lane *lane, uint64_t position);
+/* A replica leads again, and does the same for all deliveries that are still out from its earlier time as the leader. */
+void queue_resume_deliveries(struct queue *queue);
 /* A policy has changed the delivery limit, and with it the numbers that are stored in advance. */
 void queue_recount_deliveries(struct queue *queue);
 

@@ -42,6 +42,7 @@ struct queue_copy {
     bool
         awaits_claims; /* it is a new leader, and consumers may still claim what they had (claim.h) */
     bool holds_dead_letters; /* it is about to hand over the lead (dead_hold) */
+    bool has_taken_counts;   /* Another leader has set delivery counts since this replica led. */
     uint32_t last_seniority; /* the highest that a consumer has */
 };
 

@@ -6,6 +6,7 @@
 #include "core/queue/index/expiry.h"
 #include "core/queue/features/last_value.h"
 #include "core/queue/features/steering.h"
+#include "core/queue/lane/delivery_count.h"
 
 /* The delay lane is made now, because a lane's span must be in the log before its first message. */
 void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
@@ -72,6 +73,9 @@ void queue_copy_lead(struct queue *queue, uint64_t term)
         queue_note_change(queue);
     }
     queue->state = QUEUE_LIVE;
+    if (queue->copy->has_taken_counts)
+        queue_resume_deliveries(queue);
+    queue->copy->has_taken_counts = false;
     queue_attach(queue);
 }
 

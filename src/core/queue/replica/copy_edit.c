@@ -153,6 +153,7 @@ void lane_copy_edit(struct lane *lane, const struct lane_edit *edit)
         lane_drop(lane, edit->first, edit->end);
         return;
     }
+    lane->queue->copy->has_taken_counts |= edit->kind == LANE_RETURNED;
     for (uint64_t p = entries_next_live(entries, edit->first); p < edit->end;
          p = entries_next_live(entries, p + 1)) {
         if (edit->kind == LANE_RETURNED)
