@@ -33,6 +33,23 @@ def queues():
 
 
 @check
+def safeguards_count_in_any_usual_spelling():
+    if not TOKKI:
+        skip("RabbitMQ knows only 'true'")
+    api.put(f"{Q}/guarded")
+    api.put(f"{X}/guarded", {"type": "fanout"})
+    api.post(f"{B}/e/guarded/q/guarded", {}, 201)
+    api.post(f"{X}/guarded/publish", {"routing_key": "", "payload": "", "payload_encoding": "string", "properties": {}})
+    for yes in "True", "1", "yes", "ON":
+        refused("DELETE", f"{Q}/guarded?if-empty={yes}", None, 400, "not empty")
+        refused("DELETE", f"{X}/guarded?if-unused={yes}", None, 400, "in use")
+        eq(api.get(f"/users/guest?hide_secrets={yes}")["password_hash"], "***")
+        refused("POST", f"{Q}/guarded/alter?dry_run={yes}", {"arguments": {"x-max-length": 5}}, 400, "in the body")
+    api.delete(f"{X}/guarded?if-unused=0", 204)
+    api.delete(f"{Q}/guarded?if-empty=False", 204)
+
+
+@check
 def exchanges():
     api.put(f"{X}/x", {"type": "topic", "durable": True, "internal": True}, 201)
     refused("PUT", f"{X}/x", {"type": "fanout", "durable": True, "internal": True}, 400, "inequivalent arg 'type'")

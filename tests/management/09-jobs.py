@@ -64,6 +64,9 @@ def an_unclear_choice_deletes_nothing():
         dry_run = {"filter": "a", "dry_run": True}
         for choice in {"filtr": "a"}, {"count": 1}, dry_run, {"from": 1}, {"filter": ""}, {"filter": "body="}:
             run(source, 400, path, action="delete", **choice)
+        for spelling in "true", "True", 1:
+            run(source, 400, path, action="delete", filter="a", dry_run=spelling)
+            run(source, 400, f"{path}?dry_run={spelling}", action="delete")
     eq(ch.drain(source), ["a", "b"])
 
 
@@ -169,6 +172,31 @@ def rate_and_stop():
     eq(ch.count(source) + ch.count(target), 50)
     api.delete(f"/jobs/{job['id']}", 204)
     api.get(f"/jobs/{job['id']}", 404)
+
+
+@check
+def a_wrong_routing_key_is_not_ignored():
+    for key in 7, "k" * 256:
+        destination = {"exchange": "amq.direct", "routing_key": key}
+        assert "'routing_key'" in run(durable(), 400, action="move", destination=destination)
+
+
+@check
+def a_move_fails_when_its_destination_is_deleted():
+    source, target = durable(), durable()
+    publisher.put(source, b"a", b"b")
+    control = "rabbitmqctl", "--data-dir", node.broker.data, "set_disk_free_limit"
+    run_tool(*control, "1000000GB")  # The alarm holds the job back.
+    try:
+        until(lambda: api.send("GET", "/health/checks/alarms")[0] == 503, "the alarm")
+        job = api.post(f"/queues/%2F/{source}/jobs", dict(action="move", destination=target), 201)
+        api.delete(f"/queues/%2F/{target}", 204)
+    finally:
+        run_tool(*control, "50MB")
+    until(lambda: api.get(f"/jobs/{job['id']}")["state"] != "running", "the end of the job")
+    job = api.get(f"/jobs/{job['id']}")
+    eq((summary(job), "was deleted" in job["reason"]), (("failed", 0, 2), True))
+    eq(ch.drain(source), ["a", "b"])
 
 
 @check

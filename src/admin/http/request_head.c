@@ -58,6 +58,29 @@ bool request_has_flag(const struct request *request, const char *name)
     return value && strcmp(value, "true") == 0;
 }
 
+static bool says_yes(const char *value)
+{
+    static const char *const spellings[] = {"true", "1", "yes", "on"};
+
+    for (size_t i = 0; value && i < ARRAY_LEN(spellings); i++)
+        if (strcasecmp(value, spellings[i]) == 0)
+            return true;
+    return false;
+}
+
+bool request_has_safeguard(const struct request *request, const char *name)
+{
+    return says_yes(request_argument(request, name));
+}
+
+bool request_is_dry_run(const struct request *request)
+{
+    const json_t *member = json_object_get(request->body, "dry_run");
+
+    return request_has_safeguard(request, "dry_run") || json_is_true(member) ||
+           json_integer_value(member) == 1 || says_yes(json_string_value(member));
+}
+
 /* 0: there is none. */
 static uint64_t read_number(const struct request *request, const char *name)
 {
@@ -73,8 +96,8 @@ void request_read_head(struct request *request)
     if (!reason) /* Another node passes on no headers. */
         reason = request_argument(request, "x-reason");
     request->must_be_new = condition && strcmp(condition, "*") == 0;
-    request->if_unused = request_has_flag(request, "if-unused");
-    request->if_empty = request_has_flag(request, "if-empty");
+    request->if_unused = request_has_safeguard(request, "if-unused");
+    request->if_empty = request_has_safeguard(request, "if-empty");
     request->skips_unchanged = request_has_flag(request, "skip-if-unchanged");
     request->columns = columns_of(request_argument(request, "columns"));
     request->wants_values = request_has_flag(request, "values");

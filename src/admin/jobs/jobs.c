@@ -403,21 +403,22 @@ static int find_undone(const struct job *job, struct queue_ref *out)
     return rc;
 }
 
-/* A queue that is down refuses messages as a full one does, but then the job has failed. Returns 0 or ERR_REFUSED. */
+/* A queue that is down or deleted refuses messages as a full one does, but then the job has failed. Returns 0 or ERR_REFUSED. */
 static int check_destination(const struct job *job, struct refusal *refusal)
 {
     const json_t *name = json_object_get(job->order, "to_queue");
     struct copies copies;
+    bool exists;
 
-    if (!name ||
-        !copies_find(job->node, json_text(json_object_get(job->order, "vhost")), json_text(name),
-                     &copies) ||
-        copies_serve(&copies))
+    if (!name)
         return 0;
-    return refuse(
-        refusal, REFUSAL_NOT_FOUND,
-        "queue '%.*s' is unavailable; the messages that it has not taken are where they were",
-        STR_ARG(json_text(name)));
+    exists = copies_find(job->node, json_text(json_object_get(job->order, "vhost")),
+                         json_text(name), &copies);
+    if (exists && copies_serve(&copies))
+        return 0;
+    return refuse(refusal, REFUSAL_NOT_FOUND,
+                  "queue '%.*s' %s; the messages that it has not taken are where they were",
+                  STR_ARG(json_text(name)), exists ? "is unavailable" : "was deleted");
 }
 
 static int work(struct job *job, struct refusal *refusal)

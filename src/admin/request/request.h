@@ -99,6 +99,10 @@ size_t request_arguments(const struct request *request, const char *name, const 
                          size_t max);
 /* Is it there, as "true"? */
 bool request_has_flag(const struct request *request, const char *name);
+/* A safeguard, such as if-empty, does harm if it is ignored. So it also counts as "True", "1", "yes" or "on". */
+bool request_has_safeguard(const struct request *request, const char *name);
+/* Does the URL or the body have the safeguard dry_run? */
+bool request_is_dry_run(const struct request *request);
 /* A header of the request; NULL: it has none. Borrowed. */
 const char *request_header(const struct request *request, const char *name);
 

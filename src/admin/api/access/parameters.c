@@ -111,7 +111,7 @@ static json_t *list(const struct request *request, const struct str *component,
     }
     add_others(request, component, vhost, name, all);
     /* Configuration management compares what it reads with what it wants. */
-    if (!is_by_administrator(request) || request_has_flag(request, "hide_secrets"))
+    if (!is_by_administrator(request) || request_has_safeguard(request, "hide_secrets"))
         parameter_secrets_hide(all);
     return all;
 }

@@ -72,7 +72,7 @@ static json_t *list_users(const struct request *request, const struct str *name)
     if (request_wants(request, "source_ranges"))
         add_column(request, users, "source_ranges", SETTING_USER_ADDRESSES, describe_ranges,
                    request->columns.text ? json_array() : NULL);
-    if (request_has_flag(request, "hide_secrets"))
+    if (request_has_safeguard(request, "hide_secrets"))
         user_secrets_hide(users);
     return users;
 }

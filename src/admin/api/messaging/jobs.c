@@ -28,8 +28,16 @@ static bool read_destination(struct request *request, json_t *order)
         json_object_set(order, "to_queue", destination);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         json_t *value = json_object_get(destination, names[i][0]);
-        if (json_is_string(value) && json_string_length(value) <= UINT8_MAX)
-            json_object_set(order, names[i][1], value);
+
+        if (!value || json_is_null(value))
+            continue;
+        if (!json_is_string(value) || json_string_length(value) > UINT8_MAX) {
+            request_refuse(request, REQUEST_BAD,
+                           "'%s' of 'destination' must be a string of at most 255 bytes",
+                           names[i][0]);
+            return false;
+        }
+        json_object_set(order, names[i][1], value);
     }
     if (!json_object_get(order, "to_queue") != !json_object_get(order, "to_exchange"))
         return true;
@@ -101,7 +109,7 @@ static bool read_choice(struct request *request, bool is_of_past, json_t *order)
     json_t *positions = json_object_get(request->body, "positions");
     json_t *rate = json_object_get(request->body, "rate");
 
-    if (json_is_true(json_object_get(request->body, "dry_run"))) {
+    if (request_is_dry_run(request)) {
         request_refuse(request, REQUEST_BAD, "A job has no dry run; 'browse' shows what matches");
     } else if (unknown) {
         request_refuse(request, REQUEST_BAD,

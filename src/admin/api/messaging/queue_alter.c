@@ -238,12 +238,16 @@ static void run(struct alter_request *alter)
 
 /* ---- the request ---- */
 
-/* A misspelled "dry_run" must not make the change. */
+/* A misspelled or misplaced "dry_run" must not make the change. */
 static bool has_known_fields(struct request *request)
 {
     static const char *const known[] = {"arguments", "force", "dry_run", "end_rollout", "wait"};
     size_t count = 0;
 
+    if (request_has_safeguard(request, "dry_run")) {
+        request_refuse(request, REQUEST_BAD, "'dry_run' belongs in the body, not in the URL");
+        return false;
+    }
     for (size_t i = 0; i < ARRAY_LEN(known); i++)
         count += json_object_get(request->body, known[i]) != NULL;
     if (count == json_object_size(request->body))
