@@ -21,7 +21,8 @@ def start(letter, settings="", **options):
     node = Node(letter, starts=False, options=["--shards=2"], **options)
     node.stomp_port = free_port()
     with open(f"{node.directory}/plugins", "w") as file:
-        file.write("[rabbitmq_management,rabbitmq_sharding,rabbitmq_stomp,rabbitmq_amqp1_0].")
+        file.write("[rabbitmq_management,rabbitmq_sharding,rabbitmq_stomp,rabbitmq_amqp1_0,")
+        file.write("rabbitmq_shovel,rabbitmq_federation].")
     node.wrapper += [f"RABBITMQ_ENABLED_PLUGINS_FILE={node.directory}/plugins"]
     node.configure(f"stomp.listeners.tcp.1 = {node.stomp_port}\n{settings}")
     node.start()
@@ -98,6 +99,14 @@ def import_shards(owners, count):
     Api(a.http_port()).call("POST", "/definitions", exported(exchange, owners, count))
     eq(bound(a, exchange), shard_names(exchange, owners, count))
     return exchange
+
+
+def add_reader(pattern):
+    """Returns the login of a new user who may read only what matches."""
+    user, api = unique("reader"), Api(a.http_port())
+    api.call("PUT", f"/users/{user}", {"password": "secret", "tags": ""})
+    api.call("PUT", f"/permissions/{VHOST}/{user}", {"configure": "", "write": "", "read": pattern})
+    return {**LOGIN, "user": user}
 
 
 @check
@@ -193,6 +202,41 @@ def stomp_and_amqp_1_0_are_spread_too():
         stomp.subscribe(f"/amq/queue/{exchange}", id=str(number))
         session.receiver(f"/amq/queue/{exchange}", 1)
     eq(consumer_counts(a, exchange), [1] * 4)
+
+
+@check
+def the_name_is_declared_on_a_node_that_has_none_of_its_queues():
+    exchange = import_shards(["rabbit@x"], 1)
+    publish(a, exchange, 3)
+    for passive in True, False:
+        eq(channel(b).rpc("queue.declare", queue=exchange, durable=True, passive=passive).message_count, 3)
+    stomp = stomp_client.Client(stomp_client.dial(b.stomp_port))
+    stomp.login(host=VHOST, login="tenant", passcode="secret")
+    stomp.subscribe(f"/queue/{exchange}")
+    amqp10_client.session_at(c, hostname=f"vhost:{VHOST}").receiver(f"/queue/{exchange}", 1)
+    eq(consumer_counts(a, exchange), [2])
+
+
+@check
+def a_shovel_and_a_federated_queue_read_by_the_name():
+    exchange, ch = import_shards(["rabbit@x"], 2), channel(b)
+    user, target = add_reader("^sharding: ")["user"], ch.queue(unique("target"), durable=True)
+    uri = f"amqp://{user}:secret@/{VHOST}"
+    links = {
+        "shovel": {"src-uri": uri, "src-queue": exchange, "dest-uri": f"amqp:///{VHOST}", "dest-queue": target},
+        "federation-upstream": {"uri": uri, "queue": exchange},
+    }
+    ch.consume(target, no_ack=True)
+    for kind, definition in links.items():
+        a.ctl("set_parameter", "-p", VHOST, kind, "link", json.dumps(definition))
+    a.ctl("set_policy", "-p", VHOST, target, f"^{target}$", '{"federation-upstream": "link"}')
+    until(lambda: consumer_counts(a, exchange) == [1, 1], "both links")
+    publish(c, exchange, 20)
+    eq(sorted(int(message.body) for message in ch.deliveries(20)), list(range(20)))
+    a.ctl("set_permissions", "-p", VHOST, user, "", "", f"^{exchange}$")
+    until(lambda: consumer_counts(a, exchange) == [0, 0], "the end of the links' rights")
+    for kind in links:
+        a.ctl("clear_parameter", "-p", VHOST, kind, "link")
 
 
 @check

@@ -137,18 +137,19 @@ static void choose(struct choice *choice, struct broker_shard *here)
         consume_best(choice, here);
 }
 
-void divided_consume_start(struct broker_shard *here, const struct consume *request,
-                           struct str asked_name)
+void divided_consume_start(struct broker_shard *here, const struct consume *request)
 {
+    struct str asked_name = request->queue_name;
+    struct str likely_name = divided_queue_to_read(here, request->session->vhost, asked_name);
     const struct queue_record *queue;
     struct choice *choice;
     char *at;
 
-    if (LIKELY(str_equals(request->queue_name, asked_name))) {
+    if (LIKELY(str_equals(likely_name, asked_name))) {
         consume_start(here, request);
         return;
     }
-    queue = view_find_queue(broker_view(here, request->session->vhost), request->queue_name);
+    queue = view_find_queue(broker_view(here, request->session->vhost), likely_name);
     choice =
         mem_alloc_zero(sizeof *choice + asked_name.len + request->tag.len + request->arguments.len);
     at = choice->text;

@@ -5,10 +5,9 @@
 
 #include "broker/ops/operation_consume.h"
 
-/* This is consume_start for a request whose `queue_name` came from divided_queue_to_read(`asked_name`). That function knows
- * neither the counts of other nodes nor the consumers that are on their way, so the consumer may get another queue. No
+/* This is consume_start for a `queue_name` that a user has chosen, which may be a sharded exchange's. The consumer may get
+ * another queue than divided_queue_to_read names, because the consumers of other nodes count, too. No
  * queue gets a second consumer while a reachable one has none. */
-void divided_consume_start(struct broker_shard *here, const struct consume *request,
-                           struct str asked_name);
+void divided_consume_start(struct broker_shard *here, const struct consume *request);
 
 #endif

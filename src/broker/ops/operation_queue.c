@@ -396,6 +396,13 @@ static bool only_looks(const struct queue_declare *declare)
     return declare->passive && !declare->renews;
 }
 
+/* The queue's node knows it only by this name. */
+static struct str own_name_of(const struct queue_declare *declare)
+{
+    return declare->own_name_len > 0 ? str_of(declare->own_name, declare->own_name_len)
+                                     : declare->name;
+}
+
 /* On the queue's shard: it is there already; tell its counts. */
 static void declare_count(struct operation *operation, struct broker_shard *here)
 {
@@ -410,7 +417,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
                 &(struct far_question){.kind = FAR_COUNT,
                                        .queue = declare->queue,
                                        .vhost = declare->vhost->name,
-                                       .name = declare->name,
+                                       .name = own_name_of(declare),
                                        .only_looks = only_looks(declare)},
                 declare_counted_far);
         return;
@@ -576,9 +583,14 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
     int rc = queue ? declare_check_existing(here->node, declare, queue)
                    : declare_check_new(declare, here->node);
 
+    declare->own_name_len = 0;
     if (rc != 0) {
         operation_return(operation, here);
     } else if (queue) {
+        if (!str_equals(queue->name, declare->name)) {
+            declare->own_name_len = (uint8_t)queue->name.len;
+            memcpy(declare->own_name, queue->name.data, declare->own_name_len);
+        }
         declare->queue = queue->ref;
         failover_send(operation, here, queue->ref, declare_count);
     } else {

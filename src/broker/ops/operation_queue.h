@@ -35,6 +35,9 @@ struct queue_declare {
     uint32_t slot;      /* ... and place in its table */
     bool awaits_copies; /* it has made a replicated queue */
     struct queue_ref queue;
+    /* The existing queue's own name differs from `name` if that is a sharded exchange's. */
+    uint8_t own_name_len;
+    char own_name[UINT8_MAX];
 };
 
 struct queue_delete {

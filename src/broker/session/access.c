@@ -97,6 +97,19 @@ int find_readable_queue(struct broker_shard *here, struct requester by, const st
     return check_owner(queue, by, vhost, refusal);
 }
 
+int check_consumers(const struct session *session, struct refusal *refusal)
+{
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct subscription *consumer = CONTAINER_OF(link, struct subscription, link);
+
+        if (!consumer->is_reply && !consumer->is_cancelling &&
+            check_permission(session_requester(session), session->vhost, PERMISSION_READ, "queue",
+                             consumer->queue_name, refusal) != 0)
+            return ERR_REFUSED;
+    }
+    return 0;
+}
+
 int check_dead_letter_rights(struct requester by, const struct vhost *vhost, struct str queue,
                              struct str exchange, struct refusal *refusal)
 {

@@ -57,4 +57,7 @@ MUST_CHECK int check_dead_letter_rights(struct requester by, const struct vhost 
                                         struct str queue, struct str exchange,
                                         struct refusal *refusal);
 
+/* Refuses if the session's user may no longer read the queue of one of its consumers. */
+MUST_CHECK int check_consumers(const struct session *session, struct refusal *refusal);
+
 #endif

@@ -432,16 +432,13 @@ static struct str properties_new(struct str title)
 static void on_catalog_change(struct catalog_watch *watch)
 {
     struct local_end *self = CONTAINER_OF(watch, struct local_end, permissions);
-    struct str queue = str_from_c(self->consumed_queue);
     struct refusal refusal;
 
     if (self->end.is_closed)
         return;
     if (auth_may_enter(&self->connection->identity, self->session.vhost) != 0)
         (void)on_forced_close(self->connection, "its user has no permissions in the vhost");
-    else if (queue.len > 0 &&
-             check_permission(session_requester(&self->session), self->session.vhost,
-                              PERMISSION_READ, "queue", queue, &refusal) != 0)
+    else if (check_consumers(&self->session, &refusal) != 0)
         (void)on_forced_close(self->connection, refusal.text);
 }
 

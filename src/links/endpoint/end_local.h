@@ -31,10 +31,9 @@ struct local_end {
     struct alarm_watcher watcher;     /* of a destination that is not blocked */
     struct catalog_watch permissions; /* runs if the end has a user */
     struct deferred work;
-    bool has_work;            /* `work` is deferred */
-    bool has_operation;       /* the close waits for it */
-    char last_queue[256];     /* what an empty queue name stands for */
-    char consumed_queue[256]; /* "": it has no consumer */
+    bool has_work;        /* `work` is deferred */
+    bool has_operation;   /* the close waits for it */
+    char last_queue[256]; /* what an empty queue name stands for */
 };
 
 static inline struct local_end *local_end_of(struct end *end)

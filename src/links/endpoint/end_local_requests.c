@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests to a local end become operations of the broker. */
-#include "broker/ops/operation_consume.h"
+#include "broker/ops/divided_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/policy/arguments.h"
@@ -112,10 +112,9 @@ static void consume(struct local_end *self, const struct amqp_basic_consume *arg
         .prefetch = session->prefetch,
     };
 
-    snprintf(self->consumed_queue, sizeof self->consumed_queue, "%.*s", STR_ARG(args->queue));
     if (arguments_consumer(args->arguments, args->queue, session->vhost->name, &request.priority,
                            &request.operation.refusal) == 0)
-        consume_start(session->broker, &request);
+        divided_consume_start(session->broker, &request);
     else
         on_done(&request.operation, session->broker);
 }

@@ -366,21 +366,10 @@ void conn_drop_secret(struct amqp_conn *conn)
 /* A token answers at once, so no refusal here is REFUSAL_LATER. */
 static void close_if_forbidden_to_consume(struct amqp_channel *channel)
 {
-    struct session *session = &channel->session;
     struct refusal refusal;
 
-    if (channel->state != CHANNEL_OPEN)
-        return;
-    LIST_FOR_EACH (link, &session->subscriptions) {
-        const struct subscription *consumer = CONTAINER_OF(link, struct subscription, link);
-
-        if (!consumer->is_reply && !consumer->is_cancelling &&
-            check_permission(session_requester(session), session->vhost, PERMISSION_READ, "queue",
-                             consumer->queue_name, &refusal) != 0) {
-            channel_refuse(channel, &refusal, 0);
-            return;
-        }
-    }
+    if (channel->state == CHANNEL_OPEN && check_consumers(&channel->session, &refusal) != 0)
+        channel_refuse(channel, &refusal, 0);
 }
 
 /* A token for the same user, which expires later. */

@@ -118,7 +118,7 @@ static void start_consume(struct amqp_channel *channel, const struct amqp_basic_
     struct consume request = {
         .operation.nowait = consume->nowait,
         .session = &channel->session,
-        .queue_name = consume->queue,
+        .queue_name = asked_name,
         .tag = tag,
         .arguments = consume->arguments,
         .no_ack = consume->no_ack,
@@ -128,7 +128,7 @@ static void start_consume(struct amqp_channel *channel, const struct amqp_basic_
     };
 
     channel_begin_queue_operation(channel, &request.operation, on_consuming);
-    divided_consume_start(channel->session.broker, &request, asked_name);
+    divided_consume_start(channel->session.broker, &request);
 }
 
 /* Fills `*priority`. RabbitMQ looks for the queue first. */

@@ -62,6 +62,7 @@ static enum handled declare_if_missing(struct amqp10_link *link, bool durable)
     struct str name = link->address.key;
 
     if (progress->stage >= STAGE_DECLARED || view_find_queue(view_of(link), name) ||
+        divided_first_queue(link->session->core.broker, link->session->core.vhost, name) ||
         name_check_queue(name, &progress->refusal) != 0)
         return DONE;
     return declare(link, (struct queue_declare){.name = name, .durable = durable});
@@ -168,18 +169,18 @@ static void start_consumer(struct amqp10_link *link, struct consume *consume)
     consume->operation = progress_operation(progress_of(link), STAGE_COMPLETE);
     consume->operation.done = on_consuming;
     consume->operation.context = link;
-    divided_consume_start(consume->session->broker, consume, queue_of(link));
+    divided_consume_start(consume->session->broker, consume);
 }
 
-static enum handled consume_with_terms(struct amqp10_link *link, struct str queue,
-                                       const struct frame *attach, const struct fields *source)
+static enum handled consume_with_terms(struct amqp10_link *link, const struct frame *attach,
+                                       const struct fields *source)
 {
     struct amqp10_value priority =
         amqp10_find(&attach->fields.at[ATTACH_PROPERTIES], STR("rabbitmq:priority"));
     struct amqp10_value timeout =
         amqp10_find(&attach->fields.at[ATTACH_PROPERTIES], STR("rabbitmq:consumer-timeout"));
     struct writer arguments = writer_of(mem_alloc(ARGUMENTS_MAX), ARGUMENTS_MAX);
-    struct consume consume = {.queue_name = queue};
+    struct consume consume = {.queue_name = queue_of(link)};
 
     if (amqp10_is_integer(&priority)) {
         consume.priority = (int32_t)priority.integer;
@@ -214,7 +215,7 @@ static enum handled consume_from(struct amqp10_link *link, const struct frame *a
     if (!session_has_room(core))
         return refuse_link(link, REFUSAL_RESOURCE_ERROR,
                            "the session has reached consumer_max_per_channel");
-    return consume_with_terms(link, name, attach, source);
+    return consume_with_terms(link, attach, source);
 }
 
 /* ---- other nodes ---- */

@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "base/text.h"
-#include "broker/exchange/divided.h"
 #include "broker/ops/divided_consume.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
@@ -86,7 +85,6 @@ static int check_consumer(const struct session *session, struct consume *request
 static enum stomp_result start_consumer(struct stomp_conn *conn, struct consume *request)
 {
     struct session *session = &conn->session;
-    struct str asked_name = request->queue_name;
     struct refusal refusal;
 
     if (check_consumer(session, request, &refusal) != 0) {
@@ -99,10 +97,9 @@ static enum stomp_result start_consumer(struct stomp_conn *conn, struct consume 
         return FRAME_DONE;
     }
     request->session = session;
-    request->queue_name = divided_queue_to_read(session->broker, session->vhost, asked_name);
     request->operation = stomp_operation(conn, STAGE_COMPLETE);
     request->operation.done = on_consuming;
-    divided_consume_start(session->broker, request, asked_name);
+    divided_consume_start(session->broker, request);
     return FRAME_AGAIN;
 }
 
