@@ -213,14 +213,15 @@ def the_name_is_declared_on_a_node_that_has_none_of_its_queues():
     stomp = stomp_client.Client(stomp_client.dial(b.stomp_port))
     stomp.login(host=VHOST, login="tenant", passcode="secret")
     stomp.subscribe(f"/queue/{exchange}")
-    amqp10_client.session_at(c, hostname=f"vhost:{VHOST}").receiver(f"/queue/{exchange}", 1)
+    session = amqp10_client.session_at(c, hostname=f"vhost:{VHOST}")
+    session.receiver(f"/queue/{exchange}", 1)
     eq(consumer_counts(a, exchange), [2])
 
 
 @check
 def a_shovel_and_a_federated_queue_read_by_the_name():
     exchange, ch = import_shards(["rabbit@x"], 2), channel(b)
-    user, target = add_reader("^sharding: ")["user"], ch.queue(unique("target"), durable=True)
+    user, target = add_reader("^sharding: ")["user"], ch.queue(unique("target"), exclusive=False, durable=True)
     uri = f"amqp://{user}:secret@/{VHOST}"
     links = {
         "shovel": {"src-uri": uri, "src-queue": exchange, "dest-uri": f"amqp:///{VHOST}", "dest-queue": target},
@@ -239,6 +240,90 @@ def a_shovel_and_a_federated_queue_read_by_the_name():
         a.ctl("clear_parameter", "-p", VHOST, kind, "link")
 
 
+def crowd(subscribe, kind="classic"):
+    """Returns an exchange and its two queues. `subscribe` is called while only the first one exists."""
+    exchange = unique("images")
+    for count in 1, 2:
+        definitions = exported(exchange, ["rabbit@x"], count)
+        for queue in definitions["queues"]:
+            queue["arguments"] = {"x-queue-type": kind}
+        Api(a.http_port()).call("POST", "/definitions", definitions)
+        if count == 1:
+            subscribe(exchange)
+    return exchange, *bound(a, exchange)
+
+
+@check
+def a_consumer_that_moves_keeps_its_deliveries_and_its_prefetch():
+    for node, kind in (a, "classic"), (b, "quorum"):
+        ch, other = channel(node), channel(c)
+        ch.rpc("basic.qos", prefetch_count=1)
+        exchange, first, second = crowd(lambda name: ch.consume(name, "moves"), kind)
+        other.publish("", first, "held")
+        held = ch.delivery()
+        other.consume(first)
+        for body in "12":
+            other.publish("", second, body)
+        until(lambda: consumer_counts(a, exchange) == [1, 0], "the consumer's leaving")
+        ch.quiet(second)
+        ch.ack(held.delivery_tag)
+        message = ch.delivery()
+        eq((message.body, message.consumer_tag, ch.count(second)), (b"1", "moves", 1))
+        ch.close()
+        until(lambda: other.count(second) == 2, "the requeue")
+        eq(consumer_counts(a, exchange), [1, 0])
+        other.quiet(first)
+
+
+@check
+def a_consumer_is_cancelled_or_goes_back_between_two_queues():
+    ch, other, held = channel(b), channel(c), {}
+    ch.rpc("basic.qos", prefetch_count=1)
+    exchange, first, second = crowd(lambda name: [ch.consume(name, tag) for tag in ("ends", "returns")])
+    for _ in range(2):
+        other.publish("", first, "held")
+        message = ch.delivery()
+        held[message.consumer_tag] = message.delivery_tag
+    other.consume(first)
+    other.publish("", second, "unread")
+    until(lambda: consumer_counts(a, exchange) == [1, 0], "the leaving of both")
+    ch.rpc("basic.cancel", consumer_tag="ends")
+    other.consume(second)
+    ch.ack(held["returns"])
+    until(lambda: consumer_counts(a, exchange) == [2, 1], "the return")
+
+
+@check
+def only_a_consumer_that_may_read_the_queue_moves():
+    narrow, receivers = b.connect(**add_reader(" - 0$")).channel(), []
+
+    def subscribe(name):
+        for _ in range(8):
+            narrow.consume(name)
+        receivers.append(amqp10_client.session_at(b, hostname=f"vhost:{VHOST}").receiver(f"/amq/queue/{name}", 1))
+
+    exchange, _, second = crowd(subscribe)
+    ch = channel(a)
+    for body in "12":
+        ch.publish("", second, body)
+    receivers[0].get()
+    eq((consumer_counts(a, exchange), ch.count(second)), ([8, 1], 1))
+
+
+@check
+def the_backlog_of_surplus_queues_is_read():
+    exchange = declare(a, 2)
+    publish(a, exchange, 60)
+    set_policy(a, exchange, 1)
+    stomp = stomp_client.Client(stomp_client.dial(b.stomp_port))
+    stomp.login(host=VHOST, login="tenant", passcode="secret")
+    for number in range(3):
+        stomp.subscribe(f"/amq/queue/{exchange}", id=str(number))
+    eq(sorted(map(int, stomp.bodies(60))), list(range(60)))
+    publish(a, exchange, 60)
+    eq(sorted(map(int, stomp.bodies(60))), list(range(60)))
+
+
 @check
 def a_node_that_was_down_gets_its_queues_at_its_start():
     eq(c.halt(), [])
@@ -250,7 +335,7 @@ def a_node_that_was_down_gets_its_queues_at_its_start():
 
 
 @check
-def the_queues_of_a_dead_node_get_no_consumers():
+def the_queues_of_a_dead_node_get_no_consumers_until_it_returns():
     exchange = declare(a, 1)
     c.power_off()
     until(lambda: a.nodes() == ("abc", "ab"), "the loss of c")
@@ -259,6 +344,9 @@ def the_queues_of_a_dead_node_get_no_consumers():
         ch.consume(exchange)
     c.start()
     eq(consumer_counts(a, exchange), [2, 2, 0])
+    publish(b, exchange, 30)
+    eq(sorted(int(message.body) for message in ch.deliveries(30)), list(range(30)))
+    eq(sorted(consumer_counts(a, exchange)), [1, 1, 2])
 
 
 @check

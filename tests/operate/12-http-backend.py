@@ -89,6 +89,20 @@ def the_service_knows_users():
 
 
 @check
+def the_service_is_asked_before_a_consumer_moves_to_another_shard():
+    ch = enter().channel()
+    name = ch.exchange(unique("images"), "fanout")
+    for count in 1, 2:
+        policy = json.dumps({"shards-per-node": count})
+        run_tool("rabbitmqctl", "--data-dir", broker.data, "set_policy", "--apply-to", "exchanges", name, f"^{name}$", policy)
+        for _ in range(2 if count == 1 else 0):
+            ch.consume(name, no_ack=True)
+    ch.publish(name, "", b"for both queues")
+    ch.deliveries(2)
+    ch.close()
+
+
+@check
 def internal_users_ask_nobody():
     before = len(service.asked)
     c = connect(port=broker.port)

@@ -27,6 +27,7 @@
 #include "broker/node/clock_watch.h"
 #include "broker/node/connections.h"
 #include "broker/node/spill.h"
+#include "broker/ops/divided_balance.h"
 #include "broker/ops/internal_queues.h"
 #include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_consume.h"
@@ -212,6 +213,8 @@ static const struct service services[] = {
      .session_attached = ack_timeout_watch,
      .session_ending = ack_timeout_session_end},
     {.node_init = quotas_init, .node_free = quotas_free, .session_attached = throttle_follow},
+    /* This is the last hook for a consumer, because it may free the name of its queue. */
+    {.free = divided_balance_free, .consumer_ending = divided_balance_consumer_ending},
 
     /* These only have state. */
     {.node_init = listeners_init, .node_free = listeners_free},

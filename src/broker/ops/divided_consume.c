@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/exchange/divided.h"
+#include "broker/ops/divided_balance.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/session/far.h"
 #include "broker/state/names.h"
@@ -40,13 +41,15 @@ static void set_best(struct choice *choice, struct str queue, uint64_t consumers
 static void on_consuming(struct operation *operation, struct broker_shard *here)
 {
     struct choice *choice = operation->context;
+    const struct consume *consume = CONTAINER_OF(operation, struct consume, operation);
 
-    if (CONTAINER_OF(operation, struct consume, operation)->if_unused &&
-        operation->refusal.code == REFUSAL_RESOURCE_LOCKED) {
+    if (consume->if_unused && operation->refusal.code == REFUSAL_RESOURCE_LOCKED) {
         choice->refused = str_hash(choice->request.queue_name, 0);
         choose(choice, here);
         return;
     }
+    if (consume->subscription && !consume->exclusive && !choice->is_stream)
+        divided_balance_add(consume->subscription, choice->exchange);
     operation->context = choice->request.operation.context;
     choice->request.operation.done(operation, here);
     mem_free(choice);

@@ -2,6 +2,7 @@
 /* Consumers that start and end, and messages taken one by one. */
 #include "broker/ops/operation_consume.h"
 
+#include "base/err.h"
 #include "broker/events/event.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/limits/share_overhead.h"
@@ -75,8 +76,7 @@ static void join_queue(const struct consume *consume)
     ack_timeout_watch_consumer(subscription);
 }
 
-/* It has found the queue's next leader, or has given up. */
-static void finish_move(const struct consume *consume, struct broker_shard *here)
+void consumer_finish_move(const struct consume *consume)
 {
     struct subscription *subscription = consume->subscription;
     bool has_failed = consume->operation.refusal.code != 0;
@@ -85,7 +85,7 @@ static void finish_move(const struct consume *consume, struct broker_shard *here
     if (!has_failed)
         join_queue(consume);
     if (subscription->cancel) {
-        cancel_begin(subscription->cancel, here);
+        cancel_begin(subscription->cancel, consume->session->broker);
     } else if (has_failed) {
         consume->session->events->cancelled(subscription);
         session_free_subscription(subscription);
@@ -98,7 +98,8 @@ static void consume_finish(struct operation *operation, struct broker_shard *her
     struct subscription *subscription = consume->subscription;
 
     if (subscription->is_moving) {
-        finish_move(consume, here);
+        if (!consume->is_transfer)
+            consumer_finish_move(consume);
     } else if (operation->refusal.code != 0) {
         session_free_subscription(subscription);
         consume->subscription = NULL;
@@ -357,11 +358,12 @@ static struct consumer_standing standing_to_claim(const struct subscription *sub
                                       .is_active = is_active};
 }
 
-/* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */
-static bool begin_move(struct subscription *subscription)
+static struct consume request_again(struct subscription *subscription,
+                                    struct consumer_standing standing)
 {
     struct session *session = subscription->session;
-    const struct consume request = {
+
+    return (struct consume){
         .session = session,
         .vhost = session->vhost,
         .queue_name = subscription->queue_name,
@@ -370,10 +372,17 @@ static bool begin_move(struct subscription *subscription)
         .exclusive = subscription->is_exclusive,
         .priority = subscription->priority,
         .prefetch = subscription->prefetch,
-        .standing = standing_to_claim(subscription),
+        .standing = standing,
         .subscription = subscription,
         .queue = subscription->queue,
     };
+}
+
+/* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */
+static bool begin_move(struct subscription *subscription)
+{
+    struct session *session = subscription->session;
+    const struct consume request = request_again(subscription, standing_to_claim(subscription));
     struct consume *consume = operation_new(session->broker, &request, sizeof request, 0);
     const struct queue_errand errand = consume_errand(consume);
 
@@ -422,6 +431,25 @@ static void on_unused_deleted(struct operation *operation, struct broker_shard *
     operation_return(operation->context, here);
 }
 
+static void finish_detach(struct cancel *cancel, struct broker_shard *here)
+{
+    struct subscription *subscription = cancel->subscription;
+
+    holdings_consumer_ending(subscription);
+    places_leave(subscription);
+    subscription->holding = NULL;
+    subscription->standing = (struct consumer_standing){0};
+    subscription->delivered = (struct message_name){0};
+    subscription->activity = ACTIVITY_UNKNOWN;
+    subscription->is_moving = false;
+    subscription->is_cancelling = subscription->cancel != NULL;
+    if (subscription->cancel) {
+        cancel->subscription = NULL;
+        cancel_begin(subscription->cancel, here);
+    }
+    operation_return(&cancel->operation, here);
+}
+
 /* The subscription goes first, since a new leader serves only when no subscription is on its way to it. */
 static void cancel_finish(struct operation *operation, struct broker_shard *here)
 {
@@ -429,6 +457,10 @@ static void cancel_finish(struct operation *operation, struct broker_shard *here
     const struct queue_record *moving = find_moving_auto_delete(cancel->subscription);
     struct vhost *vhost = cancel->subscription->session->vhost;
 
+    if (cancel->is_transfer) {
+        finish_detach(cancel, here);
+        return;
+    }
     session_free_subscription(cancel->subscription);
     cancel->subscription = NULL;
     if (moving)
@@ -495,6 +527,59 @@ void cancel_start(struct broker_shard *here, const struct cancel *request)
         subscription->cancel = &cancel->operation;
     else
         cancel_begin(&cancel->operation, here);
+}
+
+/* ---- a transfer to another queue ---- */
+
+/* Deliveries on their way go back, as at any cancel. The client's own cancel waits, as at any move. */
+void consumer_detach(struct subscription *subscription, operation_step done, void *context)
+{
+    struct broker_shard *here = subscription->session->broker;
+    const struct cancel request = {.operation = {.done = done, .context = context},
+                                   .subscription = subscription,
+                                   .is_transfer = true};
+
+    subscription->is_cancelling = subscription->is_moving = true;
+    cancel_begin(operation_new(here, &request, sizeof request, 0), here);
+}
+
+/* The user's rights may have ended since the transfer began. A backend's earlier answer holds until it has given another. */
+static int check_attach(struct consume *consume, struct broker_shard *here)
+{
+    struct requester by = session_requester(consume->session);
+    struct refusal *refusal = &consume->operation.refusal;
+
+    if (check_permission(by, consume->vhost, PERMISSION_READ, "queue", consume->queue_name,
+                         refusal) != 0 &&
+        refusal->code != REFUSAL_LATER)
+        return ERR_REFUSED;
+    refusal->code = REFUSAL_NONE;
+    by.identity = NULL;
+    if (find_readable_queue(here, by, consume->vhost, consume->queue_name, &consume->queue,
+                            refusal) != 0)
+        return ERR_REFUSED;
+    return streams_check_not_one(consume->queue, "a transfer", consume->queue_name, consume->vhost,
+                                 refusal);
+}
+
+void consumer_attach(struct subscription *subscription, struct str queue, bool if_unused,
+                     operation_step done, void *context)
+{
+    struct broker_shard *here = subscription->session->broker;
+    struct consume request = request_again(subscription, (struct consumer_standing){0});
+    struct consume *consume;
+
+    request.operation = (struct operation){.done = done, .context = context};
+    request.queue_name = queue;
+    request.if_unused = if_unused;
+    request.is_transfer = true;
+    consume = operation_new(here, &request, sizeof request, queue.len);
+    operation_keep(&consume->operation, &consume->queue_name);
+    subscription->is_moving = true;
+    if (check_attach(consume, here) == 0)
+        go_to_queue(&consume->operation, here);
+    else
+        operation_return(&consume->operation, here);
 }
 
 /* ---- get ---- */

@@ -28,6 +28,7 @@ struct consume {
     /* On the way. */
     struct queue_ref queue;
     struct consumer_ref consumer;
+    bool is_transfer;  /* consumer_attach has started it */
     bool stores_start; /* offset tracking stores where the consumer begins */
     bool keeps_turn;   /* the first value of consumer.keeps_turn in a queue of another node */
     bool lends_places; /* a queue of another node may take its first places at once ... */
@@ -38,8 +39,9 @@ struct consume {
 struct cancel {
     struct operation operation;
     struct subscription *subscription;
-    bool is_leaving; /* its session ends and gives all messages back */
-    struct str tag;  /* for `done` */
+    bool is_leaving;  /* its session ends and gives all messages back */
+    struct str tag;   /* for `done` */
+    bool is_transfer; /* consumer_detach has started it */
 };
 
 /* Take the first message of a queue. */
@@ -78,6 +80,16 @@ void reply_address_check_start(struct broker_shard *here,
 /* The queue has ended the subscription's consumer, or the link to its node has ended. The subscription goes on at a replicated
  * queue's next leader; else its protocol is told, and it is freed. */
 void consumer_lost(struct subscription *subscription);
+
+/* These three are the steps of consumer_transfer.h. The first ends the subscription's consumer and keeps the subscription.
+ * `done` gets a struct cancel, whose `subscription` is NULL if the client has cancelled it meanwhile. */
+void consumer_detach(struct subscription *subscription, operation_step done, void *context);
+/* Asks `queue` for a new consumer. `done` gets a struct consume. It calls consumer_finish_move, or after a refusal this
+ * function again. */
+void consumer_attach(struct subscription *subscription, struct str queue, bool if_unused,
+                     operation_step done, void *context);
+/* The subscription goes on with its new consumer. It ends instead if it was refused or cancelled. */
+void consumer_finish_move(const struct consume *consume);
 
 /* Those that wait for a message of the queue to be read back look again. Thread: its shard. */
 void queue_get_again(struct queue *queue);

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moves spare consumers of a sharded exchange to those of its queues that have messages and no consumer. */
+#ifndef TOKKI_BROKER_DIVIDED_BALANCE_H
+#define TOKKI_BROKER_DIVIDED_BALANCE_H
+
+#include "broker/session/session.h"
+
+/* The subscription was made by the name of `exchange`, so it may be moved from now on. Thread: its shard. */
+void divided_balance_add(struct subscription *subscription, struct str exchange);
+
+/* These are the service's hooks. The first one frees the queue name of a subscription that has moved. */
+void divided_balance_consumer_ending(const struct subscription *subscription);
+void divided_balance_free(struct broker_shard *here);
+
+#endif
