@@ -181,6 +181,7 @@ def listings():
     until(lambda: b.ctl("-s", "list_mqtt_connections") == f"listed\t{row['name']}\n", "only this one is listed")
     columns = "clean_sess", "prefetch", "exchange", "user", "protocol"
     eq(b.ctl("-s", "list_mqtt_connections", *columns), "false\t10\tamq.topic\tguest\t{'MQTT',{3,1,1}}\n")
+    assert set(columns) < set(b.ctl("-q", "list_mqtt_connections", "--verbose").split())
     eq(b.ctl("-s", "list_web_mqtt_connections"), "")
     assert {"mqtt", "mqtt/ssl", "http/web-mqtt"} <= {one["protocol"] for one in b.api.get("/overview")["listeners"]}
     b.ctl("close_connection", row["pid"], "enough")

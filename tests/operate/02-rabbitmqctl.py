@@ -190,5 +190,41 @@ def mistakes():
     assert "no broker runs with" in ctl("ping", "--data-dir", "/nonexistent", code=69)
 
 
+@check
+def general_options_of_rabbitmq():
+    users = ctl("list_users")
+    for words in "-l", "--longnames", "--print-stacktrace", "--table-headers", "--plugins-dir /p", "-q --no-quiet":
+        eq((ctl(*words.split(), "list_users"), ctl("list_users", *words.split())), (users, users))
+    eq(ctl("list_users", "--quiet=true", "--table-headers=false"), ctl("list_users", "-s"))
+    eq(ctl("list_users", "-?"), ctl("help", "list_users"))
+    eq(ctl("--d", broker.data, "list_queues", "--lo", "--form", "json"), ctl("list_queues", "--formatter", "json"))
+    for word in "--quiet=maybe", "--no-quiet=true", "--no-node", "--dry", "-qx":
+        assert "Invalid options" in ctl("list_users", word, code=64), word
+
+
+@check
+def a_dry_run_changes_nothing():
+    eq(ctl("--dry-run", "add_vhost", "dry"), 'Adding vhost "dry" ...\n')
+    ctl("stop", "--dry-run")
+    assert "dry" not in ctl("list_vhosts")
+    ctl("add_vhost", "--dry-run", code=64)
+
+
+@check
+def options_of_one_command():
+    ctl("--tags=a", "add_vhost", "own", "-d", "short")
+    assert "own\tshort\t[a]\n" in ctl("list_vhosts", "name", "description", "tags")
+    flag = "--protected-from-deletion"
+    for words, value in (flag, True), ("--no" + flag[1:], False), (f"{flag} True", True), (f"{flag}=false", False):
+        ctl("update_vhost_metadata", *words.split(), "own")
+        assert f"own\t{json.dumps(value)}\n" in ctl("list_vhosts", "name", "protected_from_deletion"), words
+    ctl("delete_vhost", "own")
+    assert "Options:" not in ctl("help", "--list-commands")
+    path = os.path.join(os.path.dirname(broker.data), "other-plugins")
+    plugins = "--script-name", "rabbitmq-plugins", "--enabled-plugins-file", path, "--offline"
+    ctl(*plugins, "set", "rabbitmq_stomp")
+    eq((open(path).read().strip(), ctl(*plugins, "-qmE", "list")), ("[rabbitmq_stomp].", "rabbitmq_stomp\n"))
+
+
 with TokkiMQ() as broker:
     main()

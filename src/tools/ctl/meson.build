@@ -6,6 +6,7 @@ ctl_sources += files(
   'cli/help.c',
   'cli/invocation.c',
   'cli/moment.c',
+  'cli/switch_word.c',
   'cli/tools.c',
   'client/ask.c',
   'client/client.c',

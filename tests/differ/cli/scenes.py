@@ -40,6 +40,18 @@ SCENES = [
         ctl await_online_nodes 1
         ctl wait --pid OS_PID
     """),
+    scene("switches", stages.empty, """
+        ctl --dry-run add_vhost dry
+        ctl add_vhost wet -d described --no-dry-run
+        ctl update_vhost_metadata wet --protected-from-deletion
+        ctl delete_vhost wet
+        ctl update_vhost_metadata wet --no-protected-from-deletion
+        ctl delete_vhost wet --quiet=true
+        ctl --print-stacktrace list_vhosts --table-headers
+        ctl list_vhosts --table-headers=false
+        ctl -q list_vhosts --no-quiet
+        plugins --minimal=true list -E mqtt
+    """),
     scene("node", stages.empty, """
         ctl status --formatter json
         ctl cluster_status --formatter json

@@ -14,12 +14,10 @@ static void print_usage(const struct invocation *invocation, const struct comman
             invocation->program, command->name, command->usage[0] ? " " : "", command->usage);
 }
 
-void print_commands(const struct invocation *invocation, FILE *to)
+static void list_commands(const struct invocation *invocation, FILE *to)
 {
     const char *subject = "";
 
-    fprintf(to, "\nUsage\n\n%s [<option> ...] <command> [<argument> ...]\n\nAvailable commands:\n",
-            invocation->program);
     for (const struct command_table *const *table = command_tables; *table; table++)
         for (size_t i = 0; i < (*table)->count; i++) {
             const struct command *command = &(*table)->rows[i];
@@ -30,11 +28,19 @@ void print_commands(const struct invocation *invocation, FILE *to)
             subject = (*table)->subject;
             fprintf(to, "  %-30s %s\n", command->name, command->help);
         }
+}
+
+void print_commands(const struct invocation *invocation, FILE *to)
+{
+    fprintf(to, "\nUsage\n\n%s [<option> ...] <command> [<argument> ...]\n\nAvailable commands:\n",
+            invocation->program);
+    list_commands(invocation, to);
     fprintf(to,
             "\nOptions:\n\n"
             "  --data-dir <dir>             data directory of a local node (default: "
             "$TOKKI_DATA_DIR or ./data)\n"
             "  -n, --node <name>            node to connect to, as name@host\n"
+            "  -l, --longnames              complete a node's name with the full host name\n"
             "  --erlang-cookie <text>       cookie of a remote node (default: ~/.erlang.cookie)\n"
             "  -p, --vhost <vhost>          virtual host (default: /)\n"
             "  -t, --timeout <seconds>      timeout, or 'infinity' (default: 60)\n"
@@ -43,6 +49,7 @@ void print_commands(const struct invocation *invocation, FILE *to)
             "  --no-table-headers           print no table headers\n"
             "  --formatter table|pretty_table|json|csv\n"
             "  --escape-formulas            keep spreadsheets from running names in CSV\n"
+            "  --dry-run                    check the command, but do not run it\n"
             "  --version                    print the version\n\n"
             "Use '%s help <command>' to learn more about a specific command\n",
             invocation->program);
@@ -51,7 +58,10 @@ void print_commands(const struct invocation *invocation, FILE *to)
 int print_help(struct invocation *invocation, const struct command *command)
 {
     if (invocation->count == 0) {
-        print_commands(invocation, stdout);
+        if (invocation_option(invocation, "list-commands"))
+            list_commands(invocation, stdout);
+        else
+            print_commands(invocation, stdout);
         return EXIT_SUCCESS;
     }
     command = command_find(invocation->arguments[0], invocation->tools);

@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "base/spelling.h"
 #include "tools/ctl/cli/help.h"
+#include "tools/ctl/cli/switch_word.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -29,6 +30,10 @@ enum {
     OPTION_ONLINE,
     OPTION_LOCAL,
     OPTION_ESCAPE_FORMULAS,
+    OPTION_DRY_RUN,
+    OPTION_SCRIPT_NAME,
+    OPTION_PLUGINS_FILE,
+    OPTION_NEEDLESS,
     OPTION_OWN
 };
 
@@ -104,6 +109,65 @@ static const char *take_secret(char *word, char **copy)
     return *copy;
 }
 
+static void choose_only(const char *which, bool is_on, struct invocation *out)
+{
+    if (is_on)
+        out->only = which;
+    else if (out->only && strcmp(out->only, which) == 0)
+        out->only = NULL;
+}
+
+/* A switch is an option without a value. Returns false if there is no such switch. */
+static bool take_switch(int option, bool is_on, struct invocation *out)
+{
+    switch (option) {
+    case 's':
+        out->is_silent = out->is_quiet = is_on;
+        return true;
+    case 'q':
+        out->is_quiet = is_on;
+        return true;
+    case 'e':
+        out->if_empty = is_on;
+        return true;
+    case 'u':
+        out->if_unused = is_on;
+        return true;
+    case 'h':
+        out->wants_help = is_on;
+        return true;
+    case OPTION_NO_HEADERS:
+        out->is_silent |= is_on;
+        return true;
+    case OPTION_HASHED:
+        out->is_hashed = is_on;
+        return true;
+    case OPTION_GLOBAL:
+        out->is_global = is_on;
+        return true;
+    case OPTION_OFFLINE:
+        out->is_offline = is_on;
+        choose_only("offline", is_on, out);
+        return true;
+    case OPTION_ONLINE:
+        choose_only("online", is_on, out);
+        return true;
+    case OPTION_LOCAL:
+        choose_only("local", is_on, out);
+        return true;
+    case OPTION_ESCAPE_FORMULAS:
+        out->escapes_formulas = is_on;
+        return true;
+    case OPTION_DRY_RUN:
+        out->is_dry_run = is_on;
+        return true;
+    case 'l':
+        return setenv("RABBITMQ_USE_LONGNAME", is_on ? "true" : "false", 1) == 0;
+    default:
+        return option == OPTION_NEEDLESS;
+    }
+}
+
 /* False: its value is wrong, or there is no such option. */
 static bool take_option(int option, struct invocation *out)
 {
@@ -118,21 +182,6 @@ static bool take_option(int option, struct invocation *out)
     case 't':
         out->has_timeout = true;
         return read_timeout(optarg, &out->timeout_s);
-    case 's':
-        out->is_silent = out->is_quiet = true;
-        return true;
-    case 'q':
-        out->is_quiet = true;
-        return true;
-    case 'e':
-        out->if_empty = true;
-        return true;
-    case 'u':
-        out->if_unused = true;
-        return true;
-    case 'h':
-        out->wants_help = true;
-        return true;
     case OPTION_FORMATTER:
         return read_format(optarg, out);
     case OPTION_DATA_DIR:
@@ -141,22 +190,13 @@ static bool take_option(int option, struct invocation *out)
     case OPTION_COOKIE:
         out->cookie = take_secret(optarg, &out->own_cookie);
         return true;
-    case OPTION_NO_HEADERS:
-        out->is_silent = true;
-        return true;
     case OPTION_USER:
         out->user = optarg;
-        return true;
-    case OPTION_HASHED:
-        out->is_hashed = true;
         return true;
     case OPTION_PRIORITY:
         return read_priority(optarg, &out->priority);
     case OPTION_APPLY_TO:
         out->apply_to = optarg;
-        return true;
-    case OPTION_GLOBAL:
-        out->is_global = true;
         return true;
     case OPTION_LIMIT:
         return read_number(optarg, &out->limit);
@@ -164,33 +204,26 @@ static bool take_option(int option, struct invocation *out)
         return read_number(optarg, &out->delay_ms);
     case OPTION_QUEUE_TIMEOUT:
         return read_seconds(optarg, &out->queue_timeout_ms);
-    case OPTION_OFFLINE:
-        out->is_offline = true;
-        out->only = "offline";
+    case OPTION_SCRIPT_NAME:
+        out->tools = tools_of(optarg);
         return true;
-    case OPTION_ONLINE:
-        out->only = "online";
-        return true;
-    case OPTION_ESCAPE_FORMULAS:
-        out->escapes_formulas = true;
-        return true;
-    case OPTION_LOCAL:
-        out->only = "local";
-        return true;
+    case OPTION_PLUGINS_FILE:
+        return setenv("RABBITMQ_ENABLED_PLUGINS_FILE", optarg, 1) == 0;
     default:
-        return false;
+        return take_switch(option, true, out);
     }
 }
 
 /* ---- options that only one command has ---- */
 
-/* "all", "unit=", "pid=/P" */
+/* "all", "unit=", "pid=/P", "protected?" */
 static void add_own(struct invocation *out, const char *text, size_t len)
 {
     struct own_option *own = &out->own[out->own_count++];
-    size_t name = strcspn(text, "=/ ");
+    size_t name = strcspn(text, "=?/ ");
 
-    *own = (struct own_option){.has_value = name < len && text[name] == '='};
+    *own = (struct own_option){.has_value = name < len && text[name] == '=',
+                               .is_boolean = name < len && text[name] == '?'};
     snprintf(own->name, sizeof own->name, "%.*s", (int)name, text);
     if (len > 2 && text[len - 2] == '/')
         own->letter = text[len - 1];
@@ -208,6 +241,14 @@ static void find_own(struct invocation *out)
     }
 }
 
+static void set_own_switch(struct own_option *own, bool is_on)
+{
+    if (own->is_boolean)
+        own->value = is_on ? "true" : "false";
+    else
+        own->value = is_on ? "" : NULL;
+}
+
 static bool take_own(int option, struct invocation *out)
 {
     for (size_t i = 0; i < out->own_count; i++)
@@ -217,7 +258,10 @@ static bool take_own(int option, struct invocation *out)
                 fputs("Error: --filter may be given only once\n", stderr);
                 return false;
             }
-            out->own[i].value = optarg ? optarg : "";
+            if (optarg)
+                out->own[i].value = optarg;
+            else
+                set_own_switch(&out->own[i], true);
             return true;
         }
     return false;
@@ -260,7 +304,25 @@ static const struct option general[] = {
     {"escape-formulas", no_argument, NULL, OPTION_ESCAPE_FORMULAS},
 };
 
-#define GENERAL_LETTERS "n:p:t:qseuh"
+/* These must be spelled out, so that they make no abbreviation of the others ambiguous. The needless ones are about Erlang's
+ * code and its stack traces; scripts pass them all the same. */
+static const struct option unabbreviated[] = {
+    {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
+    {"script-name", required_argument, NULL, OPTION_SCRIPT_NAME},
+    {"enabled-plugins-file", required_argument, NULL, OPTION_PLUGINS_FILE},
+    {"longnames", no_argument, NULL, 'l'},
+    {"print-stacktrace", no_argument, NULL, OPTION_NEEDLESS},
+    {"rabbitmq-home", required_argument, NULL, OPTION_NEEDLESS},
+    {"plugins-dir", required_argument, NULL, OPTION_NEEDLESS},
+};
+
+#define GENERAL_LETTERS "n:p:t:qseuhl"
+
+/* What getopt_long is told. The command's own options come first, so they win. */
+struct known_options {
+    struct option all[OWN_OPTIONS_MAX + ARRAY_LEN(general) + ARRAY_LEN(unabbreviated) + 1];
+    char letters[2 * OWN_OPTIONS_MAX + sizeof GENERAL_LETTERS + 1];
+};
 
 static bool is_cookie(const char *before, const char *word)
 {
@@ -308,31 +370,109 @@ static bool refuse_option(char **argv, const struct option *options, struct invo
     return false;
 }
 
-/* `begin`: "+" to end before the first argument that is no option. The command's own options win: they come first. */
-static bool read_options(int argc, char **argv, const char *begin, struct invocation *out)
+static bool is_spelled_out(const char *name, char *const *words)
 {
-    struct option options[ARRAY_LEN(general) + OWN_OPTIONS_MAX + 1] = {0};
-    char letters[2 * OWN_OPTIONS_MAX + sizeof GENERAL_LETTERS + 1];
-    int len = snprintf(letters, sizeof letters, "%s", begin);
+    for (; *words; words++)
+        if (str_equals(switch_word_read(*words).name, switch_name_read(name).name))
+            return true;
+    return false;
+}
+
+/* Before the command, getopt stops at the first word that is no option, and only general options may be abbreviated. */
+static void list_options(const struct invocation *invocation, char *const *words, bool is_before,
+                         struct known_options *out)
+{
+    struct option *next = out->all;
+    char *letter = out->letters;
+
+    *out = (struct known_options){0};
+    if (is_before)
+        *letter++ = '+';
+    for (size_t i = 0; i < invocation->own_count; i++) {
+        const struct own_option *own = &invocation->own[i];
+
+        if (!is_before || is_spelled_out(own->name, words))
+            *next++ = (struct option){own->name, own->has_value, NULL, OPTION_OWN + (int)i};
+        if (own->letter)
+            *letter++ = own->letter;
+        if (own->letter && own->has_value)
+            *letter++ = ':';
+    }
+    memcpy(letter, GENERAL_LETTERS, sizeof GENERAL_LETTERS);
+    next = mempcpy(next, general, sizeof general);
+    for (size_t i = 0; i < ARRAY_LEN(unabbreviated); i++)
+        if (is_spelled_out(unabbreviated[i].name, words))
+            *next++ = unabbreviated[i];
+}
+
+/* Takes a spelling of a switch that getopt does not know. Returns false if `word` is none. */
+static bool take_spelling(const char *word, const struct option *option, struct invocation *out)
+{
+    const struct switch_word given = switch_word_read(word);
+
+    for (; given.is_valid && option->name; option++) {
+        const struct switch_word known = switch_name_read(option->name);
+        bool is_on = given.is_on == known.is_on;
+
+        if (option->has_arg || !str_equals(given.name, known.name))
+            continue;
+        if (option->val < OPTION_OWN)
+            return take_switch(option->val, is_on, out);
+        set_own_switch(&out->own[option->val - OPTION_OWN], is_on);
+        return true;
+    }
+    return false;
+}
+
+/* getopt has refused the word before `optind`, or a letter of the word at `optind`. */
+static bool take_refused(char **argv, const struct option *options, struct invocation *out)
+{
+    const char *word = argv[optind - 1];
+    bool is_letter = optopt > 0 && optopt < OPTION_FORMATTER && !strchr(GENERAL_LETTERS, optopt);
+
+    if (optopt == '?')
+        return take_switch('h', true, out);
+    if (is_letter)
+        return false;
+    /* In the table, --version would make the abbreviations of --vhost and --verbose ambiguous. */
+    out->wants_version |= strcmp(word, "--version") == 0;
+    return strcmp(word, "--version") == 0 || take_spelling(word, options, out);
+}
+
+static bool read_options(int argc, char **argv, bool is_before, struct invocation *out)
+{
+    struct known_options known;
     int option;
 
-    memcpy(options + out->own_count, general, sizeof general);
-    for (size_t i = 0; i < out->own_count; i++) {
-        const struct own_option *own = &out->own[i];
-        options[i] = (struct option){own->name, own->has_value, NULL, OPTION_OWN + (int)i};
-        if (own->letter)
-            len += snprintf(letters + len, sizeof letters - (size_t)len, "%c%s", own->letter,
-                            own->has_value ? ":" : "");
-    }
-    snprintf(letters + len, sizeof letters - (size_t)len, GENERAL_LETTERS);
-    while ((option = getopt_long(argc, argv, letters, options, NULL)) != -1) {
-        /* In the table, --version would make the abbreviations of --vhost and --verbose ambiguous. */
-        if (option == '?' && optopt == 0 && strcmp(argv[optind - 1], "--version") == 0)
-            out->wants_version = true;
-        else if (!take_own(option, out) && !take_option(option, out))
-            return refuse_option(argv, options, out);
+    list_options(out, argv, is_before, &known);
+    optind = 0; /* glibc: begin anew */
+    while ((option = getopt_long(argc, argv, known.letters, known.all, NULL)) != -1) {
+        struct own_option *own = option >= OPTION_OWN ? &out->own[option - OPTION_OWN] : NULL;
+        bool is_on;
+
+        if (own && own->is_boolean && switch_value_read(argv[optind], &is_on)) {
+            set_own_switch(own, is_on);
+            optind++;
+        } else if (option == '?' ? !take_refused(argv, known.all, out)
+                                 : !take_own(option, out) && !take_option(option, out)) {
+            return refuse_option(argv, known.all, out);
+        }
     }
     return true;
+}
+
+/* The command says which options there are, so it is found first. Its own options pass for switches meanwhile. */
+static int find_command(int argc, char **argv, struct invocation *out)
+{
+    struct known_options known;
+    int option;
+
+    list_options(out, argv, true, &known);
+    while ((option = getopt_long(argc, argv, known.letters, known.all, NULL)) != -1)
+        if (option == OPTION_SCRIPT_NAME)
+            out->tools = tools_of(optarg);
+    out->command = argv[optind];
+    return optind;
 }
 
 /* The password of add_user, change_password and authenticate_user, which may wait for a node. hash_password waits for
@@ -349,22 +489,22 @@ static const char *take_argument(char *word, struct invocation *out)
 bool invocation_read(int argc, char **argv, struct invocation *out)
 {
     const char *slash = strrchr(argv[0], '/');
+    int at;
 
     *out = (struct invocation){.vhost = "/", .timeout_s = 60, .apply_to = "all"};
     out->program = slash ? slash + 1 : argv[0];
     out->tools = tools_of(out->program);
     keep_words(argc, argv, out);
     opterr = 0;
-    if (!read_options(argc, argv, "+", out))
-        return false;
-    if (optind == argc)
-        return true;
-    out->command = argv[optind];
+    at = find_command(argc, argv, out);
     find_own(out);
-    argc -= optind;
-    argv += optind;
-    optind = 0; /* glibc: begin anew */
-    if (!read_options(argc, argv, "", out))
+    if (!read_options(at, argv, true, out))
+        return false;
+    if (!out->command)
+        return true;
+    argc -= at;
+    argv += at;
+    if (!read_options(argc, argv, false, out))
         return false;
     for (; optind < argc; optind++) {
         if (out->count == ARGUMENTS_MAX) {

@@ -29,6 +29,7 @@ struct own_option {
     char name[32];
     char letter; /* 0: it has none */
     bool has_value;
+    bool is_boolean; /* It is a switch whose value is "true" or "false". That word may follow it. */
     const char *value; /* "" when it has none; NULL: it is not there */
 };
 #define OWN_OPTIONS_MAX 12U
@@ -50,6 +51,8 @@ struct invocation {
     bool is_silent;   /* no banners, no column names */
     bool wants_help;
     bool wants_version;
+    bool
+        is_dry_run; /* The command is only checked. One with a dry run of its own never sets this. */
     bool is_hashed; /* --pre-hashed-password */
     bool if_empty;
     bool if_unused;

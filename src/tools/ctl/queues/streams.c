@@ -15,7 +15,8 @@
 static int print_table(const struct invocation *invocation, const struct command *command,
                        json_t *rows, const char *titles)
 {
-    size_t named = invocation->count - command->least;
+    size_t named =
+        invocation_option(invocation, "verbose") ? 0 : invocation->count - command->least;
     struct columns known = {0};
     struct columns chosen = {0};
     char unknown[200];

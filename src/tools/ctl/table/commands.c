@@ -132,7 +132,7 @@ static const struct command all_vhost_limits = {
 static const struct command commands[] = {
     {.name = "add_vhost",
      .usage = "<vhost> [--description <text>] [--tags <tag>,...] [--default-queue-type <type>]",
-     .options = "description= tags= default-queue-type=",
+     .options = "description=/d tags= default-queue-type=",
      .least = 1,
      .most = 1,
      .banner = "Adding vhost \"$1\" ...",
@@ -145,7 +145,7 @@ static const struct command commands[] = {
     {.name = "update_vhost_metadata",
      .usage = "<vhost> [--description <text>] [--tags <tag>,...] [--default-queue-type <type>] "
               "[--protected-from-deletion true|false]",
-     .options = "description= tags= default-queue-type= protected-from-deletion=",
+     .options = "description=/d tags= default-queue-type= protected-from-deletion?",
      .least = 1,
      .most = 1,
      .banner = "Updating metadata of vhost \"$1\" ...",
@@ -307,6 +307,7 @@ static const struct command commands[] = {
      .help = "delete the ready messages of a queue"},
     {.name = "delete_queue",
      .usage = "[-p <vhost>] [--if-empty|-e] [--if-unused|-u] <queue>",
+     .options = "force", /* It lifts a protection that no queue has here. */
      .least = 1,
      .most = 1,
      .banner = "Deleting queue '$1' on vhost '$p' $i...",

@@ -175,6 +175,15 @@ static const char *find_ignored_restriction(const struct invocation *invocation,
     return NULL;
 }
 
+static int run_dry(struct invocation *invocation, const struct command *command)
+{
+    int code = command->method ? begin_command(invocation, command) : EXIT_SUCCESS;
+
+    if (code == EXIT_SUCCESS && !invocation->is_quiet)
+        fputs("This is a dry run, so the command was not run.\n", stderr);
+    return code;
+}
+
 static int run(struct invocation *invocation, const struct command *command)
 {
     const char *ignored = find_ignored_restriction(invocation, command);
@@ -209,6 +218,10 @@ static int run(struct invocation *invocation, const struct command *command)
             return refuse_usage(invocation, command, text);
         }
     }
+    if (command->more_columns && invocation_option(invocation, "verbose"))
+        columns_read(command->more_columns, &columns);
+    if (invocation->is_dry_run)
+        return run_dry(invocation, command);
     if (command->run)
         return command->run(invocation, command);
     if (command->bad_body && !can_make_body(invocation, command))
