@@ -16,6 +16,7 @@ enum lane_key_flag {
     LANE_KEY_PERSISTENT = 1 << 0, /* The message was persistent, so the key is stored. */
     LANE_KEY_REPLACES = 1 << 1,   /* The message replaces older ones with this last-value key. */
     LANE_KEY_CONVERTED = 1 << 2,  /* The id was transient until a conversion stored it. */
+    LANE_KEY_OUTDATED = 1 << 3,   /* The value was replaced or removed while a consumer held it. */
 };
 
 struct lane_key {
@@ -28,7 +29,8 @@ struct lane_key {
     uint8_t flags; /* enum lane_key_flag */
 
     bool is_uncommitted : 1; /* During a replay, no committed record has named the key yet. */
-    bool is_outdated : 1; /* The value was replaced while a consumer held it. This is not stored. */
+    bool
+        is_dead : 1; /* The message is a dead letter, which nothing replaces. This is not stored. */
     /* These two belong to the key's table. */
     bool is_removed;
     uint32_t older;

@@ -73,14 +73,14 @@ def lasting_and_remote_shovels_make_no_duplicates():
 
 
 @check
-def a_requeued_value_stays_before_a_newer_one():
-    queue = Queue(LAST | {"x-queue-type": "quorum"})
-    queue.put("old", k=1)
-    held = queue.ch.get(queue.name, no_ack=False)
-    queue.put("new", k=1)
-    queue.ch.send("basic.nack", delivery_tag=held.delivery_tag, requeue=True)
-    until(lambda: queue.ch.count(queue.name) == 2, "the requeue")
-    eq(queue.drain(), ["old", "new"])
+def a_replaced_value_is_not_requeued():
+    for kind in "classic", "quorum":
+        queue = Queue(LAST | {"x-queue-type": kind})
+        queue.put("old", k=1)
+        held = queue.ch.get(queue.name, no_ack=False)
+        queue.put("new", k=1)
+        queue.ch.send("basic.nack", delivery_tag=held.delivery_tag, requeue=True)
+        eq(queue.drain(), ["new"])
 
 
 @check

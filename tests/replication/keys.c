@@ -2,6 +2,7 @@
 /* Invariant (i): the deduplication window and last values. */
 #include "sim.h"
 
+#include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/retired.h"
 
 static bool has_last_values(const struct sim_queue *queue)
@@ -82,7 +83,7 @@ void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate)
               fate->number & ~NUMBER_BITS);
 }
 
-/* `newest` has the index of the newest message of each key if that is committed. Dead and delivered messages may stay. */
+/* `newest` has the index of the newest message of each key if that is committed. Dead and unacknowledged messages may stay. */
 static void check_replaced(const struct sim_copy *copy, const uint32_t newest[SIM_HEADER_VALUES])
 {
     const struct lane *lane;
@@ -90,12 +91,13 @@ static void check_replaced(const struct sim_copy *copy, const uint32_t newest[SI
     if (copy->queue->copy->awaits_claims || copy->of->settings.effective.dead_letter_exchange.data)
         return;
     for (uint32_t i = 0; (lane = queue_lane(copy->queue, i)); i++)
-        for (uint64_t p = lane_next_current(lane, lane->marked); p < lane->entries.tail;
+        for (uint64_t p = lane_next_current(lane, 0); p < lane->entries.tail;
              p = lane_next_current(lane, p + 1)) {
             const struct fate *fate = fate_at(copy, position_with_lane(lane, p));
             uint32_t index = fate->number & ~NUMBER_BITS;
+            bool is_with_consumer = !lane_is_ready(lane, p) && !is_held(lane, p);
 
-            CHECK(copy->node->sim, fate->deliveries > 0 || index >= newest[body_key(fate->number)],
+            CHECK(copy->node->sim, is_with_consumer || index >= newest[body_key(fate->number)],
                   "(i) a replaced message stays: q%u n%u m%u", copy->of->id, copy->node->id, index);
         }
 }

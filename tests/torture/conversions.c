@@ -57,6 +57,9 @@ static void note_stored(struct sim *sim, const struct sim_queue *queue, struct l
     event.steps_before = sim->model.clock.steps;
     event.kind = EVENT_ADD;
     shard_note(sim, shard, event);
+    event.kind = EVENT_OUTDATE;
+    if (live->is_outdated)
+        shard_note(sim, shard, event);
     event.kind = live->is_retired ? EVENT_RETIRE : EVENT_RETURN;
     shard_note(sim, shard, event);
 }

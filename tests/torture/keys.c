@@ -2,7 +2,7 @@
 /* Queues with a deduplication window or a last-value key: what a publish does to them, and which ids a start must find. */
 #include "torture.h"
 
-#include "core/queue/lane/keys.h"
+#include "core/queue/features/last_value.h"
 
 /* No id expires within a history, whatever the clock does, so the model knows them exactly. */
 #define WINDOW_MS (100ULL * 24 * 3600 * 1000)
@@ -73,9 +73,12 @@ void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_m
                   body_id(old->number) != body_id(taken->number),
               "queue %u takes message %u, and has one with its id", queue->name, taken->number);
         if (rules->last_value_header.len == 0 || body_key(old->number) != body_key(taken->number) ||
-            old->is_unacked || old->is_dead || old->is_retired)
+            old->is_outdated || old->is_dead || old->is_retired)
             continue;
-        old->must_go = true;
+        old->is_outdated = old->is_unacked;
+        old->must_go |= !old->is_unacked;
+        if (old->is_outdated)
+            shard_note_change(sim, queue, old, EVENT_OUTDATE);
         torture_counts.replaced++;
     }
 }
@@ -102,7 +105,37 @@ bool keys_take(struct sim *sim, struct sim_queue *queue, const struct message *m
     return true;
 }
 
+void keys_drop_outdated(struct sim *sim, struct sim_queue *queue, struct live_message *old)
+{
+    old->must_go = true;
+    for (size_t i = 0; i < queue->count; i++) {
+        const struct live_message *next = &queue->messages[i];
+
+        if (body_key(next->number) == body_key(old->number) && !next->is_outdated &&
+            !next->is_dead && !next->is_retired)
+            shard_note_change(sim, queue, next, EVENT_SECURE);
+    }
+}
+
 /* ---- after a start ---- */
+
+void keys_recover(struct sim *sim)
+{
+    for (struct sim_queue *queue = sim->queues; queue < sim->queues + SIM_QUEUES; queue++) {
+        bool has_outdated = false;
+
+        for (size_t i = 0; i < queue->count; i++) {
+            queue->messages[i].must_go = queue->messages[i].is_outdated;
+            has_outdated |= queue->messages[i].is_outdated;
+        }
+        if (!has_outdated)
+            continue;
+        shard_current = shard_of(sim, queue)->shard;
+        shard_make_room(sim, queue->queue->ref.shard);
+        last_values_recover(queue->queue);
+        queue_observe(sim, queue);
+    }
+}
 
 uint64_t keys_digest(uint64_t position)
 {

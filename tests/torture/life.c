@@ -180,6 +180,7 @@ bool life_begin(struct sim *sim)
     catalog_set_journal(sim->catalog, journal, sim);
     if (!sim->vhost)
         add_vhost(sim);
+    keys_recover(sim);
     return goes_on(sim);
 }
 

@@ -93,6 +93,11 @@ static void take_message(struct model_queue *queue, const struct event *event)
         if (message->position != event->position)
             continue;
         BUG_ON(message->is_gone, "the history takes a message twice");
+        if (event->kind == EVENT_OUTDATE) {
+            message->is_outdated = true;
+            message->outdated_by = event->transaction;
+            return;
+        }
         if (event->kind == EVENT_RETIRE) {
             message->is_retired = true;
             message->retired_by = event->transaction;
@@ -172,9 +177,11 @@ static void on_queue_event(struct model_queue *queue, const struct event *event)
         return; /* what came too late for a queue that was deleted */
     if (event->kind == EVENT_ADD)
         add_message(queue, event);
-    else if (event->kind == EVENT_GONE || event->kind == EVENT_RETIRE)
+    else if (event->kind == EVENT_GONE || event->kind == EVENT_RETIRE ||
+             event->kind == EVENT_OUTDATE)
         take_message(queue, event);
-    else if (event->kind == EVENT_ID || event->kind == EVENT_DUPLICATE)
+    else if (event->kind == EVENT_ID || event->kind == EVENT_DUPLICATE ||
+             event->kind == EVENT_SECURE)
         events_add(&queue->ids, event);
     else
         return_message(queue, event);
@@ -215,6 +222,8 @@ void model_step(struct model *model)
     case EVENT_RETURN:
     case EVENT_ID:
     case EVENT_DUPLICATE:
+    case EVENT_OUTDATE:
+    case EVENT_SECURE:
         on_queue_event(find_queue(model, event), event);
         break;
     case EVENT_COMMIT:
@@ -257,6 +266,9 @@ static const char *message_differs(const struct model *model, const struct model
                  there->is_retired ? "" : "not ");
     else if (there->is_retired)
         return NULL;
+    else if (there->is_outdated != (message->is_outdated && counts(model, message->outdated_by)))
+        snprintf(text, 256, "queue q%u: message %u is %soutdated", queue->name, message->number,
+                 there->is_outdated ? "" : "not ");
     else if (!clock_allows(&model->clock, message, there->expires_ms))
         snprintf(text, 256, "queue q%u: message %u expires at %llu instead of %llu", queue->name,
                  message->number, (unsigned long long)there->expires_ms,
@@ -360,6 +372,8 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
         message.sure_from = 0;
         message.gone_by = 0;
         message.retired_by = 0;
+        message.outdated_by = 0;
+        message.is_outdated = found->messages[kept].is_outdated;
         message.is_retired = found->messages[kept].is_retired;
         message.was_redelivered = found->messages[kept].is_redelivered;
         queue->messages[kept++] = message;

@@ -3,6 +3,7 @@
 #include "torture.h"
 
 #include "base/mem.h"
+#include "core/queue/lane/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -130,6 +131,7 @@ static int find_message(struct search *search, const struct recovered_entry *ent
                                number,
                                returns,
                                entry->is_redelivered || has_crashed || returns > 0,
+                               false,
                                false};
     return 0;
 }
@@ -232,6 +234,8 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
             .expires_ms = message->expires_ms ? message->expires_ms - clock_offset_ms(sim) : 0,
             .is_restored = true,
         };
+        live.is_outdated = message->is_outdated = lane_is_outdated(
+            queue_lane(queue, lane_number(live.position)), live.position & LANE_REST);
         live.is_retired = message->is_retired = lane_is_retired(
             queue_lane(queue, lane_number(live.position)), live.position & LANE_REST);
         CHECK(sim, queue_state_at(queue, message->position) == MESSAGE_READY || live.is_retired,

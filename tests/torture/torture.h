@@ -45,6 +45,8 @@ enum event_kind {
     EVENT_RETURN,
     EVENT_ID,
     EVENT_DUPLICATE,
+    EVENT_OUTDATE,
+    EVENT_SECURE, /* a last value stays, whatever becomes of its transaction */
     EVENT_COMMIT,
 };
 
@@ -83,6 +85,8 @@ struct model_message {
     uint64_t added_by;     /* transaction */
     uint64_t gone_by;
     uint64_t retired_by;
+    uint64_t outdated_by;
+    bool is_outdated;
     bool is_retired;
     bool is_gone;
     bool may_lack_id;     /* as in struct live_message */
@@ -143,6 +147,7 @@ struct found_message {
     uint32_t number;
     uint32_t returns;
     bool is_redelivered;
+    bool is_outdated;
     bool is_retired;
 };
 
@@ -200,6 +205,7 @@ struct live_message {
     bool has_stored_key; /* even if it was delivered at once, without a record */
     bool may_lack_id;    /* the conversion that stored it was cut short */
     bool is_unacked;
+    bool is_outdated;             /* it was replaced while it was unacknowledged */
     bool is_redelivered;          /* what its next delivery must say */
     bool is_leaving;              /* its settle is under way */
     bool must_go;                 /* the present operation takes it away */
@@ -497,6 +503,10 @@ void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_m
                    bool is_durable);
 /* Returns whether the queue must store this message although it is transient. */
 bool keys_need_stored(const struct sim_queue *queue, uint32_t number);
+/* An outdated value comes back from its consumer. */
+void keys_drop_outdated(struct sim *sim, struct sim_queue *queue, struct live_message *old);
+/* A start drops the outdated values that it has found. */
+void keys_recover(struct sim *sim);
 /* The digest of a queue's ids is the sum over their positions. */
 uint64_t keys_digest(uint64_t position);
 uint64_t keys_digest_of_ids(const struct queue *queue);

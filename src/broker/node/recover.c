@@ -14,6 +14,7 @@
 #include "broker/state/peers.h"
 #include "broker/metadata/slots.h"
 #include "broker/node/life.h"
+#include "core/queue/features/last_value.h"
 #include "core/catalog/replicated.h"
 #include "core/recovery/doubt.h"
 #include "core/recovery/dropped_write.h"
@@ -350,6 +351,21 @@ static void attach_queues(struct node *node)
     }
 }
 
+/* This step writes records, so it must wait until the recovery can no longer fail. */
+static void drop_outdated_values(struct node *node)
+{
+    for (uint16_t i = 0; i < node->shards->count; i++) {
+        shard_current = node->brokers[i]->shard;
+        for (uint32_t slot = 0; slot < atomic_load(&node->slots[i].used); slot++) {
+            struct queue *queue = queue_table_get(node->brokers[i]->queues.table, slot);
+
+            if (queue)
+                last_values_recover(queue);
+        }
+    }
+    shard_current = NULL;
+}
+
 /* A crash must be known as one, also if the disk stalls from now on: the message store ends with an orderly stop, and
  * deliveries do not wait for it. Any record will do, and this one changes nothing. node_await_recovery waits for it. */
 static void log_start_of_node(const struct recover *recover)
@@ -487,6 +503,7 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
         recovery_log_undone(&recover.recovery, &node->brokers[CATALOG_SHARD]->stage);
         if (log_was_clean(node->log) && recover.messages > 0)
             log_start_of_node(&recover);
+        drop_outdated_values(node);
         node_begin_journal(node);
         if (!node->agreed)
             add_defaults(node);

@@ -60,6 +60,8 @@ void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lan
 
     if (edit->kind == LANE_ANNOTATED)
         send_annotations(feed, lane, edit->first);
+    else if (edit->kind == LANE_OUTDATED)
+        feed_send_outdated(feed, lane, edit->first, edit->end);
     else if (edit->first < end)
         feed_send(feed, (struct replica_note){.kind = kinds[edit->kind],
                                               .lane = (uint16_t)lane->number,

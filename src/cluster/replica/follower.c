@@ -179,6 +179,14 @@ static void on_edit(struct lane *lane, enum lane_edit_kind kind, const struct re
                                              lane_copy_position(lane, note->end), value});
 }
 
+static void on_drop(struct lane *lane, const struct replica_note *note)
+{
+    if (LIKELY(!(note->flags & NOTE_IS_OUTDATED)))
+        on_edit(lane, LANE_DROPPED, note, note->value);
+    else if (lane_copy_position(lane, note->first) < lane_copy_position(lane, note->first + 1))
+        lane_outdate_value(lane, lane_copy_position(lane, note->first));
+}
+
 static void on_hold(struct replica *replica, struct lane *lane, const struct replica_note *note)
 {
     uint64_t until_ms = host_now(replica->host) + MIN(note->value, HOLD_MAX_MS);
@@ -241,7 +249,7 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
         history_begin_empty(replica);
         break;
     case NOTE_DROP:
-        on_edit(lane, LANE_DROPPED, note, note->value);
+        on_drop(lane, note);
         break;
     case NOTE_RETURN:
         on_edit(lane, LANE_RETURNED, note, note->value);

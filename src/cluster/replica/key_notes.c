@@ -37,6 +37,22 @@ void feed_announce_keys(struct feed *feed, const struct lane *lane, uint64_t pos
     }
 }
 
+void feed_send_outdated(struct feed *feed, const struct lane *lane, uint64_t first, uint64_t end)
+{
+    const struct key_table *table = &lane->keys->tables[LANE_KEY_LAST_VALUE];
+    struct replica_note note = {
+        .kind = NOTE_DROP, .flags = NOTE_IS_OUTDATED, .lane = (uint16_t)lane->number};
+
+    end = MIN(end, feed->lanes[lane->number].next);
+    for (const struct lane_key *key = key_table_from(table, first); key && key->position < end;
+         key = key_table_after(table, key)) {
+        if (!(key->flags & LANE_KEY_OUTDATED) || !lane_has_message(lane, key->position))
+            continue;
+        note.first = note.end = spans_sequence_of(&lane->spans, key->position);
+        feed_send(feed, note);
+    }
+}
+
 static void pass_id(struct feed *feed, const struct lane *lane, const struct lane_key *id)
 {
     const struct span *span = spans_at(&lane->spans, id->position);
@@ -80,7 +96,8 @@ void follower_expect_key(struct replica *replica, const struct replica_note *not
         .word = {note->first | 1, note->end},
         .order = (int64_t)(kind == LANE_KEY_ID ? host_now(replica->host) - value : value),
         .kind = kind,
-        .flags = note->flags & (LANE_KEY_PERSISTENT | LANE_KEY_REPLACES | LANE_KEY_CONVERTED)};
+        .flags = note->flags & (LANE_KEY_PERSISTENT | LANE_KEY_REPLACES | LANE_KEY_CONVERTED |
+                                LANE_KEY_OUTDATED)};
     replica->following.key_kinds |= (uint8_t)(1U << kind);
 }
 

@@ -140,7 +140,7 @@ static bool has_early_times(const struct comparison *c)
     return false;
 }
 
-/* It may have missed that some came back. */
+/* The member may have missed that messages came back, or were outdated. */
 static void send_returns(struct feed *feed, const struct lane *lane)
 {
     const struct entries *entries = &lane->entries;
@@ -152,6 +152,8 @@ static void send_returns(struct feed *feed, const struct lane *lane)
             if (returned_chunk_has(chunk, i) && entries_next_live(entries, position) == position)
                 feed_send_returns(feed, lane, position);
         }
+    if (lane->keys)
+        feed_send_outdated(feed, lane, 0, entries->tail);
 }
 
 /* ---- ids and conversions ---- */

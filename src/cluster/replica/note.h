@@ -71,6 +71,8 @@ enum note_flag {
     NOTE_HAD_CONSUMER = 1 << 3,  /* an auto-delete queue ends when it has none now */
     NOTE_HAS_ROUND = 1 << 4,     /* your history has reached the round `end` */
     NOTE_AWAITS_CLAIMS = 1 << 0, /* I have delivered nothing in this epoch (consumer_claims.c) */
+    /* Of a NOTE_DROP with first == end, which changes nothing on a node that does not know the flag. */
+    NOTE_IS_OUTDATED = 1 << 0, /* the last value `first` goes when its consumer gives it back */
     /* Of NOTE_HELLO and NOTE_STATE. */
     NOTE_KNOWS_HISTORY = 1 << 5, /* the sender's version keeps the history of copies */
     /* Of NOTE_STATE. */

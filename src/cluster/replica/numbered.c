@@ -66,8 +66,7 @@ static enum number_state look_up(struct replica *replica, const struct lane *lan
 /* The queue stores a transient message that replaces a persistent one. Rule 35 then needs its receipt stored too. */
 static bool has_persistent_value(const struct lane *lane, uint64_t sequence)
 {
-    const struct lane_key *key =
-        key_table_at(&lane->keys->tables[LANE_KEY_LAST_VALUE], lane_copy_position(lane, sequence));
+    const struct lane_key *key = lane_value_at(lane, lane_copy_position(lane, sequence));
 
     return key && (key->flags & LANE_KEY_PERSISTENT);
 }

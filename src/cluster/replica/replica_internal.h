@@ -417,6 +417,8 @@ bool follower_obey_receipt(struct replica *replica, struct lane *lane,
 bool feed_pass_ids(struct feed *feed, const struct lane *lane, uint64_t end, uint64_t *budget);
 /* The message at `position` is sent next. */
 void feed_announce_keys(struct feed *feed, const struct lane *lane, uint64_t position);
+/* Names the outdated values at the positions [first, end) that the member was sent. The lane has keys. */
+void feed_send_outdated(struct feed *feed, const struct lane *lane, uint64_t first, uint64_t end);
 void follower_expect_key(struct replica *replica, const struct replica_note *note);
 /* Gives the announced keys to the lane's newest position. */
 void follower_take_keys(struct replica *replica, struct lane *lane);

@@ -13,6 +13,7 @@ struct uncommitted_key {
     struct key_table *table;
     uint64_t position;
     bool is_id;
+    bool outdates;
 };
 
 /* ---- checkpoints ---- */
@@ -115,18 +116,23 @@ void keys_replay(struct recovered_queue *model, struct lane_key key, struct ring
 {
     struct key_table *table = &model->lane_keys[key.kind];
     const struct lane_key *last = key_table_last(table);
+    const bool outdates = key.flags & LANE_KEY_OUTDATED;
     struct lane_key *known;
 
+    if (uncommitted)
+        key.flags &= (uint8_t)~LANE_KEY_OUTDATED;
     key.is_uncommitted = uncommitted != NULL;
     if (key.word[0] == 0)
         key_table_cut(table, 0, key.position + 1);
     else if (!last || key.position > last->position)
         key_table_add(table, &key);
-    else if ((known = key_table_at(table, key.position)))
+    else if ((known = key_table_at(table, key.position)) && outdates)
+        known->flags |= key.flags & LANE_KEY_OUTDATED;
+    else if (known)
         known->is_uncommitted &= key.is_uncommitted;
     if (uncommitted)
         *RING_PUSH(uncommitted, struct uncommitted_key) =
-            (struct uncommitted_key){table, key.position, key.kind == LANE_KEY_ID};
+            (struct uncommitted_key){table, key.position, key.kind == LANE_KEY_ID, outdates};
 }
 
 void keys_replay_span(struct recovered_queue *model, uint64_t first, uint64_t position)
@@ -143,7 +149,9 @@ void keys_end_transaction(const struct ring *uncommitted, bool is_committed)
         const struct uncommitted_key *one = RING_AT(uncommitted, struct uncommitted_key, i);
         struct lane_key *key = key_table_at(one->table, one->position);
 
-        if (key && is_committed)
+        if (key && is_committed && one->outdates)
+            key->flags |= LANE_KEY_OUTDATED;
+        else if (key && is_committed)
             key->is_uncommitted = false;
         else if (key && key->is_uncommitted && one->is_id)
             key_table_remove(one->table, key);

@@ -4,7 +4,7 @@ import time
 
 from beyond import BACKLOG, scenario
 from codec import Tagged
-from harness import eq, until
+from harness import eq, unique, until
 from replicated import PERSISTENT, fill, numbers
 
 LAST = {"x-last-value-key": "k"}
@@ -51,16 +51,59 @@ def delayed_messages_are_rescheduled_and_cancelled(site):
     eq(site.api.get(f"/queues/%2F/{queue}")["messages_delayed"], 1)
 
 
+def hold_outdated_values(site, ch):
+    """Returns a queue of which `ch` holds three values. Only one is current, and no successor is left."""
+    queue = site.declare(LAST)
+    for key in "replaced", "removed", "current":
+        site.fill(queue, [key.encode()], k=key)
+        until(lambda: ch.get(queue, no_ack=False), "a message")
+    site.fill(queue, [b"newer"], k="replaced")
+    site.expect(queue, [b"newer"])
+    site.fill(queue, [b""], k="removed", **REMOVE)
+    until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_unacknowledged"] == 3, "three held values")
+    return queue
+
+
+def expect_only_the_current_value(site, queue):
+    ch = site.channel()
+    eq(until(lambda: ch.get(queue), "the requeue").body, b"current")
+    site.expect(queue, [])
+
+
 @scenario
-def a_held_value_stays_until_it_waits_again(site):
-    queue, ch = site.declare(LAST), site.channel()
-    site.fill(queue, [b"held"], k=1)
-    ch.get(queue, no_ack=False)
-    site.fill(queue, [b"second"], k=1)
+def an_outdated_value_stays_only_while_it_is_held(site):
+    ch = site.channel()
+    queue = hold_outdated_values(site, ch)
     ch.close()
-    until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_ready"] == 2, "the requeue")
-    site.fill(queue, [b"third"], k=1)
-    site.expect(queue, [b"third"])
+    expect_only_the_current_value(site, queue)
+
+
+@scenario
+def a_held_value_is_still_outdated_after_a_crash(site):
+    connections = [node.connect() for node in (site.home, site.node)]
+    queues = [hold_outdated_values(site, connection.channel()) for connection in connections]
+    yield
+    for connection, queue in zip(connections, queues):
+        connection.close()
+        expect_only_the_current_value(site, queue)
+
+
+@scenario
+def a_waiting_dead_letter_is_not_replaced(site):
+    target, ch = unique(site.kind), site.channel()
+    letters = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+    queue = site.declare(LAST | letters | {"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"})
+    site.fill(queue, [b"rejected"], k=1)
+    held = until(lambda: ch.get(queue, no_ack=False), "a message")
+    site.fill(queue, [b""], k=1, **REMOVE)
+    ch.send("basic.reject", delivery_tag=held.delivery_tag, requeue=False)
+    ch.count(queue)
+    site.fill(queue, [b"newer"], k=1)
+    yield
+    site.node.declare(target, {})
+    site.expect(queue, [b"newer"])
+    ch = site.channel()
+    eq(until(lambda: ch.get(target), "the dead letter").body, b"rejected")
 
 
 @scenario

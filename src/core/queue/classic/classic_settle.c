@@ -238,16 +238,18 @@ static void trim_after_return(struct queue *queue, enum queue_settle_how how)
         classic_keep_length(classic_of(queue), true);
 }
 
-/* A value that was replaced while a consumer held it must not wait for a retry, or it would follow its successor. */
+/* A value that was replaced while a consumer held it must not wait again, or it could follow its successor. A follower
+ * keeps the value, because the consumer may claim it from the next leader. */
 static COLD void drop_outdated(struct lane *lane, uint64_t first, uint64_t end)
 {
-    const struct key_table *table = &lane->keys->tables[LANE_KEY_LAST_VALUE];
-
+    if (lane->queue->state == QUEUE_FOLLOWING)
+        return;
     for (uint64_t position = first; position < end; position++) {
-        const struct lane_key *key = key_table_at(table, position);
-
-        if (key && key->is_outdated && !lane_is_ready(lane, position) && !is_held(lane, position))
-            lane_drop(lane, position, position + 1);
+        if (!lane_is_outdated(lane, position) || lane_is_ready(lane, position) ||
+            is_held(lane, position))
+            continue;
+        lane_secure_successor(lane, position);
+        lane_drop(lane, position, position + 1);
     }
 }
 
@@ -264,7 +266,7 @@ static lsn_t settle_alike(struct lane *lane, uint64_t first, uint64_t count,
         lane_write_deferred(lane, end);
         if (was_delivered(settling.how))
             plan_return(lane, &settling, how);
-        if (settling.retries_later && lane->keys)
+        if (lane->keys && is_requeue(settling.how))
             drop_outdated(lane, first, end);
         if (is_requeue(settling.how) && !settling.counts_returns)
             lane_uncount_deliveries(lane, first, end);

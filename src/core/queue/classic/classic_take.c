@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A ready message is taken from the middle of its lane, and may be put back there. */
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/lane/keys.h"
 
 /* Make a message ready or unacknowledged, if it is the other now. */
 static bool change_in_page(struct lane *lane, struct entry_page *page, uint32_t i, bool to_ready)
@@ -69,7 +70,9 @@ static bool is_ahead(const struct lane *lane, uint64_t position)
 void lane_return_taken(struct lane *lane, uint64_t position)
 {
     lane->dead--;
-    if (lane->queue->scheduler || !is_ahead(lane, position)) {
+    lane_set_values_dead(lane, position, 1, false);
+    if (lane->queue->scheduler || !is_ahead(lane, position) ||
+        (lane->queue->state == QUEUE_LIVE && lane_is_outdated(lane, position))) {
         (void)lane_settle(lane, position, 1, QUEUE_SETTLE_RETURN);
         return;
     }

@@ -6,16 +6,16 @@
 #include "base/mem.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/features/stories.h"
+#include "core/queue/lane/dead.h"
 #include "core/queue/model/extension.h"
 
-/* Consumers may hold any number of messages with one key. A publish looks for requeued messages behind at most so many. */
+/* Consumers may hold any number of messages with one key. A publish passes at most so many that need no change. */
 #define HELD_BY_CONSUMERS_MAX 256U
 
 /* Replicas differ a little in due times, so an earlier leader may have delivered a message that is due this soon. */
 #define DELAY_TOLERANCE_MS 10000U
 
-/* A replacement is the pending removal of a key's old value. It waits until the new message is committed, or until
- * consumers have told a new leader which messages they hold. */
+/* A replacement is the pending removal of a key's old value. It waits until the new message is committed. */
 struct replacement {
     uint64_t word[2];
     int64_t rank;
@@ -154,11 +154,14 @@ static void drop_below_rank(struct queue *queue, const uint64_t word[2], int64_t
 
         for (struct lane_key *key = newest_in(lane, word); key && held < HELD_BY_CONSUMERS_MAX;
              key = skip_unused(lane, key_table_find_older(table_of(lane), key))) {
-            key->is_outdated |= key->order < rank;
-            if (!is_waiting(lane, key->position))
+            if (is_waiting(lane, key->position)) {
+                if (key->order < rank)
+                    drop_waiting(lane, key);
+            } else if (key->order < rank && !key->is_dead && !(key->flags & LANE_KEY_OUTDATED)) {
+                lane_outdate_value(lane, key->position);
+            } else {
                 held++;
-            else if (key->order < rank)
-                drop_waiting(lane, key);
+            }
         }
     }
 }
@@ -210,7 +213,8 @@ void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags)
                                  .position = lane->entries.tail - 1,
                                  .order = next_rank(queue),
                                  .kind = LANE_KEY_LAST_VALUE,
-                                 .flags = flags};
+                                 .flags = flags,
+                                 .is_dead = lane_has_just_died(lane, lane->entries.tail - 1)};
 
     if ((flags & LANE_KEY_REPLACES) && queue->copy)
         replace_at_commit(queue, &key);
@@ -222,8 +226,6 @@ void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags)
 void last_value_remove(struct queue *queue, const uint64_t word[2])
 {
     drop_below_rank(queue, word, INT64_MAX);
-    if (awaits_claims(queue) && last_value_find(queue, word).key)
-        drop_at_commit(queue, word, next_rank(queue), (struct length_credit){0});
 }
 
 /* ---- commits ---- */
@@ -268,17 +270,30 @@ static bool is_inherited(const struct queue *queue, const struct lane_key *key)
     return !own || key->order < RING_AT(&own->pending, struct replacement, 0)->rank;
 }
 
-/* A consumer may have held a ready message below the mark when its successor came, so that message stays. */
+/* A ready message below the mark may have been a dead letter when its successor came, so it goes only if the earlier
+ * leader has called it outdated. */
 static bool was_replaced(const struct lane *lane, const struct lane_key *key)
 {
     struct last_value newest;
 
-    if (!is_held(lane, key->position) &&
-        (key->position < lane->marked || !lane_is_ready(lane, key->position)))
+    if (!lane_has_message(lane, key->position) ||
+        (has_dead_letters(lane) && key->position < lane->marked &&
+         lane_is_ready(lane, key->position)))
         return false;
     newest = last_value_find(lane->queue, key->word);
     return newest.key && newest.key->order > key->order &&
            (newest.key->flags & LANE_KEY_REPLACES) && is_inherited(lane->queue, newest.key);
+}
+
+static void finish_replacement(struct lane *lane, struct lane_key *key)
+{
+    bool is_replaced =
+        lane_is_outdated(lane, key->position) || (lane->queue->copy && was_replaced(lane, key));
+
+    if (is_replaced && is_waiting(lane, key->position))
+        drop_waiting(lane, key);
+    else if (is_replaced)
+        lane_outdate_value(lane, key->position);
 }
 
 void last_values_commit_inherited(struct queue *queue)
@@ -288,8 +303,13 @@ void last_values_commit_inherited(struct queue *queue)
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         for (struct lane_key *key = lane->keys ? key_table_from(table_of(lane), 0) : NULL; key;
              key = key_table_after(table_of(lane), key))
-            if (was_replaced(lane, key))
-                drop_waiting(lane, key);
+            finish_replacement(lane, key);
+}
+
+void last_values_recover(struct queue *queue)
+{
+    if (!queue->copy)
+        last_values_commit_inherited(queue);
 }
 
 void last_values_reset(struct queue *queue)

@@ -9,7 +9,9 @@
  *
  * - A queue without replicas drops the old message at once, because the record of that follows the new message in the log.
  * - A replica keeps every drop, but may cut off a new message. So the leader drops the old message only when the new one is
- *   committed, and the next leader makes up for drops that it has missed. */
+ *   committed, and the next leader makes up for drops that it has missed.
+ *
+ * A message that a consumer holds gets LANE_KEY_OUTDATED at that moment instead, and is dropped when it would wait again. */
 
 /* A message and its key. The pointers are valid until the queue gets another key, or the turn ends. */
 struct last_value {
@@ -25,6 +27,8 @@ bool last_value_is_persistent(const struct queue *queue, const uint64_t word[2])
 void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags);
 /* Drops the waiting messages with this key. Those that a consumer may still claim go after the claims. */
 void last_value_remove(struct queue *queue, const uint64_t word[2]);
+/* After a start, drops the outdated values that consumers held. A replica leaves that to its leader. */
+void last_values_recover(struct queue *queue);
 
 /* ---- for the leader of a replicated queue ---- */
 

@@ -58,8 +58,7 @@ static void ensure_command(struct lane *lane)
 
 static void store_last_value_key(const struct lane *lane, uint64_t position)
 {
-    struct lane_key *key =
-        lane->keys ? key_table_at(&lane->keys->tables[LANE_KEY_LAST_VALUE], position) : NULL;
+    struct lane_key *key = lane_value_at(lane, position);
 
     if (key)
         key->flags |= LANE_KEY_PERSISTENT;

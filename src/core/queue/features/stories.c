@@ -6,6 +6,7 @@
 #include "core/queue/lane/dead.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/steering.h"
+#include "core/queue/lane/keys.h"
 
 #define SWEEP_LEAST 16U
 /* Stories count as index bytes of their shard. Above this no queue remembers more, however many queues there are. */
@@ -143,9 +144,12 @@ void stories_settle(struct lane *lane, uint64_t first, uint64_t count, enum queu
     if (!is_traced(lane) || settle_plain_kind(how) == QUEUE_SETTLE_REJECT ||
         how == QUEUE_SETTLE_RETURN || how == QUEUE_SETTLE_OVERTAKEN || how == QUEUE_SETTLE_DEAD)
         return;
-    for (uint64_t position = first; position < first + count; position++)
+    for (uint64_t position = first; position < first + count; position++) {
+        const char *returned = lane_is_outdated(lane, position) ? "replaced" : "requeued";
+
         if (state_of(lane->queue, position_with_lane(lane, position)) == MESSAGE_UNACKED)
-            tell_at(lane, position, how == QUEUE_SETTLE_ACK ? "acknowledged" : "requeued", false);
+            tell_at(lane, position, how == QUEUE_SETTLE_ACK ? "acknowledged" : returned, false);
+    }
 }
 
 static void stories_die(struct lane *lane, uint64_t position, enum queue_death reason)

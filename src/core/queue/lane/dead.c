@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/queue/lane/delivery_count.h"
+#include "core/queue/lane/keys.h"
 
 static struct dead_run *run_at(const struct dead_queue *dead, uint32_t i)
 {
@@ -118,9 +119,19 @@ void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queu
     }
     for (uint64_t i = 0; UNLIKELY(lane->entries.keys) && i < count; i++)
         message_keys_forget(lane->entries.keys, first + i); /* the same message may come again */
+    lane_set_values_dead(lane, first, count, true);
     check_behind(dead);
     if (!list_is_linked(&dead->link))
         list_push_back(&lane->host->dead, &dead->link);
+}
+
+bool lane_has_just_died(const struct lane *lane, uint64_t position)
+{
+    const struct dead_queue *dead = lane->queue->dead;
+    const struct dead_run *last =
+        dead && dead->runs.count > 0 ? run_at(dead, dead->runs.count - 1) : NULL;
+
+    return last && position_with_lane(lane, position) - last->first < last->count;
 }
 
 void lane_give_up_in_page(struct lane *lane, struct entry_page *page, uint64_t number,

@@ -50,6 +50,8 @@ static inline bool has_dead_letters(const struct lane *lane)
 
 /* Note dead messages, which are unacknowledged entries now. */
 void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queue_death reason);
+/* Returns whether the message at `position` is among those that the queue has given up last. */
+bool lane_has_just_died(const struct lane *lane, uint64_t position);
 
 /* Give up a message in memory that is not counted as ready or unacknowledged any more. */
 static inline void lane_give_up(struct lane *lane, struct gone_run *gone, uint64_t position,

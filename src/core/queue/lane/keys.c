@@ -237,3 +237,63 @@ lsn_t lane_add_key(struct lane *lane, const struct lane_key *key)
         limit_ids(lane->queue);
     return lane_log_key(lane, &added);
 }
+
+/* ---- outdated values ---- */
+
+void lane_outdate_value(struct lane *lane, uint64_t position)
+{
+    struct lane_key *key = lane_value_at(lane, position);
+
+    if (!key || key->is_dead || (key->flags & LANE_KEY_OUTDATED))
+        return;
+    key->flags |= LANE_KEY_OUTDATED;
+    (void)lane_log_key(lane, key);
+    lane_tell_edit(lane, LANE_OUTDATED, position, 1, 0);
+}
+
+/* The consumer may have rejected the outdated message, and then its dead letter must still arrive. */
+bool lane_is_outdated(const struct lane *lane, uint64_t position)
+{
+    const struct lane_key *key = lane_value_at(lane, position);
+
+    return key && (key->flags & LANE_KEY_OUTDATED) && lane_has_message(lane, position) &&
+           return_counts_get(lane->entries.returns, position) <= RETURNS_MAX;
+}
+
+static void log_keys_again(struct lane *lane, uint64_t position)
+{
+    for (uint32_t kind = 0; kind < LANE_KEY_KINDS; kind++) {
+        const struct lane_key *key = key_table_at(&lane->keys->tables[kind], position);
+
+        if (key)
+            (void)lane_log_key(lane, key);
+    }
+}
+
+/* The successor's transaction may still lack its commit record, so this relies on invariant 2. A replicated queue
+ * outdates a value only after the commit. */
+void lane_secure_successor(struct lane *lane, uint64_t position)
+{
+    const struct lane_key *old = lane_value_at(lane, position);
+    struct lane *other;
+
+    for (uint32_t i = 0; !lane->queue->copy && (other = queue_lane(lane->queue, i)); i++) {
+        const struct lane_key *key =
+            other->keys ? key_table_find(&other->keys->tables[LANE_KEY_LAST_VALUE], old->word)
+                        : NULL;
+
+        if (key && !key->is_dead && !(key->flags & LANE_KEY_OUTDATED) &&
+            lane_has_message(other, key->position))
+            log_keys_again(other, key->position);
+    }
+}
+
+void lane_set_values_dead(struct lane *lane, uint64_t first, uint64_t count, bool is_dead)
+{
+    for (uint64_t position = first; lane->keys && position < first + count; position++) {
+        struct lane_key *key = lane_value_at(lane, position);
+
+        if (key)
+            key->is_dead = is_dead;
+    }
+}

@@ -8,7 +8,8 @@
 
 /* Invariants:
  * 1. The record of a key follows that of its message in the same part of the log, so a crash keeps both or neither.
- * 2. A committed record of a key keeps its message, even if the message's own transaction is undone.
+ * 2. A committed record of a key keeps its message, even if the message's own transaction is undone. The record that
+ *    only adds LANE_KEY_OUTDATED comes later, and keeps nothing.
  * 3. In a replicated lane every key lies within a span. A cut removes the keys together with their positions.
  *
  * Owner: the lane. Thread: its shard. Freed by: its timer when it is empty, or lane_free_keys. */
@@ -36,6 +37,21 @@ void lane_forget_transient_ids(struct lane *lane, uint64_t end);
 /* Returns the position of the first id that is or was transient, or else the lane's tail. It may visit every id. */
 uint64_t lane_first_transient_id(const struct lane *lane);
 void lane_free_keys(struct lane *lane);
+
+/* Returns the last-value key at `position`, or NULL. */
+static inline struct lane_key *lane_value_at(const struct lane *lane, uint64_t position)
+{
+    return lane->keys ? key_table_at(&lane->keys->tables[LANE_KEY_LAST_VALUE], position) : NULL;
+}
+
+/* Sets LANE_KEY_OUTDATED for the value at `position`, also in the message store and on the replicas. */
+void lane_outdate_value(struct lane *lane, uint64_t position);
+/* Returns whether the message at `position` must be dropped instead of waiting again. */
+bool lane_is_outdated(const struct lane *lane, uint64_t position);
+/* Call this before the outdated message at `position` is dropped, so that no crash takes its successor too. */
+void lane_secure_successor(struct lane *lane, uint64_t position);
+/* Sets lane_key.is_dead for the values at [first, first + count). */
+void lane_set_values_dead(struct lane *lane, uint64_t first, uint64_t count, bool is_dead);
 
 /* Returns the first id at or behind `position`, or NULL. */
 static inline struct lane_key *lane_next_id(const struct lane *lane, uint64_t position)

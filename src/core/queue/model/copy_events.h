@@ -10,6 +10,7 @@ enum lane_edit_kind {
     LANE_RETURNED,  /* they came back, each for the `value`th time */
     LANE_HELD,      /* they may not be delivered before `value` (shard clock) */
     LANE_ANNOTATED, /* one message has new annotations; a follower calls lane_set_annotations */
+    LANE_OUTDATED,  /* one held last value was replaced; a follower calls lane_outdate_value */
 };
 
 /* What happened to the messages at the positions [first, end). */
