@@ -27,6 +27,8 @@ static void write_header(struct writer *headers, const struct memory_record *rec
         writer_u64(&w, record->ttl_ms);
         writer_u8(&w, record->flags);
         writer_u8(&w, had_headers);
+        if (record->ttl_ms != 0)
+            writer_u64(&w, record->arrived_ms);
     }
     table_put_longstr(headers, HEADER_NAME, writer_text(&w));
 }
@@ -60,6 +62,8 @@ static bool read_header(const struct message *message, struct memory_record *out
         out->flags = cursor_u8(&in) & (MESSAGE_PERSISTENT | MESSAGE_DELAYED);
         if (cursor_u8(&in) == 0)
             original->flags &= (uint16_t)~CONTENT_HAS_HEADERS;
+        if (cursor_left(&in) > 0)
+            out->arrived_ms = cursor_u64(&in);
     }
     return !in.failed && out->kind >= MEMORY_CLAIM && out->kind <= MEMORY_VALUE;
 }

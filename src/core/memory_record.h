@@ -36,8 +36,9 @@ struct memory_record {
     uint64_t limit; /* how many keys or messages the exchange keeps from now on */
     /* The rest belongs to the kinds that have a message. */
     struct bindings_stamp routed_by;
-    uint64_t ttl_ms; /* the message's time to live or its delay; 0 if it has none */
-    uint8_t flags;   /* its MESSAGE_PERSISTENT and MESSAGE_DELAYED */
+    uint64_t ttl_ms;     /* the message's time to live or its delay; 0 if it has none */
+    uint8_t flags;       /* its MESSAGE_PERSISTENT and MESSAGE_DELAYED */
+    uint64_t arrived_ms; /* when ttl_ms began, by the wall clock; 0 if that is not known */
 };
 
 /* Returns a record without a body. `key` is NULL for a barrier. Thread: the shard's, as for all below. */

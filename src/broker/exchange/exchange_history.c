@@ -92,7 +92,8 @@ void recent_add(struct broker_shard *here, struct exchange_memory *memory,
     *RING_PUSH(&recent->messages, struct past_message) =
         (struct past_message){.message = copy_message(here, message),
                               .generation = exchange->generation,
-                              .ttl_ms = recent_ttl_ms(here, message)};
+                              .ttl_ms = recent_ttl_ms(here, message),
+                              .arrived_ms = memory_wall_ms(here)};
     itinerary_take(here, &past_at(recent, recent->messages.count - 1)->message, NULL);
     recent->bytes += entry_bytes(&past_at(recent, recent->messages.count - 1)->message);
     while (recent->messages.count > memory->most)
@@ -120,12 +121,40 @@ struct past_message *recent_find(const struct recent *recent, struct str routing
     return NULL;
 }
 
-struct message recent_copy(struct broker_shard *here, struct past_message *past)
+/* A time to live begins when the delay is over. In a recent history it begins anew for each binding, as in RabbitMQ. */
+bool recent_age(struct broker_shard *here, const struct history_replay *replay, uint64_t arrived_ms,
+                struct message *message)
 {
-    struct message copy = separate_reference(here, &past->message);
+    const uint64_t now_ms = here->shard->now_ms;
+    uint64_t age_ms = MAX(memory_wall_ms(here), arrived_ms) - arrived_ms;
 
-    copy.expires_ms = past->ttl_ms ? here->shard->now_ms + past->ttl_ms : 0;
-    return copy;
+    if (arrived_ms == 0)
+        return true;
+    if ((message->flags & MESSAGE_DELAYED) && message->expires_ms <= now_ms + age_ms) {
+        struct publication publication;
+
+        publication_read_again(message, &publication);
+        age_ms -= message->expires_ms - now_ms;
+        message->flags &= (uint8_t)~MESSAGE_DELAYED;
+        message->expires_ms = publication.ttl_ms == UINT64_MAX ? 0 : now_ms + publication.ttl_ms;
+    }
+    if (message->expires_ms == 0 ||
+        !(replay->value.is_wanted || (message->flags & MESSAGE_DELAYED)))
+        return true;
+    if (message->expires_ms <= now_ms + age_ms) {
+        message_unref(here->shard, &here->queues.descriptors, message);
+        return false;
+    }
+    message->expires_ms -= age_ms;
+    return true;
+}
+
+bool recent_copy(struct broker_shard *here, const struct history_replay *replay,
+                 struct past_message *past, struct message *out)
+{
+    *out = separate_reference(here, &past->message);
+    out->expires_ms = past->ttl_ms ? here->shard->now_ms + past->ttl_ms : 0;
+    return recent_age(here, replay, past->arrived_ms, out);
 }
 
 /* Each binding makes new copies, so a client that never publishes could grow its vhost without an end. The binding itself
@@ -177,8 +206,8 @@ bool memory_replay(struct broker_shard *here, struct history_replay *replay,
             break;
         if (memory_turn_is_over(here))
             return false;
-        copy = recent_copy(here, past);
-        recent_send(here, replay, view, exchange, queue, &copy);
+        if (recent_copy(here, replay, past, &copy))
+            recent_send(here, replay, view, exchange, queue, &copy);
     }
     return true;
 }

@@ -18,7 +18,8 @@
 struct past_message {
     struct message message;
     uint64_t generation;
-    uint64_t ttl_ms; /* it had when it came; 0: no end */
+    uint64_t ttl_ms;     /* it had when it came; 0: no end */
+    uint64_t arrived_ms; /* wall clock */
 };
 
 /* The last messages, in a ring. */
@@ -265,8 +266,13 @@ bool recent_take_first(struct broker_shard *here, struct exchange_memory *memory
                        struct past_message *out);
 /* Returns the newest message with this routing key, or NULL. */
 struct past_message *recent_find(const struct recent *recent, struct str routing_key);
-/* Returns a reference to the message, whose time to live begins anew. */
-struct message recent_copy(struct broker_shard *here, struct past_message *past);
+/* `message` has the whole delay or time to live that it had at `arrived_ms`, and loses what has passed since.
+ * Returns false, and drops the message, if it has expired. */
+MUST_CHECK bool recent_age(struct broker_shard *here, const struct history_replay *replay,
+                           uint64_t arrived_ms, struct message *message);
+/* Makes `*out` a new reference to the message. The result is that of recent_age. */
+MUST_CHECK bool recent_copy(struct broker_shard *here, const struct history_replay *replay,
+                            struct past_message *past, struct message *out);
 /* Returns false if the publisher has asked that the message is not kept. */
 bool recent_keeps(const struct message *message);
 /* How many messages the exchange's arguments ask for. */

@@ -84,8 +84,9 @@ void last_value_end_replay(struct broker_shard *here, struct history_replay *rep
             message_unref(here->shard, &here->queues.descriptors, &value->message);
     }
     if (is_due && own && own->generation < replay->generation) {
-        struct message copy = recent_copy(here, own);
+        struct message copy;
 
-        recent_send(here, replay, view, exchange, queue, &copy);
+        if (recent_copy(here, replay, own, &copy))
+            recent_send(here, replay, view, exchange, queue, &copy);
     }
 }

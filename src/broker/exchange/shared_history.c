@@ -89,6 +89,7 @@ void shared_history_take(struct broker_shard *here, struct exchange_memory *memo
     transit->past = record_for(here, memory, exchange, message);
     transit->past.routed_by = stamp_of(here->node, exchange->generation, exchange->bound_place);
     transit->past.ttl_ms = recent_ttl_ms(here, message);
+    transit->past.arrived_ms = memory_wall_ms(here);
     if (memory->has_last_values)
         last_value_overtake(here, memory, message);
     memory_add_askers(&transit->publishers, by);
@@ -134,6 +135,7 @@ static void move_own_history(struct broker_shard *here, struct sharing *sharing)
             record_for(here, sharing->memory, sharing->exchange, &past.message);
 
         record.ttl_ms = past.ttl_ms;
+        record.arrived_ms = past.arrived_ms;
         send_past(here, sharing, NULL, &record, &past.message);
     }
 }
@@ -293,7 +295,7 @@ enum past_read shared_history_read(struct broker_shard *here, const struct histo
         return PAST_IS_SKIPPED;
     *out = message_reference(here->shard, past);
     memory_record_unwrap(here->shard, &here->queues.descriptors, out);
-    return PAST_IS_READ;
+    return recent_age(here, replay, record.arrived_ms, out) ? PAST_IS_READ : PAST_IS_SKIPPED;
 }
 
 bool shared_history_replay(struct broker_shard *here, struct history_replay *replay,

@@ -151,7 +151,7 @@ void shared_history_relayed(struct broker_shard *here, struct transit *transit);
 
 enum past_read {
     PAST_IS_READ,
-    PAST_IS_SKIPPED, /* The binding has got the message already, or the message cannot be read. */
+    PAST_IS_SKIPPED, /* The binding has got the message already, or it is expired or unreadable. */
     PAST_IS_LOADING,
 };
 

@@ -187,6 +187,25 @@ def a_new_binding_gets_the_last_value(site):
 
 
 @scenario
+def the_times_of_a_last_value_count_from_its_publish(site):
+    queue, clock, ch = site.declare(), site.declare(), site.channel()
+    ch.rpc("exchange.declare", exchange=queue, type="x-lvc", durable=True)
+    soon, late = ({"headers": {"x-opt-delivery-delay": delay}} for delay in (200, 3_600_000))
+    values = {"expired": {"expiration": "200"}, "due": soon, "due and expired": soon | {"expiration": "50"}}
+    values |= {"delayed": late, "alive": {"expiration": "3600000"}}
+    for key, properties in values.items():
+        fill(site.node, key, [key.encode()], PERSISTENT | properties, exchange=queue)
+    site.fill(clock, [b""], **{"x-opt-delivery-delay": 400})
+    yield
+    ch = site.channel()
+    until(lambda: ch.get(clock), "the end of the short times")
+    ch.consume(queue, no_ack=True)
+    for key in values:
+        ch.bind(queue, queue, key)
+    eq([delivery.body for delivery in ch.deliveries(2)], [b"due", b"alive"])
+
+
+@scenario
 def a_replaced_retry_frees_its_group(site):
     retries = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}
     queue, ch = site.declare({**LAST, **retries, "x-message-group": "k"}), site.channel()
