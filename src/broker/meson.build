@@ -55,6 +55,7 @@ sources += files(
   'exchange/letter_form.c',
   'exchange/letter_pace.c',
   'exchange/overdue.c',
+  'exchange/refused_keys.c',
   'exchange/serial_letters.c',
   'exchange/shared_history.c',
   'exchange/shared_keys.c',

@@ -64,7 +64,7 @@ static uint64_t expiry_of(const struct broker_shard *here, const struct exchange
 
 void memory_count_keys(struct broker_shard *here, struct exchange_memory *memory)
 {
-    uint64_t bytes = message_keys_bytes(memory->keys);
+    uint64_t bytes = message_keys_bytes(memory->keys) + memory->refused.bytes;
 
     here->queues.store.returns_bytes += bytes - memory->counted_bytes;
     memory->counted_bytes = bytes;

@@ -27,6 +27,7 @@ struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhos
     memory->is_durable = exchange->durable;
     memory->has_last_values = exchange->routes_as == EXCHANGE_LAST_VALUE;
     memory->most = UINT64_MAX;
+    list_init(&memory->refused.all);
     list_push_front(&memories_of(here)->all, &memory->link);
     id_map_add(&memories_here(here)->by_incarnation, memory->incarnation, memory);
     return memory;
@@ -65,6 +66,7 @@ static void memory_free(struct broker_shard *here, struct exchange_memory *memor
     (void)id_map_remove(&memories_here(here)->by_incarnation, memory->incarnation);
     message_keys_free(memory->keys);
     memory->keys = NULL;
+    refused_keys_fini(&memory->refused);
     recent_free(here, &memory->recent);
     memory_count_keys(here, memory);
     mem_free(memory->unanswered.publishes);

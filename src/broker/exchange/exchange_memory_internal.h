@@ -6,6 +6,7 @@
 #include "base/ring.h"
 #include "base/seq_ring.h"
 #include "broker/exchange/exchange_memory.h"
+#include "broker/exchange/refused_keys.h"
 #include "broker/session/itinerary.h"
 #include "broker/session/session.h"
 #include "broker/session/takers.h"
@@ -50,8 +51,9 @@ struct exchange_memory {
     uint64_t oldest;
     uint64_t next;
     uint64_t restored;      /* the keys below this number were read at the start */
-    uint64_t counted_bytes; /* of `keys`, in what queues take */
+    uint64_t counted_bytes; /* of `keys` and `refused`, in what queues take */
     struct unanswered unanswered;
+    struct refused_keys refused;
     struct recent recent; /* x-recent-history */
     uint64_t share_bytes; /* of both, in the vhost's share */
     /* What policies allow of keys or messages, and the sum of their generations when that was looked up. */
@@ -104,7 +106,9 @@ struct relayed {
     uint64_t incarnation; /* of the exchange */
     uint64_t position;    /* of its key; NO_POSITION: it has none */
     bool is_answered;
-    bool forgets_key;             /* The key is not remembered even after a confirm. */
+    bool forgets_key;  /* The key is not remembered even after a confirm. */
+    bool keeps_takers; /* The exchange remembers them after a refusal (refused_keys.h). */
+    bool hides_takers; /* The publishers have not asked for them. */
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
     struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
     /* If the publisher retries after a nack, `takers` collects the queues and exchanges that have the message (takers.h).

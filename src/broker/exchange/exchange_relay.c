@@ -104,9 +104,32 @@ static void report_takers(struct broker_shard *here, struct relayed *one, bool i
     if (!is_refused && one->taker_if_confirmed != 0)
         takers_add(&one->takers, &one->taker_if_confirmed, 1);
     for (const struct publisher *to = publishers_of(one); to; to = to->next)
-        if (one->takers.count > 0 && !to->is_of_duplicate)
+        if (one->takers.count > 0 && !to->is_of_duplicate && !one->hides_takers)
             takers_tell(here, to->session, to->seq, &one->takers);
     takers_fini(&one->takers);
+}
+
+/* Returns the key that the exchange remembers when this publish is confirmed, or NULL. */
+static const struct message_key *key_of(const struct exchange_memory *memory,
+                                        const struct relayed *one)
+{
+    const struct message_key *key = one->transit ? &one->transit->key : NULL;
+
+    if (one->position != NO_POSITION)
+        key = message_keys_at(memory->keys, one->position);
+    return key && key->word[0] != 0 ? key : NULL;
+}
+
+static COLD void note_outcome(struct broker_shard *here, struct exchange_memory *memory,
+                              const struct relayed *one, bool is_refused)
+{
+    const struct message_key *key = key_of(memory, one);
+
+    memory->refused.expects_refusals |= is_refused;
+    if (key && !is_refused)
+        refused_keys_remove(here, memory, key);
+    else if (key && one->keeps_takers)
+        refused_keys_add(here, memory, key, &one->takers);
 }
 
 static void answer(struct broker_shard *here, struct relayed *one, bool is_refused)
@@ -115,6 +138,8 @@ static void answer(struct broker_shard *here, struct relayed *one, bool is_refus
     struct publisher *publishers = one->publishers;
     lsn_t lsn = 0;
 
+    if (memory && UNLIKELY(is_refused || memory->refused.bytes > 0))
+        note_outcome(here, memory, one, is_refused);
     if (UNLIKELY(one->taker_if_confirmed != 0 || one->takers.count > 0))
         report_takers(here, one, is_refused);
     if (memory && one->position != NO_POSITION && (is_refused || one->forgets_key))
@@ -354,6 +379,25 @@ static COLD bool reaches_queue(struct broker_shard *here, const struct vhost_vie
     return is_routed && here->route.count > 0;
 }
 
+/* The takers of a message with pending memories would include queues that are not behind this exchange, and those must get
+ * its duplicates. */
+static void track_takers(struct broker_shard *here, const struct vhost_view *view,
+                         const struct exchange *exchange, struct relayed *one,
+                         struct itinerary *itinerary)
+{
+    const struct route_cache *route = memories_here(here)->session.route;
+    struct exchange_memory *memory = memory_find(here, exchange->incarnation);
+    const struct message_key *key;
+
+    if (!memory || itinerary->pending > 0 ||
+        !refused_keys_are_tracked(here, memory, view, exchange) || !(key = key_of(memory, one)))
+        return;
+    refused_keys_skip_takers(here, memory, exchange, key, itinerary);
+    one->keeps_takers = true;
+    one->hides_takers = !itinerary->reports_takers;
+    itinerary->reports_takers |= route->count > 1 || route->memory_count > 0;
+}
+
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange,
                   struct relayed one, struct message *message)
@@ -389,7 +433,10 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
         set_route(here, vhost, here->route.queues, here->route.count);
         if (itinerary.count == 0 && memories_here(here)->session.route->paths_meet)
             itinerary_exclude(&itinerary, exchange->incarnation);
-        itinerary.holds_key |= exchange->type == EXCHANGE_DEDUPLICATION;
+        if (exchange->type == EXCHANGE_DEDUPLICATION) {
+            itinerary.holds_key = true;
+            track_takers(here, view, exchange, &one, &itinerary);
+        }
         send_on(here, &one, &publication, message, &itinerary);
     }
     itinerary_fini(&itinerary);

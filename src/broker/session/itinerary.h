@@ -31,10 +31,10 @@ struct itinerary {
     bool reports_takers;
 };
 
-/* Only a message that must arrive needs a queue or reports takers. */
+/* Only a message that must arrive needs a queue. */
 static inline bool itinerary_is_empty(const struct itinerary *itinerary)
 {
-    return itinerary->count == 0 && !itinerary->must_arrive;
+    return itinerary->count == 0 && !itinerary->must_arrive && !itinerary->reports_takers;
 }
 
 /* Returns the itinerary of a message without its targets, so it needs no itinerary_fini. */

@@ -204,3 +204,28 @@ def a_dead_letter_whose_queue_is_unbound_on_its_way_is_retried(site):
         cut.publish(*as_dead_letters(site, cut.ch, cut.front))
     for cut in every:
         cut.await_promised()
+
+
+@scenario
+def a_publishers_retry_reaches_only_the_queue_that_refused(site):
+    def offer(key, **flags):
+        ch.publish(exchange, "", key, keyed(key), **flags)
+        return ch.wait("basic.ack", "basic.nack").name == "basic.ack"
+
+    ch = site.channel()
+    exchange, history = (declare(ch, kind) for kind in KINDS)
+    near, behind = site.declare(), site.declare()
+    full = site.declare({"x-max-length": 1, "x-overflow": "reject-publish"})
+    chain(ch, exchange, history)
+    for queue, source in (near, exchange), (full, exchange), (behind, history):
+        ch.bind(queue, source)
+    ch.rpc("confirm.select")
+    eq([offer(key) for key in "abbcbd"], [True] + [False] * 5)
+    eq(until(lambda: ch.get(full), "the first message").body, b"a")
+    eq([offer("b"), offer("b")], [True, True])
+    site.expect(full, [b"b"])
+    ch.rpc("queue.delete", queue=full)
+    assert offer("c", mandatory=True)
+    assert all(offer(key) for key in "123456789d")  # Nine keys push "d" out of the cache.
+    for queue in near, behind:
+        site.expect(queue, [key.encode() for key in "abcd123456789d"])
