@@ -96,11 +96,12 @@ def the_dead_letters_of_a_deleted_queue_replace_nothing():
 
 @check
 def a_refused_message_replaces_nothing_and_may_come_again():
-    queue = Queue(LAST | ONCE | {"x-max-length": 1, "x-overflow": "reject-publish"})
-    eq([queue.put("old", 1, k=1), queue.put("new", 2, k=1), queue.put("old", 1, k=1)], ["ack", "nack", "ack"])
-    eq(queue.drain(), ["old"])
-    queue.put("new", 2, k=1)
-    eq(queue.drain(), ["new"])
+    queue = Queue(LAST | ONCE | {"x-max-length-bytes": 8, "x-overflow": "reject-publish"})
+    queue.put("other", k=2)
+    eq([queue.put("old", 1, k=1), queue.put("longer", 2, k=1), queue.put("old", 1, k=1)], ["ack", "nack", "ack"])
+    eq(queue.drain(), ["other", "old"])
+    queue.put("longer", 2, k=1)
+    eq(queue.drain(), ["longer"])
 
 
 @check

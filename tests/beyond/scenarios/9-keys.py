@@ -107,11 +107,12 @@ def a_waiting_dead_letter_is_not_replaced(site):
 
 
 @scenario
-def a_replacement_pushes_no_other_message_out(site):
-    queue = site.declare({**LAST, "x-max-length": 2, "x-max-length-bytes": 10})
-    site.fill(queue, [b"other"], k=1)
-    site.fill(queue, [b"value"] * 200 + [b"final"], k=2)
-    site.expect(queue, [b"other", b"final"])
+def a_replacement_needs_no_room_of_its_own(site):
+    for overflow in "drop-head", "reject-publish":
+        queue = site.declare({**LAST, "x-max-length": 2, "x-max-length-bytes": 10, "x-overflow": overflow})
+        site.fill(queue, [b"other"], k=1)
+        site.fill(queue, [b"value"] * 200 + [b"final"], k=2)
+        site.expect(queue, [b"other", b"final"])
 
 
 @scenario

@@ -66,6 +66,8 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns);
 /* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
  * yet. */
 bool classic_waits_for_copies(const struct queue *queue);
+/* Returns whether the length limits allow this message, even if consumers take none. */
+bool classic_fits(struct queue *queue, const struct message *message);
 /* May a message be added to this lane? If not, its publisher is told so. */
 bool classic_has_room(struct lane *lane, const struct message *message);
 /* Does max-delayed-bytes allow one more message that waits for its time? */

@@ -190,6 +190,11 @@ static void dispatch_now(struct queue *queue)
     queue->is_urgent = false;
 }
 
+bool classic_fits(struct queue *queue, const struct message *message)
+{
+    return !is_over(queue, 1, message->body_bytes);
+}
+
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
@@ -201,11 +206,10 @@ bool classic_has_room(struct lane *lane, const struct message *message)
             dispatch_now(queue);
         return true;
     }
-    if (!is_over(queue, 1, message->body_bytes) || classic->is_restoring)
+    if (classic_fits(queue, message) || classic->is_restoring)
         return true;
     dispatch_now(queue);
-    return !is_over(queue, 1, message->body_bytes) ||
-           (classic_waits_for_copies(queue) && queue_serves(queue));
+    return classic_fits(queue, message) || (classic_waits_for_copies(queue) && queue_serves(queue));
 }
 
 /* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */

@@ -171,7 +171,8 @@ struct enqueue_result keyed_enqueue(struct queue *queue, const struct message *m
         taken.flags |= MESSAGE_PERSISTENT; /* or else a restart would leave neither value */
         flags |= LANE_KEY_PERSISTENT;
     }
-    result = classic_enqueue(queue, &taken);
+    result = publish.replaces ? last_value_enqueue(queue, publish.last_value.word, &taken)
+                              : classic_enqueue(queue, &taken);
     if (result.is_refused || lane->entries.tail == position)
         return result;
     if (publish.has_id)

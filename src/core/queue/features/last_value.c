@@ -198,6 +198,30 @@ static struct length_credit credit_for(struct last_value old)
     return (struct length_credit){1, page_body_bytes(page, &one)};
 }
 
+/* A queue that is still too long dispatches before it refuses. A consumer may then take the old value, so it gives no credit. */
+struct enqueue_result last_value_enqueue(struct queue *queue, const uint64_t word[2],
+                                         const struct message *message)
+{
+    struct length_credit *replaced = &classic_of(queue)->replaced;
+    const struct length_credit before = *replaced;
+    struct last_value old = {0};
+    struct enqueue_result result;
+
+    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD && !classic_fits(queue, message))
+        old = last_value_find(queue, word);
+    if (old.key) {
+        const struct length_credit credit = credit_for(old);
+
+        replaced->messages += credit.messages;
+        replaced->bytes += credit.bytes;
+        if (!classic_fits(queue, message))
+            *replaced = before;
+    }
+    result = classic_enqueue(queue, message);
+    *replaced = before;
+    return result;
+}
+
 static void replace_at_commit(struct queue *queue, const struct lane_key *key)
 {
     const struct last_value old = last_value_find(queue, key->word);

@@ -23,6 +23,9 @@ struct last_value {
 struct last_value last_value_find(const struct queue *queue, const uint64_t word[2]);
 /* Returns whether a persistent message has this key. Its successor must then be persistent too. */
 bool last_value_is_persistent(const struct queue *queue, const uint64_t word[2]);
+/* This is classic_enqueue for a message that may use the room of the waiting value that it replaces. */
+struct enqueue_result last_value_enqueue(struct queue *queue, const uint64_t word[2],
+                                         const struct message *message);
 /* Gives the lane's newest message this key, with `flags` of enum lane_key_flag. */
 void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags);
 /* Drops the waiting messages with this key. Those that a consumer may still claim go after the claims. */
