@@ -130,6 +130,9 @@ STEPS = [
     background("symbols", "test-full", "tools/check-symbols $BUILD/release", "build-release"),
     background("fuzz-replay", "test-full", "tools/replay-fuzzers $BUILD/asan", "build-asan-tests"),
     background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 150", "build-asan-tests"),
+    # In this history a batch loses its header, and ends with a reference to a message.
+    background("torture-reference", "test-full", "$BUILD/asan/torture --seed 1798730188066003238 --histories 1",
+               "build-asan-tests"),
     background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
     # In this history a worker publishes its result first, and acknowledges the job in a transaction.
     background("promise-commit", "test-full", "$BUILD/asan/promise --seed 1798575650700004689 --histories 1",

@@ -125,6 +125,15 @@ static bool command_fits(const struct recovery *recovery, enum record_kind kind,
     return position <= MAX(lane->tail, lane->named) + leap;
 }
 
+/* Zeros that begin within a reference cannot have reached its position or its message: is_reference has seen a length
+ * behind those. */
+static bool reference_fits(const struct recovery *recovery, struct cursor *in,
+                           struct record_doubt doubt)
+{
+    doubt.may_be_hit &= !doubt.is_before_padding;
+    return !doubt.may_be_hit && command_fits(recovery, RECORD_ENQUEUE_REF, in, &doubt);
+}
+
 static bool change_fits(const struct recovery *recovery, struct str payload,
                         const struct record_doubt *doubt)
 {
@@ -148,6 +157,7 @@ static bool admits(void *context, const struct record_header *header, const uint
     case RECORD_HOLD:
         return command_fits(recovery, header->kind, &in, doubt);
     case RECORD_ENQUEUE_REF:
+        return reference_fits(recovery, &in, *doubt);
     case RECORD_SETTLE:
     case RECORD_EXPIRE:
     case RECORD_RETURN:

@@ -272,6 +272,7 @@ int salvage_walk(const struct salvage_rules *rules, const struct damaged_part *p
             *lost_bytes += record.end - offset;
         } else {
             doubt.may_be_hit = !part->is_located || is_touched(&walk, offset, &record);
+            doubt.is_before_padding = !part->has_header && record.end >= walk.used;
             doubt.lost_bytes = *lost_bytes;
             if (part->is_proven || rules->admits(rules->context, &record.header, payload, &doubt))
                 rc = fn(context, record_id(part->header.number, offset), &record.header, payload);

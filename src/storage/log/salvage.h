@@ -18,6 +18,8 @@ struct record_doubt {
     bool may_be_hit; /* the damage was not found, or it touches this record */
     /* The record was found by a search behind the damage, so it may be the inside of a message. */
     bool was_searched;
+    /* The part has lost its length, and only zeros follow the record. They are more likely padding than damage. */
+    bool is_before_padding;
     uint64_t lost_bytes; /* of records that this replay has left out so far */
 };
 
