@@ -46,6 +46,7 @@ void keys_accepted(struct sim_copy *copy, struct fate *fate, struct fate *origin
     struct sim_queue *of = copy->of;
 
     fate->round = round;
+    fate->accepted_ms = copy->node->sim->now_ms;
     fate->is_duplicate = original != NULL;
     fate->may_go |= fate->is_duplicate;
     if (original && copy->queue->copy)
@@ -117,7 +118,8 @@ void keys_check_commit(const struct sim_copy *copy, uint64_t round)
     for (uint32_t i = copy->of->count; i > 0; i--) {
         struct fate *fate = &copy->of->fates[i];
         uint8_t key = body_key(fate->number);
-        bool is_committed = fate->epoch == epoch ? fate->round <= round : content.has[i];
+        bool is_own = fate->epoch == epoch && fate->accepted_ms >= copy->node->started_ms;
+        bool is_committed = is_own ? fate->round <= round : content.has[i];
 
         totals.replaced += is_replaced[key] && fate->is_confirmed && !fate->may_go;
         fate->may_go |= is_replaced[key];

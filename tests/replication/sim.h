@@ -40,6 +40,7 @@ struct fate {
     bool is_duplicate;       /* by its id */
     bool is_lost;            /* A leader that was allowed to lack it has committed. */
     uint64_t round;          /* that commits it under the leader that took it */
+    uint64_t accepted_ms;    /* A founder that restarts counts the rounds of epoch 1 anew. */
     bool went_with_old_disk; /* it was owed, and a leader whose disk went back lacks it */
     bool is_rescued;
     bool was_offered_for_rescue;

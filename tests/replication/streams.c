@@ -214,6 +214,11 @@ bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leade
         struct stream_facts ours = stream_facts_of(stream_of(copy->queue), str_of(name, 1));
         struct stream_facts theirs = stream_facts_of(stream_of(leader->queue), str_of(name, 1));
         ours.first_offset = theirs.first_offset;
+        /* A copy that began afresh may keep the id of an entry that went with an old disk (../known-faults.md). */
+        if (copy->of->blind_epoch != 0 && tape_start(&stream_of(copy->queue)->tape) > 0 &&
+            ours.tracked[TRACKED_SEQUENCE] <= copy->of->count &&
+            copy->of->fates[ours.tracked[TRACKED_SEQUENCE]].went_with_old_disk)
+            ours.tracked[TRACKED_SEQUENCE] = theirs.tracked[TRACKED_SEQUENCE];
         if (memcmp(&ours, &theirs, offsetof(struct stream_facts, has_offset)) != 0 ||
             ours.has_offset != theirs.has_offset)
             return false;
