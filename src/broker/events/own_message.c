@@ -77,8 +77,8 @@ void own_message_add(struct broker_shard *here, struct vhost *vhost, const struc
 {
     struct own_messages *own;
 
-    /* The others may have stopped before: nothing is sent any more. */
-    if (here->shard->stopping) {
+    /* The connections that a stop closes still have their events. After the last one, no further turn is certain. */
+    if (here->shard->stopping && atomic_load(&here->node->open_connections) == 0) {
         drop(here, message);
         return;
     }
@@ -197,13 +197,13 @@ void own_messages_publish(struct broker_shard *here)
         ring_pop(&own->waiting);
         publish(own, &waiting);
         if ((done % MESSAGES_PER_LOOK == 0 || here->route.steps > ROUTE_STEPS_PER_MS) &&
-            clock_mono_ns() >= until_ns)
+            !here->shard->stopping && clock_mono_ns() >= until_ns)
             break;
     }
     tell_lost(here->node, own);
 }
 
-void own_messages_stop(struct broker_shard *here)
+void own_messages_release(struct broker_shard *here)
 {
     struct own_messages *own = here->services[SERVICE_OWN_MESSAGES];
 

@@ -35,8 +35,8 @@ void own_message_add(struct broker_shard *here, struct vhost *vhost, const struc
 /* Publish what waits, as much as one turn may. */
 void own_messages_publish(struct broker_shard *here);
 bool own_messages_are_due(const struct broker_shard *here);
-/* The shard stops: from now on there are none. */
-void own_messages_stop(struct broker_shard *here);
+/* Drops the messages that the last turn has left. */
+void own_messages_release(struct broker_shard *here);
 /* No thread runs any more. */
 void own_messages_free(struct broker_shard *here);
 

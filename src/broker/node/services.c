@@ -144,7 +144,7 @@ static const struct service services[] = {
     {.init = catalog_turn_init, .turn = catalog_turn, .has_work = catalog_turn_is_due},
     {.turn = own_messages_publish,
      .has_work = own_messages_are_due,
-     .stop = own_messages_stop,
+     .release = own_messages_release,
      .free = own_messages_free},
 
     /* Consumers get their messages, and replicas learn all that has changed. The replicas' turn includes failover's. */
