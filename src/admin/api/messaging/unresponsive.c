@@ -18,6 +18,7 @@ static json_t *describe(const struct request *request, const struct visited_queu
     char pid[PID_TEXT_MAX];
 
     row_add_text(request, json, "name", queue->name);
+    row_add_word(request, json, "type", queue_type_name(visited->copies.type));
     row_add_flag(request, json, "durable", queue->durable);
     row_add_flag(request, json, "auto_delete", queue->auto_delete);
     row_add_text(request, json, "pid",

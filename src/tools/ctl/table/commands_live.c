@@ -120,7 +120,8 @@ static const struct command commands[] = {
      .method = "GET",
      .path = "/api/unresponsive-queues/$p?timeout=$q",
      .columns = "name",
-     .more_columns = "name durable auto_delete arguments pid recoverable_slaves",
+     .more_columns =
+         "name durable auto_delete arguments pid type recoverable_slaves recoverable_mirrors",
      .only_warns_of_unknown = true,
      .help = "list queues that do not respond in time"},
     {.name = "close_connection",
