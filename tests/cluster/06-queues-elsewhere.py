@@ -218,11 +218,35 @@ def its_node_dies():
     consumer.refused(404, text, "basic.consume", queue=name)
     # It makes publishes fail too, so the operator has to find it.
     assert f"{transient}\tdown" in b.ctl("-s", "list_queues", "name", "state").splitlines()
+    assert f"{name}\tclassic" in b.ctl("-s", "list_unresponsive_queues", "name", "type").splitlines()
     a.start()
     until(lambda: is_known(name, "is down or inaccessible"))
     eq(sorted(map(int, consumer.drain(name))), list(range(20)))
     consumer.c.end()
     ch.c.end()
+
+
+@check
+def its_node_stops():
+    eq(a.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
+    remote, local = channel(b), channel(a)
+    kept, shared = (local.queue(unique(), exclusive=False, durable=True, auto_delete=True) for _ in range(2))
+    for name in kept, shared:
+        a.publish(name, b"kept")
+        remote.consume(name)
+    local.consume(shared)
+    local.bind(local.queue("", exclusive=True), "amq.direct")
+    events, keys = unique("events"), set()
+    b.declare(events)
+    remote.bind(events, "amq.rabbitmq.event", "#")
+    eq(a.halt(), [])
+    a.start()
+    for name in kept, shared:
+        until(lambda: is_known(name, "is down or inaccessible"))
+        eq(remote.drain(name), ["kept"])
+    while event := remote.get(events):
+        keys.add(event.routing_key)
+    eq({"connection.closed", "channel.closed", "consumer.deleted", "queue.deleted", "binding.deleted"} - keys, set())
 
 
 main()

@@ -86,4 +86,20 @@ def a_node_that_was_cut_off_tells_its_clients_and_spares_newer_queues():
         eq(node.queues(), ["auto-delete", "bystander", "durable", "exclusive", "transient"])
 
 
+@check
+def a_durable_auto_delete_queue_waits_for_consumers_that_were_cut_off():
+    consumer, local = c.connect().channel(), a.connect().channel()
+    for name in "resumed", "abandoned":
+        local.queue(name, exclusive=False, durable=True, auto_delete=True)
+        a.publish(name, b"kept")
+        consumer.consume(name)
+    network.cut([c], [a, b])
+    until(lambda: local.count("resumed") == local.count("abandoned") == 1, "the end of the link", 60)
+    local.rpc("basic.cancel", consumer_tag=local.consume("resumed"))
+    until(lambda: "resumed" not in a.queues(), "the end of the queue whose consumer has left")
+    assert "abandoned" in a.queues()
+    network.heal()
+    until(lambda: "abandoned" not in a.queues(), "the end of the other queue", 120)
+
+
 main()

@@ -494,6 +494,8 @@ static void cancel_remove(struct operation *operation, struct broker_shard *here
         far_ask(operation, here, &question, cancelled_far);
         return;
     }
+    if (consumer && consumer->queue && cancel->is_cut_off)
+        queue_await_lost_consumer(consumer->queue);
     if (consumer && cancel->is_leaving)
         consumer_leave(consumer);
     else if (consumer)

@@ -40,6 +40,7 @@ struct cancel {
     struct operation operation;
     struct subscription *subscription;
     bool is_leaving;  /* its session ends and gives all messages back */
+    bool is_cut_off;  /* that session is the link to the consumer's node */
     struct str tag;   /* for `done` */
     bool is_transfer; /* consumer_detach has started it */
 };

@@ -58,7 +58,9 @@ static void on_cancelled(struct operation *operation, struct broker_shard *here)
 
 static void cancel_one(struct closing *closing, struct subscription *subscription)
 {
-    struct cancel cancel = {.subscription = subscription, .is_leaving = true};
+    struct cancel cancel = {.subscription = subscription,
+                            .is_leaving = true,
+                            .is_cut_off = (closing->session->gate & GATE_RELAYING) != 0};
 
     cancel.operation.done = on_cancelled;
     cancel.operation.context = closing;

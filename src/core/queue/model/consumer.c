@@ -448,6 +448,7 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     if (settings->exclusive)
         queue->exclusive_consumer = consumer;
     timer_stop(&queue->host->shard->timers, &queue->idle_timer);
+    queue->spared_until_ms = 0;
     queue_mark_dirty(queue);
     *out = consumer;
     return 0;

@@ -11,9 +11,25 @@
 #include "core/queue/model/extension.h"
 
 /* A leader that is cut off has no consumers, though the queue may have some on another node. */
+/* RabbitMQ takes this long to give a silent node up. */
+#define LOST_CONSUMER_MS 60000U
+
+void queue_await_lost_consumer(struct queue *queue)
+{
+    if (queue->settings.durable && queue->settings.auto_delete)
+        queue->spared_until_ms = queue->host->shard->now_ms + LOST_CONSUMER_MS;
+}
+
+static bool is_spared(const struct queue *queue)
+{
+    return queue->host->shard->now_ms < queue->spared_until_ms;
+}
+
 void queue_tell_idle(struct queue *queue)
 {
-    if (queue_serves(queue))
+    if (is_spared(queue))
+        queue_touch(queue);
+    else if (queue_serves(queue))
         queue->host->events->idle(queue);
     else if (queue->copy)
         queue->copy->missed_idle = true;
@@ -163,9 +179,12 @@ void queue_touch(struct queue *queue)
     uint64_t expires_ms = queue->settings.effective.expires_ms;
 
     assert_on_shard(shard);
-    if (expires_ms == QUEUE_NO_TTL || queue->consumer_count > 0)
+    if (queue->consumer_count > 0)
         return;
-    timer_start(&shard->timers, &queue->idle_timer, shard->now_ms + expires_ms);
+    if (UNLIKELY(is_spared(queue)))
+        timer_start(&shard->timers, &queue->idle_timer, queue->spared_until_ms);
+    else if (expires_ms != QUEUE_NO_TTL)
+        timer_start(&shard->timers, &queue->idle_timer, shard->now_ms + expires_ms);
 }
 
 void queue_begin_delete(struct queue *queue)

@@ -269,6 +269,7 @@ struct queue {
     struct history *history;  /* of its counters; NULL: it never was */
     uint64_t waits_since;     /* arrivals.h */
     uint64_t abandoned_ms;    /* when its last consumer went; 0: it has some, or never had */
+    uint64_t spared_until_ms; /* see queue_await_lost_consumer */
     struct capacity capacity;
     uint64_t
         copy_id; /* random: tells this copy from an earlier one on the same node; 0: none yet */
@@ -470,6 +471,9 @@ void queue_touch(struct queue *queue);
 
 /* Nobody uses it (auto-delete, x-expires): have it deleted. */
 void queue_tell_idle(struct queue *queue);
+/* A consumer is about to end only because the link to its node has. Its client may subscribe again, so a durable
+ * auto-delete queue keeps its messages for a while, and over a stop of this node. */
+void queue_await_lost_consumer(struct queue *queue);
 
 void queue_begin_delete(struct queue *queue);
 
