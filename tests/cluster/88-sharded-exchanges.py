@@ -184,6 +184,22 @@ def a_local_random_exchange_prefers_the_queues_of_the_publishers_node():
 
 
 @check
+def a_local_random_exchange_avoids_the_queues_of_a_stopped_node():
+    ch = channel(b)
+    exchange = ch.exchange(unique("rpc"), "x-local-random")
+    queues = [channel(node).queue(unique("rpc"), exclusive=False, durable=True) for node in (a, c)]
+    for name in queues:
+        ch.bind(name, exchange, "")
+    eq(c.halt(), [])
+    try:
+        until(lambda: b.nodes() == ("abc", "ab"), "the loss of c")
+        publish(b, exchange, 50)
+        eq(ch.count(queues[0]), 50)
+    finally:
+        c.start()
+
+
+@check
 def imported_queues_are_shared_out_among_the_consumers_of_all_nodes():
     exchange = import_shards(["rabbit@x", "rabbit@y", "rabbit@z"], 2)
     consumers = [channel(node) for node in (b, c, a, c, b, a)]

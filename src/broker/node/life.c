@@ -21,6 +21,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/ops/undo.h"
+#include "broker/session/far.h"
 #include "broker/session/outbox_confirms.h"
 #include "broker/session/publish_part.h"
 #include "broker/state/drops.h"
@@ -175,6 +176,12 @@ static const struct queue_host_events host_events = {
     .traced = biography_in_queue,
 };
 
+static bool is_queue_down(struct route_result *route, struct queue_ref queue)
+{
+    return queue.slot == LEADERLESS_SLOT ||
+           far_is_unlinked(CONTAINER_OF(route, struct broker_shard, route)->node, queue);
+}
+
 static struct str find_alternate(struct route_result *route, const struct vhost_view *view,
                                  const struct exchange *exchange)
 {
@@ -201,6 +208,7 @@ static struct broker_shard *broker_shard_new(struct node *node, struct shard *sh
         broker->spill.stream = log_stream(node->spill, shard->id);
     route_result_init(&broker->route);
     broker->route.find_alternate = find_alternate;
+    broker->route.is_down = is_queue_down;
     broker->route.chance = token_generate();
     broker->route.shards = node->settings.shards;
     shard->upper = broker;

@@ -261,6 +261,25 @@ static bool is_local(const struct route_result *out, const struct destination *t
     return target->queue.shard < out->shards;
 }
 
+/* Returns `chosen` unless it is down and another queue runs. Each running queue has the same chance. */
+static const struct destination *prefer_running(const struct choice_list *list,
+                                                const struct destination *chosen,
+                                                struct route_result *out)
+{
+    uint32_t running = 0;
+
+    if (!out->is_down || !out->is_down(out, chosen->queue))
+        return chosen;
+    out->steps += list->count;
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct destination *target = &choice_list_at(list, i)->target;
+
+        if (!out->is_down(out, target->queue) && draw(out, ++running) == 0)
+            chosen = target;
+    }
+    return chosen;
+}
+
 /* A few draws usually find a local queue. Otherwise all are looked at, and each local one has the same chance. Without any,
  * the message goes to another node, where RabbitMQ would drop it. */
 static HOT void local_random_route(const struct vhost_view *view, const struct exchange *exchange,
@@ -286,6 +305,8 @@ static HOT void local_random_route(const struct vhost_view *view, const struct e
             if (is_local(out, target) && draw(out, ++locals) == 0)
                 chosen = target;
         }
+        if (locals == 0)
+            chosen = prefer_running(list, chosen, out);
     }
     route_add_inline(out, chosen);
 }

@@ -40,6 +40,9 @@ struct route_result {
     struct str (*find_alternate)(struct route_result *result, const struct vhost_view *view,
                                  const struct exchange *exchange);
 
+    /* The caller may set this, too. It tells whether a queue of another node cannot be reached now. */
+    bool (*is_down)(struct route_result *result, struct queue_ref queue);
+
     /* What the answer has cost beyond a look at each matching binding. */
     uint64_t steps;
 
