@@ -18,6 +18,11 @@ static inline bool mqtt_names_state_queue(struct str name)
     return mqtt_names_queue_of_qos(name, 2);
 }
 
+static inline bool mqtt_names_share_queue(struct str name)
+{
+    return str_starts_with(name, STR(MQTT_QUEUE_PREFIX MQTT_SHARE_PREFIX));
+}
+
 /* Before storage format 9, these were ordinary headers of any type but string. They still count in stored messages, so
  * publishers must not set them. */
 static inline bool mqtt_names_private_header(struct str name)

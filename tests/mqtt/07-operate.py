@@ -223,6 +223,8 @@ def other_settings():
         c.subscribe("+/a", 2).publish("spBv1.0/a", "one level", 2)
         c.gets("one level")
         eq({queue["type"] for queue in other.queues_with(c.id).values()}, {"quorum"})
+        eq(c.subscribe("$share/g/a").unsubscribe("$share/g/a"), [0])
+        eq(list(other.queues_with("$share")), [])
         other.api.put("/permissions/%2F/guest", {**ALL, "write": "^$"})
         eq(c.publish("a"), 0x87)
         c.disconnect()

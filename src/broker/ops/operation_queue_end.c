@@ -359,10 +359,12 @@ static struct queue_delete *delete_new(struct broker_shard *here,
     return delete;
 }
 
-/* A quorum queue is deleted whatever it holds, or not at all, as in RabbitMQ. */
+/* A quorum queue is deleted whatever it holds, or not at all, as in RabbitMQ. The queue of an MQTT shared subscription
+ * is exempt, because its last member deletes it with if-unused. */
 static int check_conditions(struct queue_delete *delete, const struct queue_record *queue)
 {
-    if (queue->ref.type != QUEUE_QUORUM || (!delete->if_unused && !delete->if_empty))
+    if (queue->ref.type != QUEUE_QUORUM || (!delete->if_unused && !delete->if_empty) ||
+        mqtt_names_share_queue(queue->name))
         return 0;
     return refuse(&delete->operation.refusal, REFUSAL_NOT_IMPLEMENTED,
                   "cannot delete queue '%.*s' in vhost '%.*s'. queue.delete operations with %s "
