@@ -6,8 +6,30 @@ from mqtt_brokers import *
 
 SETTINGS = "mqtt.durable_queue_type = " + os.environ.get("MQTT_QUEUE_TYPE", "classic")
 a, b, c = (MqttNode(SETTINGS, name, options=["--shards=2"]) for name in "abc")
+a.lasting("early").subscribe("$share/early/work").disconnect()
+a.client().publish("work", "before the cluster")
 b.join(a)
 c.join(a)
+
+
+def await_replicas(group, count):
+    def replicas():
+        (queue,) = a.queues_with(f"$share/{group}/").values()
+        return len(queue.get("online") or [queue["node"], *queue.get("synchronised_slave_nodes", [])])
+
+    until(lambda: replicas() == count, f"{count} replicas")
+
+
+@check
+def a_group_that_is_older_than_the_cluster_gets_replicas_unless_a_policy_objects():
+    await_replicas("early", 3)
+    if "classic" in SETTINGS:
+        for definition, count in ({"ha-mode": "exactly", "ha-params": 1}, 1), ({"max-length": 9}, 3):
+            a.api.call("PUT", "/policies/%2F/early", {"pattern": "/early/", "definition": definition})
+            await_replicas("early", count)
+    b.lasting("early").gets("before the cluster")
+    c.client("early").disconnect()
+    until(lambda: not a.queues_with("$share/early/"), "the end of the group")
 
 
 @check
@@ -144,6 +166,31 @@ def a_client_of_a_dead_node_goes_to_another():
     c.start()
     c.client().subscribe("+/y").gets("while c was down")
     new.ping()
+
+
+@check
+def a_group_outlives_the_node_of_its_first_member():
+    for end in c.halt, c.kill:
+        group, publisher = unique("group"), a.client()
+        filter = f"$share/{group}/{group}"
+        first = c.client().subscribe(filter)
+        eq(publisher.publish(group, "held"), 0)
+        first.wait(PUBLISH)
+        second = b.client().subscribe(filter)
+        await_replicas(group, 3)
+        end()
+        try:
+            second.gets("held")
+            eq(publisher.publish(group, "next"), 0)
+            second.gets("next")
+            third = a.client().subscribe(filter)
+            second.disconnect()
+            eq(publisher.publish(group, "last"), 0)
+            third.gets("last")
+            third.disconnect()
+        finally:
+            c.start()
+        until(lambda: not a.queues_with(group), "the end of the group")
 
 
 @check

@@ -6,26 +6,53 @@
 #include "broker/remote/replicas_internal.h"
 #include "broker/remote/zones.h"
 #include "broker/state/peers.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 
 /* A stream that names no size grows until it can lose a node. Further nodes do not get all of its data unasked. */
 #define STREAM_GROWTH_SIZE 3U
+/* The queue of an MQTT shared subscription has this many replicas, unless a policy has ha-mode. */
+#define SHARE_REPLICAS 3U
+#define DEFAULT_MIRRORING_ROOM 128U
 
 /* ---- what policies say ---- */
 
-/* Policy and operator policy together, as a table. Freed by: free_definition. */
-static struct str find_definition(struct policy_cache *policies, const struct vhost_view *view,
-                                  struct str name, enum queue_type type)
+/* An MQTT shared subscription belongs to no node, so its queue must outlive each of them. Mirrors, unlike the type quorum, can
+ * be added to an existing queue, and change neither its policies nor its delivery limit. Two nodes cannot fail over, and there
+ * a mirror would make the queue depend on both. */
+static bool is_mirrored_by_default(const struct node *node, struct str name, enum queue_type type)
 {
+    return type == QUEUE_CLASSIC && mqtt_names_share_queue(name) &&
+           catalog_settings(node->catalog)->kinds[SETTING_CLUSTER_NODE].entries.count > 2;
+}
+
+/* A mirror that lacks confirmed messages never takes over. */
+static void write_default_mirroring(struct writer *w)
+{
+    table_put_longstr(w, STR("ha-mode"), STR("exactly"));
+    table_put_i32(w, STR("ha-params"), SHARE_REPLICAS);
+    table_put_longstr(w, STR("ha-sync-mode"), STR("automatic"));
+    table_put_longstr(w, STR("ha-promote-on-failure"), STR("when-synced"));
+}
+
+/* Policy, operator policy and default mirroring together, as a table. Freed by: free_definition. */
+static struct str find_definition(const struct node *node, struct policy_cache *policies,
+                                  const struct vhost_view *view, struct str name,
+                                  enum queue_type type)
+{
+    bool has_default = is_mirrored_by_default(node, name, type);
     struct policy_match match;
     struct writer w;
+    struct str mode;
     size_t size;
 
-    if (!policy_find(policies, view, type_bit_of(type), name, &match))
+    if (!policy_find(policies, view, type_bit_of(type), name, &match) && !has_default)
         return (struct str){0};
-    size = match.definition.len + match.operator_definition.len;
-    w = writer_of(mem_alloc(size + 1), size);
+    size = match.definition.len + match.operator_definition.len + DEFAULT_MIRRORING_ROOM;
+    w = writer_of(mem_alloc(size), size);
     policy_write_effective(&match, &w);
+    if (has_default && !table_find_longstr(writer_text(&w), STR("ha-mode"), &mode))
+        write_default_mirroring(&w);
     return str_of(w.start, writer_len(&w));
 }
 
@@ -74,7 +101,7 @@ struct replica_policy replicas_policy(struct broker_shard *here, const struct vh
 
     if (queue->ref.type != QUEUE_CLASSIC)
         return policy;
-    definition = find_definition(&here->policies, view, queue->name, QUEUE_CLASSIC);
+    definition = find_definition(here->node, &here->policies, view, queue->name, QUEUE_CLASSIC);
     policy.syncs_by_itself = says(definition, STR("ha-sync-mode"), STR("automatic"));
     policy.promotes_on_failure =
         !says(definition, STR("ha-promote-on-failure"), STR("when-synced"));
@@ -145,7 +172,7 @@ bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *vie
         return queue->durable && replicas_serve_exchanges(here->node);
     if (queue->ref.type != QUEUE_CLASSIC)
         return replicas_may_begin(here->node);
-    definition = find_definition(&here->policies, view, queue->name, QUEUE_CLASSIC);
+    definition = find_definition(here->node, &here->policies, view, queue->name, QUEUE_CLASSIC);
     is_mirrored = table_find_longstr(definition, STR("ha-mode"), &mode);
     free_definition(definition);
     return is_mirrored && replicas_may_begin(here->node);
@@ -177,7 +204,8 @@ static uint32_t find_wanted_size(const struct node *node, struct policy_cache *p
                                  const struct vhost_view *view, struct str name,
                                  struct str arguments)
 {
-    struct str definition = find_definition(policies, view, name, queue_arguments_type(arguments));
+    struct str definition =
+        find_definition(node, policies, view, name, queue_arguments_type(arguments));
     uint32_t size = wanted_size(node, arguments, definition);
 
     free_definition(definition);
@@ -301,7 +329,7 @@ uint32_t replicas_count_missing(const struct node *node, struct policy_cache *po
     size = MIN(count_places(node, grows ? replicas_size_hint(node) : 0), GROUP_PLANNED_MAX);
     if (group->count >= size)
         return 0;
-    definition = find_definition(policies, view, queue->name, queue->ref.type);
+    definition = find_definition(node, policies, view, queue->name, queue->ref.type);
     size = MIN(size, asked_size(node, queue, definition, grows));
     free_definition(definition);
     return size - MIN(size, group->count);
@@ -573,7 +601,7 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
         plan_hidden(&plan);
         return;
     }
-    definition = find_definition(&here->policies, view, queue->name, queue->ref.type);
+    definition = find_definition(here->node, &here->policies, view, queue->name, queue->ref.type);
     if (queue->ref.type == QUEUE_STREAM)
         plan_stream(&plan, record->arguments, definition);
     else if (queue->ref.type == QUEUE_QUORUM)
