@@ -194,6 +194,25 @@ def a_group_outlives_the_node_of_its_first_member():
 
 
 @check
+def a_clean_start_discards_a_session_whose_node_is_down():
+    for end in c.halt, c.kill:
+        id, publisher = unique("fresh"), a.client()
+        c.lasting(id).subscribe(f"{id}/old", 2).publish(f"{id}/old", "discarded", 2)
+        c.lasting(f"{id}-kept").subscribe(f"{id}/kept").disconnect()
+        publisher.publish(f"{id}/kept", "kept")
+        end()
+        try:
+            until(lambda: b.nodes() == ("abc", "ab"), "the loss of c")
+            b.client(id, session_expiry=600).subscribe(f"{id}/new").disconnect()
+            eq([publisher.publish(f"{id}/{topic}", topic) for topic in ("old", "new")], [0x10, 0])
+            b.lasting(f"{id}-kept", reason=0x88 if "classic" in SETTINGS else 0).drop()
+        finally:
+            c.start()
+        c.lasting(id).gets("new")
+        c.lasting(f"{id}-kept").gets("kept")
+
+
+@check
 def qos_2_is_exactly_once_when_nodes_are_killed():
     account([c, b, a], 2, int(os.environ.get("MQTT_KILLS", "2")))
 

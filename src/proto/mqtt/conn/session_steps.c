@@ -6,6 +6,7 @@
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
+#include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/moved_queue.h"
 #include "broker/state/peers.h"
@@ -372,7 +373,11 @@ static bool delete_queue(struct mqtt_session *session, const struct queue_record
                                          .vhost = session->vhost,
                                          .name = queue->name};
 
-    queue_delete_start(session->shard->broker, &request);
+    /* A connecting client cannot wait until the node of its ended session returns. */
+    if (session->next && session->is_ending)
+        absent_queue_discard_start(session->shard->broker, &request);
+    else
+        queue_delete_start(session->shard->broker, &request);
     return true;
 }
 
