@@ -14,6 +14,7 @@ from harness import check, eq, main, skip, unique, until
 from management import Api
 
 VHOST = "tenant"
+LOCAL_URI = f"amqp:///{VHOST}"
 LOGIN = {"vhost": VHOST, "user": "tenant", "password": "secret"}
 
 
@@ -254,6 +255,35 @@ def a_shovel_and_a_federated_queue_read_by_the_name():
     until(lambda: consumer_counts(a, exchange) == [0, 0], "the end of the links' rights")
     for kind in links:
         a.ctl("clear_parameter", "-p", VHOST, kind, "link")
+
+
+def set_link(kind, name, definition):
+    Api(a.http_port()).call("PUT", f"/parameters/{kind}/{VHOST}/{name}", {"value": definition})
+
+
+def shovel(source, target):
+    return {"src-uri": LOCAL_URI, "src-queue": source, "dest-uri": LOCAL_URI, "dest-queue": target}
+
+
+@check
+def links_follow_a_later_policy_and_still_empty_the_queue_with_the_name():
+    ch, api = channel(b), Api(a.http_port())
+    exchange, target = (ch.queue(unique(name), exclusive=False, durable=True) for name in ("images", "target"))
+    ch.consume(target, no_ack=True)
+    set_link("shovel", "early", shovel(exchange, target))
+    set_link("federation-upstream", "early", {"uri": LOCAL_URI, "queue": exchange})
+    a.ctl("set_policy", "-p", VHOST, target, f"^{target}$", '{"federation-upstream": "early"}')
+    until(lambda: ch.rpc("queue.declare", queue=exchange, passive=True).consumer_count == 2, "both links")
+    api.call("POST", "/definitions", exported(exchange, ["rabbit@x"], 2))
+    publish(c, exchange, 20)
+    eq(sorted(int(message.body) for message in ch.deliveries(20)), list(range(20)))
+    a.ctl("clear_parameter", "-p", VHOST, "federation-upstream", "early")
+    a.ctl("clear_parameter", "-p", VHOST, "shovel", "early")
+    until(lambda: consumer_counts(a, exchange) == [0, 0], "the end of both links")
+    ch.publish("", exchange, "left behind")
+    set_link("shovel", "late", shovel(exchange, target))
+    eq(ch.delivery().body, b"left behind")
+    a.ctl("clear_parameter", "-p", VHOST, "shovel", "late")
 
 
 def crowd(subscribe, kind="classic"):

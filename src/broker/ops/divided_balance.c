@@ -4,6 +4,7 @@
 #include "broker/ops/divided_balance.h"
 
 #include "base/mem.h"
+#include "broker/exchange/divided.h"
 #include "broker/ops/consumer_transfer.h"
 #include "broker/ops/divided_census.h"
 #include "broker/state/names.h"
@@ -34,6 +35,7 @@ struct team {
 struct member {
     struct list link;
     struct consumer_transfer transfer;
+    bool reads_namesake; /* Other consumers never see a queue that the exchange's name hides. */
 };
 
 /* The queues that have messages and no consumer. */
@@ -71,6 +73,7 @@ static void move_if_spare(struct team *team, struct member *member, struct unrea
         const struct counted_queue *to = unread->queues[i];
 
         if (can_spare(from, to) && (to->is_classic || !has_global_qos) &&
+            (!to->is_namesake || member->reads_namesake) &&
             transfer_start(&member->transfer, to->name)) {
             from->consumers--;
             unread->queues[i] = unread->queues[--unread->count];
@@ -170,13 +173,34 @@ static struct team *team_of(struct broker_shard *here, struct vhost *vhost, stru
 void divided_balance_add(struct subscription *subscription, struct str exchange)
 {
     struct broker_shard *here = subscription->session->broker;
-    struct member *member = mem_alloc(sizeof *member);
+    struct member *member = mem_alloc_zero(sizeof *member);
 
     if (!balance_of(here))
         (void)shard_service_new(here, SERVICE_DIVIDED_BALANCE, sizeof(struct balance));
     transfer_init(&member->transfer, subscription);
     list_push_back(&team_of(here, subscription->session->vhost, exchange)->members, &member->link);
     id_map_add(&balance_of(here)->members, (uintptr_t)subscription, member);
+}
+
+static struct member *find_member(const struct subscription *subscription)
+{
+    const struct balance *balance = balance_of(subscription->session->broker);
+
+    return balance ? id_map_find(&balance->members, (uintptr_t)subscription) : NULL;
+}
+
+void divided_balance_adopt(struct session *session)
+{
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
+        struct member *member;
+
+        if (!find_member(subscription) &&
+            divided_first_queue(session->broker, session->vhost, subscription->queue_name))
+            divided_balance_add(subscription, subscription->queue_name);
+        if ((member = find_member(subscription)))
+            member->reads_namesake = true;
+    }
 }
 
 void divided_balance_consumer_ending(const struct subscription *subscription)

@@ -30,7 +30,8 @@ static void add_queue(struct divided_census *census, const struct node *node,
     *queue = (struct counted_queue){.census = census,
                                     .name = arena_copy(&census->names, record->name),
                                     .is_classic = ref.type == QUEUE_CLASSIC,
-                                    .is_surplus = is_surplus};
+                                    .is_surplus = is_surplus,
+                                    .is_namesake = str_equals(record->name, census->exchange)};
     id_map_add(&census->queues, ref.incarnation, queue);
 }
 
@@ -54,6 +55,7 @@ static void list_queues(struct divided_census *census, struct broker_shard *here
 {
     const struct vhost_view *view = broker_view(here, census->vhost);
     const struct exchange *exchange = view_find_exchange(view, census->exchange);
+    const struct queue_record *namesake = view_find_queue(view, census->exchange);
     const struct binding *binding;
     struct division division;
     struct hamt_iter iter;
@@ -61,6 +63,8 @@ static void list_queues(struct divided_census *census, struct broker_shard *here
 
     if (!exchange || !policy_divides(&here->policies, view, exchange->name, &division))
         return;
+    if (namesake && !namesake->exclusive)
+        add_queue(census, here->node, namesake, true);
     hamt_iter_init(&iter, &exchange->bindings_from);
     while ((binding = view_next_binding(&iter))) {
         if (!divided_read_number(binding, &number))

@@ -12,7 +12,8 @@ struct counted_queue {
     struct divided_census *census;
     struct str name;
     bool is_classic;
-    bool is_surplus; /* It is left over from a higher shards-per-node. */
+    bool is_surplus;  /* It is left over from a higher shards-per-node. */
+    bool is_namesake; /* It is an ordinary queue with the exchange's name, and counts as surplus. */
     uint32_t messages;
     uint32_t consumers;
 };

@@ -134,6 +134,8 @@ struct end {
     bool is_full;         /* publish no more than is at hand */
     bool is_blocked;      /* by a resource alarm */
     const char *trouble;  /* what it retries by itself; NULL: nothing */
+    /* The owner of a local source may set this before it consumes (divided_balance_adopt). */
+    bool follows_sharding;
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];

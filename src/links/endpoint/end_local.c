@@ -305,6 +305,7 @@ static void free_end(struct local_end *self)
 {
     list_remove(&self->watcher.link);
     catalog_watch_stop(&self->permissions);
+    catalog_watch_stop(&self->sharding);
     end_fini(&self->end);
     mem_free(self->arrived.items);
     mem_free(self);
@@ -550,6 +551,7 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
     self->end.is_local = true;
     list_init(&self->watcher.link);
     list_init(&self->permissions.link);
+    list_init(&self->sharding.link);
     self->watcher.on_alarm = on_alarm;
     join(self, connection);
     session_open(&self->session, broker, connection, connection->vhost, &connection->identity,

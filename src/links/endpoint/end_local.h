@@ -30,6 +30,7 @@ struct local_end {
     uint64_t arrived_bytes;
     struct alarm_watcher watcher;     /* of a destination that is not blocked */
     struct catalog_watch permissions; /* runs if the end has a user */
+    struct catalog_watch sharding;    /* runs from the first consumer on, with `follows_sharding` */
     struct deferred work;
     bool has_work;        /* `work` is deferred */
     bool has_operation;   /* the close waits for it */

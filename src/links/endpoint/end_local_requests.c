@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests to a local end become operations of the broker. */
+#include "broker/ops/divided_balance.h"
 #include "broker/ops/divided_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
@@ -97,12 +98,31 @@ static void delete_queue(struct local_end *self, const struct amqp_queue_delete 
     queue_delete_start(self->session.broker, &request);
 }
 
+static void follow_sharding(struct catalog_watch *watch)
+{
+    struct local_end *self = CONTAINER_OF(watch, struct local_end, sharding);
+
+    if (!self->end.is_closed)
+        divided_balance_adopt(&self->session);
+}
+
+static void on_consuming(struct operation *operation, struct broker_shard *here)
+{
+    struct local_end *self = operation->context;
+
+    if (self->end.follows_sharding) {
+        catalog_watch_start(here, &self->sharding, follow_sharding);
+        follow_sharding(&self->sharding);
+    }
+    on_done(operation, here);
+}
+
 static void consume(struct local_end *self, const struct amqp_basic_consume *args)
 {
     struct session *session = &self->session;
     char tag[GENERATED_NAME_MAX];
     struct consume request = {
-        .operation = begin(self, on_done),
+        .operation = begin(self, on_consuming),
         .session = session,
         .queue_name = args->queue,
         .tag =
@@ -112,6 +132,7 @@ static void consume(struct local_end *self, const struct amqp_basic_consume *arg
         .prefetch = session->prefetch,
     };
 
+    catalog_watch_stop(&self->sharding); /* A consumer must not be moved before it has started. */
     if (arguments_consumer(args->arguments, args->queue, session->vhost->name, &request.priority,
                            &request.operation.refusal) == 0)
         divided_consume_start(session->broker, &request);

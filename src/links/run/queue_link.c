@@ -66,6 +66,7 @@ static void set_consuming(struct queue_link *self, bool is_consuming)
     bridge_tick_in(bridge, self->look_ms);
     table_put_i64(&w, STR("x-priority"), -1);
     consume.arguments = writer_text(&w);
+    bridge->mover.source->follows_sharding = true;
     if (is_consuming)
         end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &consume, NULL);
     else

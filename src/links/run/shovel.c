@@ -192,9 +192,12 @@ static void on_measured(void *context, const struct end_reply *reply)
 static void on_source_ready(void *context, const struct end_reply *reply)
 {
     struct shovel *self = shovel_of(context);
+    bool measures =
+        definition_says(self->bridge.plan.definition, "src-delete-after", "queue-length");
 
     (void)reply;
-    if (definition_says(self->bridge.plan.definition, "src-delete-after", "queue-length"))
+    self->bridge.mover.source->follows_sharding = !measures;
+    if (measures)
         ask_length(self, on_measured);
     else
         consume(self);
