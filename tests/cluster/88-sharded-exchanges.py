@@ -286,6 +286,16 @@ def links_follow_a_later_policy_and_still_empty_the_queue_with_the_name():
     a.ctl("clear_parameter", "-p", VHOST, "shovel", "late")
 
 
+@check
+def a_shovel_refuses_to_take_one_queues_length_for_that_of_all():
+    exchange, target, api = declare(a, 1), unique("target"), Api(a.http_port())
+    publish(a, exchange, 20)
+    set_link("shovel", "once", {**shovel(exchange, target), "src-delete-after": "queue-length"})
+    until(lambda: any("each of its queues" in row.get("reason", "") for row in api.get("/shovels")), "the error")
+    eq(sum(map(channel(a).count, bound(a, exchange))), 20)
+    a.ctl("clear_parameter", "-p", VHOST, "shovel", "once")
+
+
 def crowd(subscribe, kind="classic"):
     """Returns an exchange and its two queues. `subscribe` is called while only the first one exists."""
     exchange = unique("images")

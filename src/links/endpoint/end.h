@@ -56,6 +56,7 @@ struct end_reply {
     struct str queue; /* of queue.declare, like the count */
     uint32_t message_count;
     uint32_t consumer_count;
+    bool is_sharded; /* A local end has counted only one queue of a sharded exchange. */
 };
 typedef void end_replied(void *context, const struct end_reply *reply);
 

@@ -56,7 +56,8 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
     answer(self, &operation->refusal,
            (struct end_reply){.queue = declare->name,
                               .message_count = declare->message_count,
-                              .consumer_count = declare->consumer_count});
+                              .consumer_count = declare->consumer_count,
+                              .is_sharded = declare->own_name_len > 0});
 }
 
 static void declare_queue(struct local_end *self, const struct amqp_queue_declare *args)

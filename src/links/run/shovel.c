@@ -183,6 +183,12 @@ static void on_measured(void *context, const struct end_reply *reply)
     struct shovel *self = shovel_of(context);
     struct mover *mover = &self->bridge.mover;
 
+    if (reply->is_sharded) {
+        end_set_stuck(mover->source,
+                      "'src-delete-after: queue-length' cannot move a sharded exchange; "
+                      "define a shovel for each of its queues 'sharding: ...'");
+        return;
+    }
     self->limit = mover->forwarded + reply->message_count;
     if (mover->mode == ACK_NEVER) /* or what comes behind the last message would be lost */
         mover->mode = ACK_ON_PUBLISH;
