@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/err.h"
 #include "broker/state/hidden_queue.h"
+#include "core/queue/lane/keys.h"
 #include "core/recovery/doubt.h"
 #include "core/stream/state.h"
 #include "core/table.h"
@@ -202,16 +203,18 @@ void contents_free(struct contents *contents)
 
 /* ---- counting ---- */
 
-struct entry_bits lane_model_retired(const struct recovered_queue *lane, uint64_t position)
+bool lane_model_is_current(const struct recovered_queue *lane, uint64_t position)
 {
-    struct entry_bits retired = {0};
+    const struct lane_key *key = key_table_at(&lane->lane_keys[LANE_KEY_LAST_VALUE], position);
 
     for (enum past_reason reason = 0; reason < PAST_REASONS; reason++) {
-        struct entry_bits more =
+        struct entry_bits retired =
             stamps_between(&lane->stamps[reason], position / ENTRIES_PER_CHUNK, 0, UINT32_MAX);
-        retired = bits_or(&retired, &more);
+
+        if (bits_has(&retired, (uint32_t)(position % ENTRIES_PER_CHUNK)))
+            return false;
     }
-    return retired;
+    return !key || !value_is_outdated(key, lane->returns);
 }
 
 static uint64_t count_lane(const struct recovered_queue *lane)
@@ -220,17 +223,14 @@ static uint64_t count_lane(const struct recovered_queue *lane)
 
     for (size_t i = 0; i < lane->count; i++) {
         uint64_t position = lane->entries[i].position;
-        struct entry_bits retired = lane_model_retired(lane, position);
 
         count += !lane->entries[i].is_gone && position < lane->tail &&
-                 !bits_has(&retired, (uint32_t)(position % ENTRIES_PER_CHUNK));
+                 lane_model_is_current(lane, position);
     }
-    for (size_t i = 0; i < lane->page_count && lane->pages[i].first < lane->tail; i++) {
-        struct entry_bits retired = lane_model_retired(lane, lane->pages[i].first);
-        struct entry_bits either = bits_or(&retired, &lane->pages[i].page.live);
-
-        count += bits_count(&either) - bits_count(&retired);
-    }
+    for (size_t i = 0; i < lane->page_count && lane->pages[i].first < lane->tail; i++)
+        for (uint32_t j = 0; j < ENTRIES_PER_CHUNK; j++)
+            count += bits_has(&lane->pages[i].page.live, j) &&
+                     lane_model_is_current(lane, lane->pages[i].first + j);
     return count;
 }
 

@@ -81,7 +81,7 @@ struct log_settings contents_log_settings(uint64_t segment_bytes);
 /* A start would give it so many, if none had expired. */
 uint64_t contents_messages(const struct contents *contents, const struct stored_queue *queue);
 
-/* Which messages of a chunk were purged or acknowledged, and are only kept for an undo or a rewind? */
-struct entry_bits lane_model_retired(const struct recovered_queue *lane, uint64_t position);
+/* Returns false for a message that is only kept for an undo or a rewind, and for an outdated last value. */
+bool lane_model_is_current(const struct recovered_queue *lane, uint64_t position);
 
 #endif

@@ -178,9 +178,8 @@ static uint64_t find_due(const struct message_reader *reader, uint64_t position)
 static int add_entry(void *context, uint64_t position, const struct record_page_entry *entry)
 {
     struct message_reader *reader = context;
-    struct entry_bits retired = lane_model_retired(reader->lane, position);
 
-    if (bits_has(&retired, (uint32_t)(position % ENTRIES_PER_CHUNK)))
+    if (!lane_model_is_current(reader->lane, position))
         return 0;
     if (entry->body & SPILLED)
         return complain(reader->contents, entry->body, "a message", reader->failure);

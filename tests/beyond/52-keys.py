@@ -162,9 +162,12 @@ def ids_count_for_max_bytes_until_they_expire():
 
 @check
 def a_returning_dead_letter_is_no_duplicate_and_replaces_nothing():
-    queue = Queue(LAST | ONCE | {"x-dead-letter-exchange": ""})
+    queue = Queue(LAST | ONCE | {"x-dead-letter-exchange": "amq.fanout"})
+    parked = queue.tenant.queue({"x-dead-letter-exchange": ""})
+    queue.ch.bind(parked, "amq.fanout")
     queue.put("rejected", 1, k=1)
-    held = queue.ch.get(queue.name, no_ack=False)
+    queue.ch.send("basic.reject", delivery_tag=queue.ch.get(queue.name, no_ack=False).delivery_tag, requeue=False)
+    held = until(lambda: queue.ch.get(parked, no_ack=False), "the parked dead letter")
     queue.put("newer", 2, k=1)
     queue.ch.send("basic.reject", delivery_tag=held.delivery_tag, requeue=False)
     until(lambda: queue.ch.count(queue.name) == 2, "the dead letter")
@@ -184,6 +187,18 @@ def moved_and_restored_messages_are_no_duplicates():
     ctl(broker.data, "restore", path, f"--queue={queue.name}", "-p", vhost)
     queue.put("duplicate", 1)
     eq(queue.drain(), ["original"])
+
+
+@check
+def a_restore_brings_no_outdated_value_back():
+    queue, path = Queue(LAST), f"{broker.directory}/values"
+    for body in "outdated", "current":
+        queue.put(body, k=1)
+        queue.ch.get(queue.name, no_ack=False)
+    back_up(broker, path)
+    queue.ch.rpc("queue.delete", queue=queue.name)
+    ctl(broker.data, "restore", path, f"--queue={queue.name}", "-p", queue.tenant.name)
+    eq(queue.drain(), ["current"])
 
 
 @check

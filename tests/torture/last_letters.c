@@ -22,7 +22,7 @@ void last_letters_begin(struct sim *sim, const struct sim_queue *queue)
         mem_alloc_zero(sizeof *letters + queue->count * sizeof *letters->all);
 
     for (size_t i = 0; i < queue->count; i++)
-        if (!queue->messages[i].is_retired)
+        if (!queue->messages[i].is_retired && !queue->messages[i].is_outdated)
             letters->all[letters->count++] = (struct last_letter){
                 .position = queue->messages[i].position, .number = queue->messages[i].number};
     sim->last_letters = letters;
@@ -61,7 +61,9 @@ void last_letters_go_on(struct sim *sim)
         (void)queue_settle(queue, letters->all[i].position, 1, QUEUE_SETTLE_DEAD, NULL);
         letters->all[i] = letters->all[--letters->count];
     }
-    CHECK(sim, last_letters_count(queue) == letters->count && queue->dead->waiting == unsent,
+    CHECK(sim,
+          last_letters_count(queue) == letters->count &&
+              (queue->dead ? queue->dead->waiting : 0) == unsent,
           "a deleted queue has lost a message before its dead letter");
     CHECK(sim, unsent == 0 || list_is_linked(&queue->dead->link) || queue->host->loads > 0,
           "the dead letters of a deleted queue wait for nothing");

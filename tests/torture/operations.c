@@ -110,10 +110,10 @@ static void note_settled(struct sim *sim, struct sim_queue *queue, struct live_m
             (struct consumer_ref){0}; /* it counts the message no more, whatever becomes of it */
     if (how == QUEUE_SETTLE_ACK)
         past_expect(queue, live, PAST_ACKED);
-    else if (how == QUEUE_SETTLE_REJECT)
-        die(queue, live, DEATH_REJECTED);
     else if (how != QUEUE_SETTLE_DEAD && live->is_outdated)
         keys_drop_outdated(sim, queue, live);
+    else if (how == QUEUE_SETTLE_REJECT)
+        die(queue, live, DEATH_REJECTED);
     else if (how != QUEUE_SETTLE_DEAD)
         come_back(sim, queue, live, how);
 }

@@ -37,6 +37,7 @@ struct queue_scope job_scope(const struct job_choice *choice)
         return (struct queue_scope){.has_delay_lane = true, .delayed = DELAYED_ONLY};
     if (choice->action != JOB_UNDO && choice->action != JOB_REWIND)
         return (struct queue_scope){.has_delay_lane = true,
+                                    .skips_outdated = choice->action == JOB_FORK,
                                     .delayed =
                                         choice->action == JOB_REQUEUE ? DELAYED_NOT : DELAYED_TOO};
     return (struct queue_scope){

@@ -51,9 +51,9 @@ def delayed_messages_are_rescheduled_and_cancelled(site):
     eq(site.api.get(f"/queues/%2F/{queue}")["messages_delayed"], 1)
 
 
-def hold_outdated_values(site, ch):
+def hold_outdated_values(site, ch, arguments=None):
     """Returns a queue of which `ch` holds three values. Only one is current, and no successor is left."""
-    queue = site.declare(LAST)
+    queue = site.declare(LAST | (arguments or {}))
     for key in "replaced", "removed", "current":
         site.fill(queue, [key.encode()], k=key)
         until(lambda: ch.get(queue, no_ack=False), "a message")
@@ -88,16 +88,70 @@ def a_held_value_is_still_outdated_after_a_crash(site):
         expect_only_the_current_value(site, queue)
 
 
+def letters_to(target):
+    return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+
+
+@scenario
+def a_rejected_outdated_value_is_no_dead_letter(site):
+    target, ch = site.declare(), site.channel()
+    hold_outdated_values(site, ch, letters_to(target))
+    ch.send("basic.nack", delivery_tag=0, multiple=True, requeue=False)
+    expect_only_the_current_value(site, target)
+
+
+@scenario
+def a_deleted_queue_sends_no_outdated_value(site):
+    target, ch = site.declare(), site.channel()
+    queue = hold_outdated_values(site, ch, letters_to(target) | {"x-dead-letter-on-delete": True})
+    ch.rpc("queue.delete", queue=queue)
+    expect_only_the_current_value(site, target)
+
+
+@scenario
+def a_crash_in_its_last_delivery_drops_an_outdated_value(site):
+    if site.kind in ("quorum", "mirrored"):  # A replicated queue does not count a first delivery in advance.
+        yield
+        return
+    target, connection = site.declare(), site.home.connect()
+    letters = letters_to(target) | {"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+    queue = hold_outdated_values(site, connection.channel(), letters | {"x-delivery-limit": 0})
+    yield
+    connection.close()
+    ch = site.channel()
+    eq(until(lambda: ch.get(target), "the dead letter").body, b"current")
+    site.expect(queue, [])
+
+
+@scenario
+def a_fork_has_no_outdated_value(site):
+    site.ctl("fork_queue", hold_outdated_values(site, site.channel()), fork := unique("fork"))
+    site.expect(fork, [b"current"])
+
+
+@scenario
+def undo_brings_no_outdated_value_back(site):
+    ch = site.channel()
+    early, late = (hold_outdated_values(site, ch) for _ in range(2))
+    for queue in early, late:
+        ch.rpc("queue.delete", queue=queue)
+    site.ctl("undelete_queue", early)
+    site.expect(early, [b"current"])
+    yield
+    site.ctl("undelete_queue", late)
+    site.expect(late, [b"current"])
+
+
 @scenario
 def a_waiting_dead_letter_is_not_replaced(site):
     target, ch = unique(site.kind), site.channel()
-    letters = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+    letters = letters_to(target)
     queue = site.declare(LAST | letters | {"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"})
     site.fill(queue, [b"rejected"], k=1)
     held = until(lambda: ch.get(queue, no_ack=False), "a message")
-    site.fill(queue, [b""], k=1, **REMOVE)
     ch.send("basic.reject", delivery_tag=held.delivery_tag, requeue=False)
     ch.count(queue)
+    site.fill(queue, [b""], k=1, **REMOVE)
     site.fill(queue, [b"newer"], k=1)
     yield
     site.node.declare(target, {})

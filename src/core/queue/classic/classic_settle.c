@@ -238,8 +238,8 @@ static void trim_after_return(struct queue *queue, enum queue_settle_how how)
         classic_keep_length(classic_of(queue), true);
 }
 
-/* A value that was replaced while a consumer held it must not wait again, or it could follow its successor. A follower
- * keeps the value, because the consumer may claim it from the next leader. */
+/* A value that was replaced while a consumer held it must not wait again or be dead-lettered, or it could follow its
+ * successor. A follower keeps the value, because the consumer may claim it from the next leader. */
 static COLD void drop_outdated(struct lane *lane, uint64_t first, uint64_t end)
 {
     if (lane->queue->state == QUEUE_FOLLOWING)
@@ -266,7 +266,7 @@ static lsn_t settle_alike(struct lane *lane, uint64_t first, uint64_t count,
         lane_write_deferred(lane, end);
         if (was_delivered(settling.how))
             plan_return(lane, &settling, how);
-        if (lane->keys && is_requeue(settling.how))
+        if (lane->keys && (is_requeue(settling.how) || settling.how == QUEUE_SETTLE_REJECT))
             drop_outdated(lane, first, end);
         if (is_requeue(settling.how) && !settling.counts_returns)
             lane_uncount_deliveries(lane, first, end);

@@ -7,6 +7,7 @@
 #include "core/image_limits.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/lane/keys.h"
 #include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/load_internal.h"
 
@@ -15,14 +16,14 @@
 
 /* ---- after a start or a failover ---- */
 
-/* It may still look as if it waited for a retry. */
+/* The message may still look as if it waited for a retry. An outdated value is dropped later (last_value.h). */
 static void restore_one(struct lane *lane, uint64_t position, uint32_t mark)
 {
     bool is_over_limit = !is_mark_of_rejected(mark) &&
                          lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
 
     if (entries_next_live(&lane->entries, position) != position ||
-        !(is_over_limit || has_dead_letters(lane)))
+        !(is_over_limit || has_dead_letters(lane)) || lane_is_outdated(lane, position))
         return;
     lane_release_range(lane, position, position + 1);
     if (lane_take_ready(lane, position))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Within a lane the order of positions is that of delivery (README.md, invariant 3). */
 #include "core/queue/features/browse.h"
+#include "core/queue/lane/keys.h"
 #include "core/queue/lane/retired.h"
 
 /* Both return the first position at or after `from` that is in the scope, or the tail, and fill `meant` for its chunk. */
@@ -60,19 +61,28 @@ static uint64_t find_by_delay(const struct lane *lane, bool wants_delayed, uint6
     return from;
 }
 
+static uint64_t find_in_scope(const struct lane *lane, const struct queue_scope *scope,
+                              uint64_t from, struct entry_bits *meant)
+{
+    if (scope->is_past)
+        return find_retired(lane, scope, from, meant);
+    if (scope->delayed == DELAYED_TOO)
+        return find_current(lane, from, meant);
+    return find_by_delay(lane, scope->delayed == DELAYED_ONLY, from, meant);
+}
+
 static bool look_in_lane(const struct lane *lane, const struct queue_scope *scope,
                          uint64_t *position, struct queue_sight *out)
 {
     *out = (struct queue_sight){0};
-    if (scope->is_past)
-        *position = find_retired(lane, scope, *position, &out->meant);
-    else if (scope->delayed == DELAYED_TOO)
-        *position = find_current(lane, *position, &out->meant);
-    else
-        *position = find_by_delay(lane, scope->delayed == DELAYED_ONLY, *position, &out->meant);
+    *position = find_in_scope(lane, scope, *position, &out->meant);
+    while (scope->skips_outdated && lane_is_outdated(lane, *position))
+        *position = find_in_scope(lane, scope, *position + 1, &out->meant);
     if (*position >= lane->entries.tail)
         return false;
     out->page = entries_page(&lane->entries, *position);
+    if (out->page && scope->skips_outdated)
+        lane_exclude_outdated(lane, *position / ENTRIES_PER_CHUNK, &out->meant);
     if (out->page)
         return true;
     out->entry = entries_at(&lane->entries, *position);

@@ -29,6 +29,7 @@ enum delayed_choice { DELAYED_TOO, DELAYED_NOT, DELAYED_ONLY };
 /* Which messages are looked at. {0}: the ready and the unacknowledged ones. */
 struct queue_scope {
     bool has_delay_lane; /* also those that came with a delivery time */
+    bool skips_outdated; /* without the last values that were replaced while a consumer held them */
     enum delayed_choice delayed;
     bool is_past;            /* instead: those that were retired ... */
     enum past_reason reason; /* ... for this reason ... */

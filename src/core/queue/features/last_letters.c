@@ -3,6 +3,7 @@
 #include "core/queue/features/last_letters.h"
 
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/features/last_value.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "core/queue/lane/dead.h"
@@ -98,6 +99,7 @@ void last_letters_give_up_all(struct queue *queue)
         dead_drop_first(queue->dead);
     for (uint32_t i = queue->lane_count + (queue->delayed != NULL); i-- > 0;) {
         queue_lane(queue, i)->dead = 0;
+        last_values_drop_outdated(queue_lane(queue, i));
         give_up_lane(queue_lane(queue, i), true);
     }
 }

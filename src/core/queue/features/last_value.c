@@ -166,6 +166,17 @@ static void drop_below_rank(struct queue *queue, const uint64_t word[2], int64_t
     }
 }
 
+void last_values_drop_outdated(struct lane *lane)
+{
+    for (struct lane_key *key = lane->keys ? key_table_from(table_of(lane), 0) : NULL; key;
+         key = key_table_after(table_of(lane), key)) {
+        if (!lane_is_outdated(lane, key->position))
+            continue;
+        lane_secure_successor(lane, key->position);
+        lane_drop(lane, key->position, key->position + 1);
+    }
+}
+
 /* ---- a new message ---- */
 
 static int64_t next_rank(const struct queue *queue)

@@ -11,7 +11,8 @@
  * - A replica keeps every drop, but may cut off a new message. So the leader drops the old message only when the new one is
  *   committed, and the next leader makes up for drops that it has missed.
  *
- * A message that a consumer holds gets LANE_KEY_OUTDATED at that moment instead, and is dropped when it would wait again. */
+ * A message that a consumer holds gets LANE_KEY_OUTDATED at that moment instead, and is dropped when it would wait again
+ * or be dead-lettered. */
 
 /* A message and its key. The pointers are valid until the queue gets another key, or the turn ends. */
 struct last_value {
@@ -30,6 +31,8 @@ struct enqueue_result last_value_enqueue(struct queue *queue, const uint64_t wor
 void last_value_add(struct lane *lane, const uint64_t word[2], uint8_t flags);
 /* Drops the waiting messages with this key. Those that a consumer may still claim go after the claims. */
 void last_value_remove(struct queue *queue, const uint64_t word[2]);
+/* Drops the outdated values in a lane of a deleted queue, which no consumer can settle any more. */
+void last_values_drop_outdated(struct lane *lane);
 /* After a start, drops the outdated values that consumers held. A replica leaves that to its leader. */
 void last_values_recover(struct queue *queue);
 

@@ -2,6 +2,7 @@
 /* A deleted queue is kept, and ends. */
 #include "core/queue/features/remains.h"
 #include "base/mem.h"
+#include "core/queue/features/last_value.h"
 #include "core/queue/features/steering.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/features/past.h"
@@ -59,16 +60,19 @@ void remains_describe(struct queue *queue, struct str description)
                       description);
 }
 
-/* This needs no records: a start does it again. */
+/* Retiring needs no records: a start does it again. A start may not write yet, so it leaves the outdated values to
+ * last_values_recover. */
 static void retire_all(struct lane *lane, const struct remains *remains)
 {
-    struct stamp stamp = {.bits = bits_range(0, ENTRIES_PER_CHUNK),
-                          .second = remains->deleted_s,
-                          .is_restored = remains->is_restored};
+    struct stamp stamp = {.second = remains->deleted_s, .is_restored = remains->is_restored};
 
+    if (!remains->is_restored)
+        last_values_drop_outdated(lane);
     for (uint64_t p = lane_next_current(lane, 0); p < lane->entries.tail;
          p = lane_next_current(lane, chunk_end(p))) {
         stamp.number = p / ENTRIES_PER_CHUNK;
+        stamp.bits = bits_range(0, ENTRIES_PER_CHUNK);
+        lane_exclude_outdated(lane, stamp.number, &stamp.bits);
         lane_restore_stamp(lane, PAST_PURGED, &stamp);
     }
     lane->dead = 0;

@@ -138,15 +138,17 @@ static void stories_turn_away(struct lane *lane, const struct message *message, 
     mem_free(story);
 }
 
-/* A reject is told as a death. */
+/* A reject is told as a death, unless it drops an outdated value. */
 void stories_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
 {
-    if (!is_traced(lane) || settle_plain_kind(how) == QUEUE_SETTLE_REJECT ||
-        how == QUEUE_SETTLE_RETURN || how == QUEUE_SETTLE_OVERTAKEN || how == QUEUE_SETTLE_DEAD)
+    if (!is_traced(lane) || how == QUEUE_SETTLE_RETURN || how == QUEUE_SETTLE_OVERTAKEN ||
+        how == QUEUE_SETTLE_DEAD)
         return;
     for (uint64_t position = first; position < first + count; position++) {
         const char *returned = lane_is_outdated(lane, position) ? "replaced" : "requeued";
 
+        if (settle_plain_kind(how) == QUEUE_SETTLE_REJECT && !lane_is_outdated(lane, position))
+            continue;
         if (state_of(lane->queue, position_with_lane(lane, position)) == MESSAGE_UNACKED)
             tell_at(lane, position, how == QUEUE_SETTLE_ACK ? "acknowledged" : returned, false);
     }

@@ -251,13 +251,29 @@ void lane_outdate_value(struct lane *lane, uint64_t position)
     lane_tell_edit(lane, LANE_OUTDATED, position, 1, 0);
 }
 
-/* The consumer may have rejected the outdated message, and then its dead letter must still arrive. */
+/* The mark of a delivery limit is stored before the last delivery, so only that of a rejection proves a death. */
+bool value_is_outdated(const struct lane_key *key, const struct return_counts *returns)
+{
+    uint32_t mark;
+
+    if (!(key->flags & LANE_KEY_OUTDATED) || key->is_dead)
+        return false;
+    mark = return_counts_get(returns, key->position);
+    return mark <= RETURNS_MAX || !is_mark_of_rejected(mark);
+}
+
 bool lane_is_outdated(const struct lane *lane, uint64_t position)
 {
     const struct lane_key *key = lane_value_at(lane, position);
 
-    return key && (key->flags & LANE_KEY_OUTDATED) && lane_has_message(lane, position) &&
-           return_counts_get(lane->entries.returns, position) <= RETURNS_MAX;
+    return key && value_is_outdated(key, lane->entries.returns) && lane_has_message(lane, position);
+}
+
+void lane_exclude_outdated(const struct lane *lane, uint64_t number, struct entry_bits *bits)
+{
+    for (uint32_t i = 0; lane->keys && i < ENTRIES_PER_CHUNK; i++)
+        if (bits_has(bits, i) && lane_is_outdated(lane, number * ENTRIES_PER_CHUNK + i))
+            bits_clear(bits, i);
 }
 
 static void log_keys_again(struct lane *lane, uint64_t position)

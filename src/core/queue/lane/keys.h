@@ -46,8 +46,12 @@ static inline struct lane_key *lane_value_at(const struct lane *lane, uint64_t p
 
 /* Sets LANE_KEY_OUTDATED for the value at `position`, also in the message store and on the replicas. */
 void lane_outdate_value(struct lane *lane, uint64_t position);
-/* Returns whether the message at `position` must be dropped instead of waiting again. */
+/* Returns whether the message at `position` must be dropped instead of waiting again or being dead-lettered. */
 bool lane_is_outdated(const struct lane *lane, uint64_t position);
+/* The same for a key whose message exists. `returns` belongs to its lane, which may be that of a backup. */
+bool value_is_outdated(const struct lane_key *key, const struct return_counts *returns);
+/* Clears the outdated values in `bits`, which are entries of the chunk `number`. */
+void lane_exclude_outdated(const struct lane *lane, uint64_t number, struct entry_bits *bits);
 /* Call this before the outdated message at `position` is dropped, so that no crash takes its successor too. */
 void lane_secure_successor(struct lane *lane, uint64_t position);
 /* Sets lane_key.is_dead for the values at [first, first + count). */
