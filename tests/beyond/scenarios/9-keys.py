@@ -4,7 +4,7 @@ import time
 
 from beyond import BACKLOG, scenario
 from codec import Tagged
-from harness import eq, unique, until
+from harness import eq, skip, unique, until
 from replicated import PERSISTENT, fill, numbers
 
 LAST = {"x-last-value-key": "k"}
@@ -110,9 +110,8 @@ def a_deleted_queue_sends_no_outdated_value(site):
 
 @scenario
 def a_crash_in_its_last_delivery_drops_an_outdated_value(site):
-    if site.kind in ("quorum", "mirrored"):  # A replicated queue does not count a first delivery in advance.
-        yield
-        return
+    if site.kind in ("quorum", "mirrored"):
+        skip("a replicated queue does not count a first delivery in advance")
     target, connection = site.declare(), site.home.connect()
     letters = letters_to(target) | {"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
     queue = hold_outdated_values(site, connection.channel(), letters | {"x-delivery-limit": 0})
