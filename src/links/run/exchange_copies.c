@@ -68,7 +68,8 @@ bool exchange_copies_is_copy(const struct forwarding *forwarding, const struct e
     const struct topology_object *there =
         topology_find(&forwarding->remote.exchanges, exchange->name);
 
+    /* An exchange that no snapshot lists yet can have got its binding only as a copy. */
     if (end == forwarding->bridge.mover.source)
-        return there && there->is_copy;
+        return !there || there->is_copy;
     return table_is_true(exchange->arguments, STR(FORWARDING_COPY_MARK));
 }
