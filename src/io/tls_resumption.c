@@ -50,7 +50,11 @@ void tls_limit_resumption(X509_STORE_CTX *verification)
     /* A certificate of the trust store has no chain. */
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
     SSL_SESSION *session = SSL_get_session(ssl);
+#if OPENSSL_VERSION_PREREQ(3, 3)
+    int64_t begin_s = SSL_SESSION_get_time_ex(session);
+#else
     int64_t begin_s = SSL_SESSION_get_time(session);
+#endif
     int64_t deadline_s =
         next_change_s(verification, X509_STORE_CTX_get0_cert(verification), begin_s);
 
