@@ -77,7 +77,7 @@ void own_message_add(struct broker_shard *here, struct vhost *vhost, const struc
 {
     struct own_messages *own;
 
-    /* The connections that a stop closes still have their events. After the last one, no further turn is certain. */
+    /* A stopping node publishes events until its last connection has closed. Then its threads may end at any time. */
     if (here->shard->stopping && atomic_load(&here->node->open_connections) == 0) {
         drop(here, message);
         return;

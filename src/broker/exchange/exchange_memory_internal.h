@@ -274,7 +274,7 @@ struct past_message *recent_find(const struct recent *recent, struct str routing
  * Returns false, and drops the message, if it has expired. */
 MUST_CHECK bool recent_age(struct broker_shard *here, const struct history_replay *replay,
                            uint64_t arrived_ms, struct message *message);
-/* Makes `*out` a new reference to the message. The result is that of recent_age. */
+/* Makes `*out` a new reference to the message. Returns false if the message has expired. */
 MUST_CHECK bool recent_copy(struct broker_shard *here, const struct history_replay *replay,
                             struct past_message *past, struct message *out);
 /* Returns false if the publisher has asked that the message is not kept. */

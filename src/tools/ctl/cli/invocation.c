@@ -318,7 +318,7 @@ static const struct option unabbreviated[] = {
 
 #define GENERAL_LETTERS "n:p:t:qseuhl"
 
-/* What getopt_long is told. The command's own options come first, so they win. */
+/* These are the tables for getopt_long. The command's own options come first, so they win. */
 struct known_options {
     struct option all[OWN_OPTIONS_MAX + ARRAY_LEN(general) + ARRAY_LEN(unabbreviated) + 1];
     char letters[2 * OWN_OPTIONS_MAX + sizeof GENERAL_LETTERS + 1];
