@@ -260,6 +260,20 @@ def the_times_of_a_last_value_count_from_its_publish(site):
 
 
 @scenario
+def a_recent_history_does_not_repeat_a_delay(site):
+    queue, clock, ch = site.declare(), site.declare(), site.channel()
+    ch.rpc("exchange.declare", exchange=queue, type="x-recent-history")
+    for body, delay in (b"delayed", 3_600_000), (b"due", 300):
+        fill(site.node, "", [body], {"headers": {"x-opt-delivery-delay": delay}}, exchange=queue)
+    fill(site.node, "", [b"plain"], {}, exchange=queue)
+    site.fill(clock, [b""], **{"x-opt-delivery-delay": 400})
+    until(lambda: ch.get(clock), "the end of the short delay")
+    ch.consume(queue, no_ack=True)
+    ch.bind(queue, queue, "")
+    eq([delivery.body for delivery in ch.deliveries(2)], [b"due", b"plain"])
+
+
+@scenario
 def a_replaced_retry_frees_its_group(site):
     retries = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}
     queue, ch = site.declare({**LAST, **retries, "x-message-group": "k"}), site.channel()
