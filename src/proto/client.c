@@ -97,7 +97,7 @@ static void leave(struct client *client)
 {
     wake_at(client, UINT64_MAX);
     atomic_fetch_sub(&client->base.port->clients, 1);
-    share_buffers_fini(&client->flow.buffers);
+    flow_fini(&client->flow);
     broker_remove_connection(client->broker, &client->base);
     shard_defer(client->broker->shard, &client->step, free_client);
 }

@@ -98,7 +98,7 @@ void client_free_input(struct client *client)
 static bool may_parse(const struct client *client)
 {
     return client->state <= CLIENT_OPEN && !client_is_waiting(client) &&
-           client->stream.out_bytes <= CONN_OUTPUT_STOP;
+           !flow_exceeds_output(&client->flow, &client->stream);
 }
 
 /* Returns what is left of `input`. */
@@ -227,8 +227,7 @@ static void on_sent(struct stream *stream)
     if (client->state > CLIENT_OPEN) {
         client_schedule(client);
     } else if (stream->out_bytes < CONN_OUTPUT_LOW) {
-        flow_set_output_full(&client->flow, false);
-        flow_go_on(&client->flow, STOP_OUTPUT);
+        flow_output_drained(&client->flow);
         if (client->ops->drained)
             client->ops->drained(client);
     }

@@ -19,11 +19,6 @@
 /* Of a connection that finishes its message (share_buffers.h). What it reads of the next one is too little to count. */
 #define READ_IN_TURN (SHARE_INCOMING_MIN / 2)
 
-static struct broker_shard *flow_broker(const struct flow *flow)
-{
-    return broker_of(flow->stream->shard);
-}
-
 void flow_set_output_full(struct flow *flow, bool is_full)
 {
     if (flow->is_output_full == is_full || (!is_full && flow->stream->peer_has_left))
@@ -330,11 +325,13 @@ void flow_check(struct flow *flow)
     if (flow->input_bytes >= SHARE_INCOMING_MIN)
         alarm_measure(flow_broker(flow));
     return_pass_if_done(flow);
+    flow->is_publisher |= flow->has_published;
     flow->has_published = false;
     flow->may_be_congested = false;
-    if (UNLIKELY(flow->stream->out_bytes > CONN_OUTPUT_STOP)) {
+    if (flow_exceeds_output(flow, flow->stream)) {
         flow_set_output_full(flow, true);
         flow_stop(flow, STOP_OUTPUT);
+        flow_await_output(flow);
     }
     if (UNLIKELY(flow->is_overworked))
         rest(flow);
@@ -404,6 +401,6 @@ void flow_describe(const struct flow *flow, struct connection_description *out)
     } else if (flow_alarms(flow) != 0) {
         out->state = "blocking"; /* its next publish blocks it */
     } else {
-        out->state = flow->stops & STOP_CONGESTION ? "flow" : "running";
+        out->state = flow->stops & (STOP_CONGESTION | STOP_OUTPUT) ? "flow" : "running";
     }
 }

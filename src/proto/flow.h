@@ -11,7 +11,8 @@
  * kernel's buffer comes on top. */
 #define CONN_OUTPUT_HIGH (1024U * 1024U)
 #define CONN_OUTPUT_LOW (256U * 1024U)
-/* Above this the connection is not read: its client asks for answers and does not read them. */
+/* Above this the connection is not read: its client asks for answers and does not read them. The limit can
+ * rise (flow_output.c). */
 #define CONN_OUTPUT_STOP (4U * 1024U * 1024U)
 /* Messages, counted once per queue, that one parse may enqueue before others get a turn. */
 #define CONN_WORK_MAX 65536U
@@ -34,16 +35,28 @@ struct flow_ops {
     bool (*is_congested)(const struct flow *flow);
     /* These alarms now stop the connection; 0: they are over. May be NULL. */
     void (*tell_alarms)(struct flow *flow, uint32_t alarms);
+    /* Handle the frames that were set aside after flow_await_output. May be NULL. */
+    void (*output_has_room)(struct flow *flow);
+};
+
+/* It is all zero until the output exceeds CONN_OUTPUT_STOP, and again once that has drained. */
+struct output_limit {
+    struct timer review;     /* It runs while input waits for room. */
+    uint64_t bytes;          /* the raised limit, or 0 */
+    uint64_t borrowed_bytes; /* memory_use_lend */
+    bool was_reached;
+    bool has_warned;
 };
 
 /* Owner: the connection that embeds it and sets the first three fields. Thread: the stream's shard.
- * Freed by: its owner, after share_buffers_fini and through shard_defer, which runs after a pending `rest`. */
+ * Freed by: its owner, after flow_fini and through shard_defer, which runs after a pending `rest`. */
 struct flow {
     const struct flow_ops *ops;
     struct connection *connection;
     struct stream *stream;
     struct deferred rest;
     struct share_buffers buffers;
+    struct output_limit output_limit;
     uint64_t blocked_ms; /* when STOP_ALARM was set */
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
@@ -60,6 +73,7 @@ struct flow {
     bool was_congested;        /* after its last read: read less at a time */
     bool may_read_on;          /* past the frame that an alarm holds (flow_read_on) */
     bool is_resting;           /* `rest` is pending */
+    bool is_publisher;         /* It has published at some time. */
 
     /* The parser sets these for flow_check. */
     bool has_published;
@@ -67,9 +81,14 @@ struct flow {
     bool is_overworked;    /* the parse ended at CONN_WORK_MAX */
 };
 
+static inline struct broker_shard *flow_broker(const struct flow *flow)
+{
+    return broker_of(flow->stream->shard);
+}
+
 static inline uint32_t flow_alarms(const struct flow *flow)
 {
-    uint32_t alarms = vhost_alarms(broker_of(flow->stream->shard)->node, flow->connection->vhost);
+    uint32_t alarms = vhost_alarms(flow_broker(flow)->node, flow->connection->vhost);
 
     return flow->outlasts_memory_alarm ? alarms & ~(uint32_t)ALARM_MEMORY : alarms;
 }
@@ -168,6 +187,21 @@ static inline void flow_note_output(struct flow *flow, const struct stream *stre
         flow_count_output(flow);
     }
 }
+
+/* Returns true if no further frame may be handled, because the client has not read enough of the output. */
+static inline bool flow_exceeds_output(const struct flow *flow, const struct stream *stream)
+{
+    return UNLIKELY(stream->out_bytes > CONN_OUTPUT_STOP) &&
+           stream->out_bytes > flow->output_limit.bytes;
+}
+
+/* Frames wait because of flow_exceeds_output. This calls flow_ops.output_has_room when they may go on. */
+void flow_await_output(struct flow *flow);
+/* Raises the limit for output that cannot wait. Returns false if the output still exceeds it. */
+MUST_CHECK bool flow_make_room_for_output(struct flow *flow);
+/* Call this when a send has left less than CONN_OUTPUT_LOW. */
+void flow_output_drained(struct flow *flow);
+void flow_fini(struct flow *flow);
 
 #define FLOW_ANSWER_POLL_MS 10U
 

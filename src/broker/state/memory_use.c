@@ -12,9 +12,10 @@
 #define TRIM_TIME_PART 50U
 #define NOISE_BYTES (1U << 20)
 
-/* Thread: whoever measures writes it, and any thread reads it. */
+/* Thread: any. */
 struct node_memory {
-    _Atomic uint64_t overhead;
+    _Atomic uint64_t overhead; /* Only whoever measures writes it. */
+    _Atomic uint64_t lent_bytes;
 };
 
 /* Thread: its shard writes it, and whoever measures reads it. */
@@ -93,6 +94,25 @@ uint64_t node_paging_budget(const struct node *node)
         return wanted;
     in_proportion = (uint64_t)((double)wanted / (double)limits->memory_bytes * (double)room);
     return MAX(in_proportion, room / 2);
+}
+
+bool memory_use_lend(struct node *node, uint64_t owed_bytes, uint64_t bytes)
+{
+    const struct limits *limits = node_limits(node);
+    uint64_t watermark =
+        limits->memory_bytes > 0 ? limits->memory_bytes : limits->memory_total_bytes;
+    uint64_t budget = watermark / 4;
+    uint64_t all_loans = atomic_fetch_add(&of_node(node)->lent_bytes, bytes) + bytes;
+
+    if (all_loans + owed_bytes + bytes <= budget && node_memory_used(node) + budget <= watermark)
+        return true;
+    memory_use_take_back(node, bytes);
+    return false;
+}
+
+void memory_use_take_back(struct node *node, uint64_t bytes)
+{
+    atomic_fetch_sub(&of_node(node)->lent_bytes, bytes);
 }
 
 /* What the logs keep for reuse counts as used, up to 16 MiB of each for each shard. Blocked publishers would never use it

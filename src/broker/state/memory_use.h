@@ -29,6 +29,12 @@ uint64_t node_bytes_in_use(const struct node *node);
 /* Bytes of messages and entries in memory: what paging keeps within limits. */
 uint64_t node_queue_bytes(const struct node *node);
 
+/* Lends `bytes` to a connection for output that its client does not read yet. It owes `owed_bytes` so far. All loans
+ * together stay below a quarter of the watermark, and one connection gets at most half of what the others leave.
+ * Returns false if that does not fit, or if an alarm is near. Any thread may call these two. */
+MUST_CHECK bool memory_use_lend(struct node *node, uint64_t owed_bytes, uint64_t bytes);
+void memory_use_take_back(struct node *node, uint64_t bytes);
+
 /* Publish how much the pools of this shard keep for reuse. During a memory alarm, free what its logs keep. */
 void memory_use_count_spare(struct broker_shard *broker);
 

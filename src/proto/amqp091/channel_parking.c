@@ -116,6 +116,7 @@ static void hold(struct amqp_channel *channel)
 {
     list_push_back(&channel->conn->held, &channel->held);
     channel->busy++;
+    flow_await_output(&channel->conn->flow);
 }
 
 /* Handle parked frames until one starts an operation that takes longer, or the output is full. */
@@ -133,7 +134,7 @@ static void unpark(struct amqp_channel *channel)
         BUG_ON(status != AMQP_FRAME_OK, "a parked frame is broken");
         if (channel->busy > 0 && !channel_may_join(channel, &frame))
             break;
-        if (channel->busy == 0 && conn->stream.out_bytes > CONN_OUTPUT_STOP) {
+        if (channel->busy == 0 && flow_exceeds_output(&conn->flow, &conn->stream)) {
             hold(channel);
             break;
         }
@@ -266,8 +267,10 @@ void channel_operation_done(struct amqp_channel *channel)
 
 void channels_release(struct amqp_conn *conn)
 {
-    while (conn->stream.out_bytes <= CONN_OUTPUT_STOP && !list_is_empty(&conn->held)) {
+    while (!flow_exceeds_output(&conn->flow, &conn->stream) && !list_is_empty(&conn->held)) {
         struct list *link = list_pop_front(&conn->held);
         channel_operation_done(CONTAINER_OF(link, struct amqp_channel, held));
     }
+    if (!list_is_empty(&conn->held))
+        flow_await_output(&conn->flow);
 }

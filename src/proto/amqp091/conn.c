@@ -148,7 +148,7 @@ static void conn_maybe_free(struct amqp_conn *conn)
     timer_stop(&shard->timers, &conn->timer);
     if (conn->is_counted)
         atomic_fetch_sub(&conn->base.port->clients, 1);
-    share_buffers_fini(&conn->flow.buffers);
+    flow_fini(&conn->flow);
     broker_remove_connection(conn->broker, &conn->base);
     shard_defer(shard, &conn->deferred, free_conn);
 }

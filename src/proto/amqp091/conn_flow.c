@@ -49,10 +49,16 @@ static void tell_alarms(struct flow *flow, uint32_t alarms)
     }
 }
 
+static void output_has_room(struct flow *flow)
+{
+    channels_release(CONTAINER_OF(flow, struct amqp_conn, flow));
+}
+
 const struct flow_ops amqp_flow_ops = {
     .resume = resume,
     .is_congested = is_congested,
     .tell_alarms = tell_alarms,
+    .output_has_room = output_has_room,
 };
 
 /* Within a parse bytes move between the two counts, and only the sum after it means something. */
@@ -98,12 +104,6 @@ void conn_flow_sent(struct stream *stream)
 
     connection_note_traffic(conn->broker, &conn->base);
     flow_count_output(&conn->flow);
-    if (stream->out_bytes >= CONN_OUTPUT_LOW)
-        return;
-    if (conn->flow.is_output_full)
-        flow_set_output_full(&conn->flow, false);
-    if (UNLIKELY(!list_is_empty(&conn->held)))
-        channels_release(conn);
-    if (UNLIKELY(conn->flow.stops & STOP_OUTPUT))
-        flow_go_on(&conn->flow, STOP_OUTPUT);
+    if (stream->out_bytes < CONN_OUTPUT_LOW)
+        flow_output_drained(&conn->flow);
 }

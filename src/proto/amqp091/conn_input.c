@@ -227,7 +227,7 @@ static inline bool may_go_on(const struct amqp_conn *conn, uint64_t work_limit)
         return false;
     if (conn->state != CONN_OPEN)
         return !(conn->flow.stops & STOP_WAIT);
-    return conn->stream.out_bytes <= CONN_OUTPUT_STOP && conn->gets < CONN_GETS_MAX &&
+    return !flow_exceeds_output(&conn->flow, &conn->stream) && conn->gets < CONN_GETS_MAX &&
            conn->broker->work < work_limit;
 }
 

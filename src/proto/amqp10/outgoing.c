@@ -342,7 +342,7 @@ static bool passes_filter(const struct amqp10_link *link, struct str encoded)
 static bool drops_reply(const struct amqp10_link *link)
 {
     return link->out.held.count >= MIN(link->credit, REPLIES_HELD_MAX) ||
-           link->conn->client.stream.out_bytes > CONN_OUTPUT_STOP;
+           !flow_make_room_for_output(&link->conn->client.flow);
 }
 
 static void send_delivery(struct subscription *subscription, struct message *message, uint64_t tag)
