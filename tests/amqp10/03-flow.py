@@ -125,6 +125,16 @@ def large_messages_go_in_parts():
 
 
 @check
+def frames_are_as_large_as_the_client_allows():
+    """Some clients, such as rhea, do not reopen the session window within a message."""
+    s, body = Session(), os.urandom(1_000_000)
+    for limit, frames in (None, 1), (2**32 - 1, 1), (300_000, 4):
+        s.sender(address := s.queue()).put(body)
+        narrow = Session(Peer().sasl().open(max_frame_size=limit), window=frames)
+        assert narrow.receiver(address).get().data == body
+
+
+@check
 def large_messages_of_one_size_arrive_whole():
     """From the second one on, TokkiMQ leaves the body where its frames were gathered, unless the properties are large."""
     s = Session()

@@ -11,8 +11,6 @@
 #include "proto/amqp10/progress.h"
 #include "proto/amqp10/unsettled.h"
 
-/* The largest payload of a transfer frame that we send. */
-#define PIECE_MAX 16384U
 /* Our incoming and outgoing window, renewed by every flow. Credit is what limits a sender. */
 #define SESSION_WINDOW 2147483647U
 

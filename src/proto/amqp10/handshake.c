@@ -187,7 +187,8 @@ static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
                            "max-frame-size must be at least 512");
     if (idle_ms > 0 && idle_ms < IDLE_MS_MIN)
         return amqp10_fail(conn, "amqp:not-allowed", "idle-time-out must be at least 100 ms");
-    conn->piece_max = MIN(frame_max - TRANSFER_HEAD_BYTES, PIECE_MAX);
+    /* Each frame uses up the session window, and some clients do not reopen that within a message. */
+    conn->piece_max = frame_max - TRANSFER_HEAD_BYTES;
     keep_for_listings(conn, open);
     client_set_heartbeat(&conn->client, conn->heartbeat_s * 1000, idle_ms / 2);
     client_enter(&conn->client, vhost_of(conn, open->fields.at[OPEN_HOSTNAME].bytes));

@@ -10,6 +10,7 @@
 #include "core/amqp10/data_sections.h"
 
 #define REPLIES_HELD_MAX 256U
+#define ON_STACK_BYTES 16384U
 /* A body from this size on is sent from where it lies. Shorter runs of it are copied: one send takes only 64 runs. */
 #define BY_REFERENCE_FROM (16U * 1024U)
 #define COPY_BELOW 2048U
@@ -272,7 +273,7 @@ static void cut_body(struct cutter *cutter, struct message *message)
 static bool send_by_reference(struct amqp10_link *link, struct message *message, uint64_t tag)
 {
     struct client *client = &link->conn->client;
-    uint8_t head[PIECE_MAX];
+    uint8_t head[ON_STACK_BYTES];
     struct writer w = writer_of(head, sizeof head);
     struct amqp10_outgoing outgoing;
     struct cutter cutter = {.link = link};
@@ -349,7 +350,7 @@ static void send_delivery(struct subscription *subscription, struct message *mes
 {
     struct amqp10_link *link = link_of(subscription);
     size_t room = amqp10_sections_max(message);
-    uint8_t on_stack[PIECE_MAX];
+    uint8_t on_stack[ON_STACK_BYTES];
     struct writer w;
 
     if (link->node == NODE_REPLIES && drops_reply(link)) {

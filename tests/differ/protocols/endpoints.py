@@ -77,8 +77,8 @@ class Amqp10:
         self.senders[key].put(Raw(message))
 
     def receive(self, source):
-        encoded = self.readers[source].get().payload
-        return encoded, sections_of(encoded)
+        got = self.readers[source].get()
+        return got.payload, sections_of(got.payload) | {"frames": len(got.parts)}
 
 
 class Stream:
