@@ -11,7 +11,7 @@ from program import RESTART, BasePlayer, Known, Step
 
 UUID = uuid.UUID(int=0x550E8400E29B41D4A716446655440000)
 TEXTS = ["text", "", "ü: b"]
-BODIES = [b"body", b"", b"\0\xff", b"long" * 100]
+BODIES = [b"body", b"", b"\0\xff", b"long" * 100, b"large" * 8000]
 FIELDS = [*TEXTS, -7, True, 1.5, Tagged("x", b"ab"), Tagged("T", 1700000000), *(Tagged(t, 5) for t in "bBsuilf")]
 HEADERS = {
     "plain": [*FIELDS, None],  # RabbitMQ crashes on an annotation that is null.
