@@ -410,18 +410,36 @@ def what_precedes_a_publish_is_handled():
 
 
 @check
+def an_unsettled_amqp10_message_outlasts_a_short_alarm():
+    """A blocking client learns only after its next send that its credit is gone."""
+    with Site() as site:
+        session = amqp10_client.session_at(site.broker)
+        session.peer.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * LARGE)
+        link = session.sender("/queues/q")
+        for taken, body in enumerate((b"small", bytes(LARGE))):
+            site.set_alarm()
+            link.wait("flow", credit=0)
+            number = link.transfer(body)
+            site.await_blocked(1)
+            eq(site.taken(), taken)
+            site.clear_alarm()
+            eq(session.wait("disposition", first=number).state.kind, "accepted")
+            assert link.wait("flow").credit > 0
+
+
+@check
 def an_amqp10_receiver_goes_on_beside_a_rejected_sender():
     with Site() as site:
         session = amqp10_client.session_at(site.broker)
         link = session.sender("/queues/q").put(b"from before")
+        receiver = session.receiver("/queues/q", 0)
         site.set_alarm()
         link.wait("flow", credit=0)
         for body in b"on its way", bytes(LARGE):
             outcome = link.outcome(body)
             eq((outcome.kind, outcome.error.condition), ("rejected", "amqp:resource-limit-exceeded"))
         eq(site.taken(), 1)
-        receiver = session.receiver("/queues/q")
-        session.settle(receiver.get())
+        session.settle(receiver.flow(100).get())
         until(lambda: set(site.ctl("list_queues", "messages").split()) == {"0"}, "the acknowledgement")
         site.clear_alarm()
         assert link.wait("flow").credit > 0

@@ -29,6 +29,8 @@ struct blockade {
     struct timer timer;
     struct alarm_watcher watcher; /* it watches while a sender has credit */
     uint64_t since_ms;            /* since 1970; 0: there is none */
+    uint64_t waits_until_ms;      /* incoming_may_wait; 0: no message has waited yet */
+    bool has_waited;
 };
 
 /* Consumers pause when their filters have taken too much of a turn (outgoing.c). */

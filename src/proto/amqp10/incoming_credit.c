@@ -10,6 +10,10 @@
 /* We stop reading a connection that has this many unconfirmed messages on all its links together. */
 #define UNCONFIRMED_MAX 262144U
 #define BLOCKADE_POLL_MS 100U
+/* Unsettled messages wait so long for the end of an alarm. Receivers on their connection may be the ones that end it,
+ * so beside those the wait covers only what paging needs. */
+#define WAIT_MS 30000U
+#define WAIT_BESIDE_RECEIVERS_MS 1000U
 
 struct unconfirmed {
     struct amqp10_link *link; /* NULL: nobody waits any more */
@@ -91,15 +95,49 @@ void incoming_on_alarm(struct alarm_watcher *watcher)
         alarm_watch(conn->client.broker, watcher);
 }
 
+static bool has_receivers(const struct amqp10_conn *conn)
+{
+    LIST_FOR_EACH (in_conn, &conn->sessions) {
+        LIST_FOR_EACH (at, &SESSION_OF(in_conn, in_conn)->links) {
+            const struct amqp10_link *link = LINK_OF(at, in_session);
+            if (link->is_outgoing && link->node != NODE_MANAGEMENT && link->node != NODE_REPLIES)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool incoming_may_wait(struct amqp10_conn *conn)
+{
+    if (is_blocked(conn) && conn->blockade.waits_until_ms == 0)
+        conn->blockade.waits_until_ms = conn->client.broker->shard->now_ms +
+                                        (has_receivers(conn) ? WAIT_BESIDE_RECEIVERS_MS : WAIT_MS);
+    return !conn->blockade.has_waited;
+}
+
+static void end_wait_if_due(struct amqp10_conn *conn)
+{
+    struct blockade *blockade = &conn->blockade;
+
+    if (blockade->has_waited || blockade->waits_until_ms == 0 ||
+        blockade->waits_until_ms > conn->client.broker->shard->now_ms)
+        return;
+    blockade->has_waited = true;
+    flow_go_on(&conn->client.flow, STOP_ALARM);
+}
+
 void incoming_on_blockade_timer(struct timer *timer)
 {
     struct amqp10_conn *conn = CONN_OF(timer, blockade.timer);
 
     if (flow_alarms(&conn->client.flow) != 0) {
+        end_wait_if_due(conn);
         poll_blockade(conn);
         return;
     }
     conn->blockade.since_ms = 0;
+    conn->blockade.waits_until_ms = 0;
+    conn->blockade.has_waited = false;
     for_each_publisher(conn, incoming_top_up);
 }
 

@@ -162,6 +162,8 @@ void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
 /* After the frames of one read. */
+/* An unsettled message has met an alarm. Returns true while it may block its connection. */
+bool incoming_may_wait(struct amqp10_conn *conn);
 void incoming_on_alarm(struct alarm_watcher *watcher);
 void incoming_on_blockade_timer(struct timer *timer);
 
