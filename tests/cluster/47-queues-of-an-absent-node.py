@@ -102,4 +102,19 @@ def a_durable_auto_delete_queue_waits_for_consumers_that_were_cut_off():
     until(lambda: "abandoned" not in a.queues(), "the end of the other queue", 120)
 
 
+@check
+def the_next_leader_of_such_a_queue_waits_as_long():
+    a.ctl("set_policy", "ha", "^ha", '{"ha-mode": "all", "ha-sync-mode": "automatic"}')
+    consumer = a.connect().channel()
+    for name in "ha.durable", "ha.transient":
+        consumer.consume(consumer.queue(name, exclusive=False, durable=name == "ha.durable", auto_delete=True))
+        a.publish(name, b"kept")
+    until(lambda: a.ctl("list_queues", "synchronised_slave_pids").count(b.name) == 2, "the mirrors")
+    a.kill()
+    until(lambda: "ha.transient" not in b.queues(), "the end of the transient queue", 60)
+    eq(b.connect().channel().drain("ha.durable"), ["kept"])
+    until(lambda: "ha.durable" not in b.queues(), "the end of the durable queue", 120)
+    a.start()
+
+
 main()

@@ -360,16 +360,19 @@ static void resume(struct leader *leader)
     queue_copy_resume(replica->queue);
 }
 
-/* The last consumer may have ended with an earlier leader. Those that live find this one in time, or are cancelled. */
+/* The last consumer may have ended with an earlier leader. Those that live find this one in time, or are cancelled.
+ * A durable queue also waits for those that are cut off, as the earlier leader would have done. */
 static void watch_auto_delete(struct leader *leader)
 {
     struct replica *replica = leader->replica;
+    uint64_t patience_ms =
+        replica->queue->settings.durable ? QUEUE_LOST_CONSUMER_MS : REPLICA_PATIENCE_MS;
 
     if (replica->queue->consumer_count > 0) {
         leader->is_changed |= !replica->had_consumer;
         replica->had_consumer = true;
     } else if (replica->had_consumer) {
-        if (host_now(replica->host) < leader->began_ms + REPLICA_PATIENCE_MS)
+        if (host_now(replica->host) < leader->began_ms + patience_ms)
             replica_look_in(replica, LOOK_MS);
         else
             queue_tell_idle(replica->queue);

@@ -10,14 +10,10 @@
 #include "core/queue/model/copy_events.h"
 #include "core/queue/model/extension.h"
 
-/* A leader that is cut off has no consumers, though the queue may have some on another node. */
-/* RabbitMQ takes this long to give a silent node up. */
-#define LOST_CONSUMER_MS 60000U
-
 void queue_await_lost_consumer(struct queue *queue)
 {
     if (queue->settings.durable && queue->settings.auto_delete)
-        queue->spared_until_ms = queue->host->shard->now_ms + LOST_CONSUMER_MS;
+        queue->spared_until_ms = queue->host->shard->now_ms + QUEUE_LOST_CONSUMER_MS;
 }
 
 static bool is_spared(const struct queue *queue)
@@ -25,6 +21,7 @@ static bool is_spared(const struct queue *queue)
     return queue->host->shard->now_ms < queue->spared_until_ms;
 }
 
+/* A leader that is cut off has no consumers, though the queue may have some on another node. */
 void queue_tell_idle(struct queue *queue)
 {
     if (is_spared(queue))

@@ -471,6 +471,10 @@ void queue_touch(struct queue *queue);
 
 /* Nobody uses it (auto-delete, x-expires): have it deleted. */
 void queue_tell_idle(struct queue *queue);
+
+/* RabbitMQ takes this long to give a silent node up. */
+#define QUEUE_LOST_CONSUMER_MS 60000U
+
 /* A consumer is about to end only because the link to its node has. Its client may subscribe again, so a durable
  * auto-delete queue keeps its messages for a while, and over a stop of this node. */
 void queue_await_lost_consumer(struct queue *queue);
