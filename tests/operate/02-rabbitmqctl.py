@@ -188,6 +188,10 @@ def mistakes():
     eq(ctl("ping", "-s"), "")
     eq(ctl("version"), "3.13.7\n")
     assert "no broker runs with" in ctl("ping", "--data-dir", "/nonexistent", code=69)
+    command = [os.path.join(os.path.dirname(broker.binary), "rabbitmqctl"), "-n", "nobody", "ping"]
+    os.mkdir(elsewhere := os.path.join(broker.directory, "elsewhere"))
+    errors = subprocess.run(command, capture_output=True, text=True, cwd=elsewhere, env={"HOME": elsewhere}).stderr
+    assert "'nobody@" in errors and "--longnames" in errors, errors
 
 
 @check

@@ -49,7 +49,7 @@ void print_commands(const struct invocation *invocation, FILE *to)
             "  --no-table-headers           print no table headers\n"
             "  --formatter table|pretty_table|json|csv\n"
             "  --escape-formulas            keep spreadsheets from running names in CSV\n"
-            "  --dry-run                    check the command, but do not run it\n"
+            "  --dry-run                    check the usage, but do not run the command\n"
             "  --version                    print the version\n\n"
             "Use '%s help <command>' to learn more about a specific command\n",
             invocation->program);

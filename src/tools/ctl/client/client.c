@@ -136,6 +136,11 @@ static void tell_no_socket(const struct invocation *invocation, const struct cli
                  "no broker runs with the data directory './data' or '%s'; name another with "
                  "--data-dir or $TOKKI_DATA_DIR\n" HOW_TO_START,
                  place->data_dir);
+    else if (!is_named && invocation->node)
+        snprintf(error, cap,
+                 "no broker runs with the data directory '%s', or under the name '%s'; check "
+                 "the name and --longnames, or use --data-dir\n" HOW_TO_START,
+                 place->data_dir, name);
     else
         snprintf(error, cap,
                  "no broker runs with the data directory '%s'; name another with --data-dir or "
