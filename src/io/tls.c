@@ -237,6 +237,8 @@ static long explain(struct tls_transport *self, int rc)
     default:
         break;
     }
+    self->is_protocol_refused = ERR_GET_REASON(ERR_peek_last_error()) ==
+                                SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL;
     tls_tell_failure(self->ssl, self->failure);
     return -EPROTO;
 }
@@ -433,6 +435,12 @@ bool tls_is_ready(const struct stream *stream)
 {
     const struct tls_transport *self = tls_transport_of(stream);
     return !self || carries_data(self);
+}
+
+bool tls_is_protocol_refused(const struct stream *stream)
+{
+    const struct tls_transport *self = tls_transport_of(stream);
+    return self && self->is_protocol_refused;
 }
 
 const struct tls_transport *tls_transport_of(const struct stream *stream)

@@ -101,6 +101,8 @@ void tls_tell_failure(const struct ssl_st *ssl, char out[TLS_ERROR_MAX]);
 
 /* Is the handshake over, or was there none? */
 bool tls_is_ready(const struct stream *stream);
+/* Returns true if the server has ended the handshake with the alert no_application_protocol. */
+bool tls_is_protocol_refused(const struct stream *stream);
 
 /* ---- what a connection has agreed on; thread: its shard's ---- */
 

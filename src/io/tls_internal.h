@@ -26,6 +26,7 @@ struct tls_transport {
     struct tls_output out;
     bool is_client; /* and begins the handshake */
     bool may_hold_input;
+    bool is_protocol_refused;
     bool is_dry;                 /* the socket has no more */
     bool was_short;              /* its last read did not fill the buffer */
     uint64_t greeting_bytes;     /* that it gave; looked at until the handshake is over */

@@ -195,7 +195,7 @@ def a_group_outlives_the_node_of_its_first_member():
 
 @check
 def a_clean_start_discards_a_session_whose_node_is_down():
-    for end in c.halt, c.kill:
+    for end, start in (c.halt, c.start), (c.kill, c.start), (lambda: c.ctl("stop_app"), lambda: c.ctl("start_app")):
         id, publisher = unique("fresh"), a.client()
         c.lasting(id).subscribe(f"{id}/old", 2).publish(f"{id}/old", "discarded", 2)
         c.lasting(f"{id}-kept").subscribe(f"{id}/kept").disconnect()
@@ -207,7 +207,7 @@ def a_clean_start_discards_a_session_whose_node_is_down():
             eq([publisher.publish(f"{id}/{topic}", topic) for topic in ("old", "new")], [0x10, 0])
             b.lasting(f"{id}-kept", reason=0x88 if "classic" in SETTINGS else 0).drop()
         finally:
-            c.start()
+            start()
         c.lasting(id).gets("new")
         c.lasting(f"{id}-kept").gets("kept")
 

@@ -465,6 +465,19 @@ void door_set_peers(struct door *door, door_take *take, void *context)
         set_taker(door, &door->peers, take, context);
 }
 
+void door_turn_away(void *context, int fd, const struct sockaddr_storage *peer)
+{
+    static const uint8_t alert[] = {21, 3, 3, 0, 2, 2, 120}; /* RFC 8446, sections 5.1 and 6 */
+    char hello[CLIENT_HELLO_MAX];
+
+    (void)context;
+    (void)peer;
+    /* With the hello unread, the close would be a reset. */
+    if (recv(fd, hello, sizeof hello, 0) > 0)
+        (void)send(fd, alert, sizeof alert, MSG_NOSIGNAL);
+    close(fd);
+}
+
 void door_set_member(struct door *door, uint16_t peer_port, uint16_t client_port)
 {
     if (!door)

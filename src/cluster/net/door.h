@@ -25,6 +25,9 @@ uint16_t door_port(const struct door *door);
 /* Who gets tools, and links; NULL: they are refused. Waits for a call under way, so not from one. A door NULL is fine. */
 void door_set_tools(struct door *door, door_take *take, void *context);
 void door_set_peers(struct door *door, door_take *take, void *context);
+/* Takes the links of a node that is stopped while its program runs. It answers with the TLS alert no_application_protocol,
+ * which other nodes take for a refused connection. A plain close could also come from a proxy or an overloaded node. */
+door_take door_turn_away;
 /* The ports of this node's member of etcd on 127.0.0.1; 0: it has none. */
 void door_set_member(struct door *door, uint16_t peer_port, uint16_t client_port);
 

@@ -116,7 +116,7 @@ enum far_absence absence_of(struct broker_shard *here, uint32_t peer)
     if (!client || client->is_up || !is_linked_with_majority(client->links) ||
         peers_have_older(here->node, PEER_VERSION_0_12))
         return FAR_MAY_RUN;
-    if (!has_been_away(client, client->reach == REACH_GONE ? 0 : ABSENT_SILENT_MS))
+    if (!has_been_away(client, client->absence.is_refusing ? 0 : ABSENT_SILENT_MS))
         return client->is_cut_off ? FAR_MAY_RUN : FAR_UNDECIDED;
     return does_majority_agree(client, true) ? FAR_LOST : FAR_UNDECIDED;
 }
@@ -132,7 +132,7 @@ static void end_queues_if_agreed(struct peer_client *client)
         return;
     absence->next_end_ms = now_of(links) + END_AGAIN_MS;
     queues_end_of_absent_start(links->here, client->home,
-                               client->reach == REACH_GONE ? ABSENT_ALL : ABSENT_OF_CLIENTS);
+                               client->absence.is_refusing ? ABSENT_ALL : ABSENT_OF_CLIENTS);
 }
 
 static void on_early_refusal(struct peer_client *client)
@@ -148,8 +148,11 @@ static void on_early_refusal(struct peer_client *client)
 }
 
 /* The shorter time applies only right after a refusal. Between two dials the node may have started and declared new queues. */
-void absence_on_refusal(struct peer_client *client)
+void absence_on_failure(struct peer_client *client, bool is_refusal)
 {
+    client->absence.is_refusing = is_refusal;
+    if (!is_refusal)
+        return;
     if (has_been_away(client, ABSENT_REFUSED_MS))
         end_queues_if_agreed(client);
     else if (has_been_away(client, 0))
@@ -168,7 +171,7 @@ void absences_look(struct peer_links *links)
             absence->since_ms = now_of(links);
         absence->since_ms = MAX(absence->since_ms, last_heard_ms(client));
         if (has_been_away(client,
-                          client->reach == REACH_GONE ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS))
+                          client->absence.is_refusing ? ABSENT_REFUSED_MS : ABSENT_SILENT_MS))
             report(client, false);
         if (has_been_away(client, ABSENT_SILENT_MS))
             end_queues_if_agreed(client);

@@ -2,7 +2,7 @@
 /* Ends the queues that cannot outlive their node's connections, once a majority of the nodes has lost that node for long. Until then
  * they make publishes fail, and their names are taken.
  *
- * 1. A node finds another one absent after ABSENT_REFUSED_MS without a link if its host refuses connections, or else after
+ * 1. A node finds another one absent after ABSENT_REFUSED_MS without a link if it refuses connections, or else after
  *    ABSENT_SILENT_MS. Only time counts in which this node is linked with a majority. It reports that on its links once a second.
  * 2. A node that finds the same, and has fresh reports of enough others for a majority, proposes the deletions. So neither a node
  *    that is cut off nor a single broken link ends a queue.
@@ -31,12 +31,13 @@ struct absence {
     uint64_t next_end_ms;  /* its queues are not looked for again before */
     uint64_t next_mqtt_ms; /* The same holds for its MQTT queues. */
     struct ring reports;   /* the latest of each other node */
+    bool is_refusing;      /* The latest failure was a refusal. */
 };
 
 /* At least once a second. */
 void absences_look(struct peer_links *links);
-/* The node's host has just refused a connection. */
-void absence_on_refusal(struct peer_client *client);
+/* A dial or a link has just failed. A refusal comes from the node's host, or from its program after stop_app. */
+void absence_on_failure(struct peer_client *client, bool is_refusal);
 /* The node with the home `reporter` finds the one with the home `absent` absent. */
 void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent,
                          bool is_early);

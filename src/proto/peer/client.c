@@ -269,6 +269,7 @@ static void on_lost(struct peer_link *link)
         cancel_consumers(client);
         on_state(client, 0, 0);
     }
+    absence_on_failure(client, link->was_turned_away);
     try_again(client);
 }
 
@@ -286,12 +287,12 @@ static void on_dialled(void *context, int fd)
     struct transport *transport = NULL;
 
     client->dial = NULL;
-    if (fd == -ECONNREFUSED) {
+    if (fd == -ECONNREFUSED)
         client->is_cut_off = false;
-        absence_on_refusal(client);
-    }
-    if (fd < 0)
+    if (fd < 0) {
+        absence_on_failure(client, fd == -ECONNREFUSED);
         replication_set_reach(client, fd == -ECONNREFUSED ? REACH_GONE : REACH_DOWN);
+    }
     if (fd >= 0)
         transport = tls_transport_to_peer(client->links->tls, true);
     if (fd < 0 || !transport ||

@@ -49,7 +49,10 @@ void link_close(struct peer_link *link, const char *why)
 
     if (!end)
         return;
-    if (reason)
+    link->was_turned_away = tls_is_protocol_refused(&link->stream);
+    if (link->was_turned_away)
+        log_debug("inter-node connection refused: the remote node is stopped", "%s", "");
+    else if (reason)
         log_warn_rarely(
             "inter-node connection failed; check the network and that the cookies match",
             "error='%s'", reason);

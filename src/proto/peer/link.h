@@ -43,8 +43,9 @@ struct peer_link {
     struct input input;
     struct link_pieces pieces;
     bool has_said_hello;
-    bool is_greeted; /* the other side has said it */
-    bool is_waiting; /* for link_go_on */
+    bool was_turned_away; /* The remote node is stopped, as by stop_app. */
+    bool is_greeted;      /* the other side has said it */
+    bool is_waiting;      /* for link_go_on */
     bool is_parsing;
     bool is_broken;
     uint16_t version; /* the highest that both nodes speak */

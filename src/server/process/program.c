@@ -123,6 +123,8 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     struct cluster_seat seat = {0};
     int rc = reset_guard_check(settings, log_is_new(log), reasons);
 
+    /* A starting node may declare queues, so the others must no longer count it as stopped. */
+    door_set_peers(program->door, NULL, NULL);
     if (rc == 0)
         rc = cluster_life_enter(&program->cluster, log_is_new(log), waits_for_cluster, &seat,
                                 reasons);
@@ -172,6 +174,7 @@ static int stop_node(struct program *program)
     cluster_cleanup_fini(&program->cleanup);
     cluster_stamp_stop(&program->cluster);
     rc = served_node_stop(&program->served, program->configuration->settings.data_dir);
+    door_set_peers(program->door, door_turn_away, NULL);
     cluster_life_stopped(&program->cluster, place);
     return rc;
 }
