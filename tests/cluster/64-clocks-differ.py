@@ -63,7 +63,8 @@ def mqtt_times_are_the_same_on_a_node_that_is_ahead():
         eq(retained(b), b"kept")
         until(lambda: a.clock.steps_logged() > number, "the log line about the step")
     for name in "roamer", "orphan":
-        a.lasting(name, session_expiry=HOUR).disconnect()
+        (client := a.lasting(name, session_expiry=HOUR)).publish("nowhere")  # An unused session is never present.
+        client.disconnect()
     assert b.lasting("roamer", session_expiry=HOUR).connack.present
 
 

@@ -205,10 +205,33 @@ def a_session_that_has_lost_a_queue_is_not_present():
         assert b.lasting(c.id, version).connack.present, loses
 
 
+@but("mosquitto")
+def a_session_is_not_present_before_its_first_subscription():
+    for version in 4, 5:
+        (c := b.lasting(version=version)).publish(unique(), qos=0)
+        c.drop()
+        assert not (c := b.lasting(c.id, version)).connack.present
+        c.subscribe(c.id).unsubscribe(c.id)
+        assert b.lasting(c.id, version).connack.present
+
+
 @ours
-def a_session_without_subscriptions_is_present():
-    (c := b.lasting()).disconnect()
-    assert b.lasting(c.id).connack.present and b.lasting(c.id, 3).connack.present
+def the_session_of_a_publisher_or_group_member_is_present():
+    unused, *used = (b.lasting() for _ in range(4))
+    used[0].publish(unique(), qos=1)
+    used[1].publish(unique(), qos=2)
+    used[2].subscribe(f"$share/g/{unique()}")
+    b.crash()
+    for version in 5, 3:
+        eq([b.lasting(c.id, version).connack.present for c in (unused, *used)], [False, True, True, True])
+
+
+@ours
+def a_session_that_has_lost_its_only_queue_stays_absent():
+    (c := b.lasting().subscribe(unique())).publish(unique())
+    c.disconnect()
+    b.api.delete(f"/queues/%2F/mqtt-subscription-{c.id}qos1")
+    eq([b.lasting(c.id).connack.present for _ in range(2)], [False, False])
 
 
 run(b)

@@ -63,11 +63,16 @@ static int on_ping(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     return 0;
 }
 
+static unsigned qos_of(const struct mqtt_packet *publish)
+{
+    return publish->flags >> 1 & 3U;
+}
+
 /* Which packets of a departed client still count? A client with a persistent session sends an unacknowledged message of
  * QoS 2 again when it comes back. Once another connection has that session, the copy here would be a duplicate. */
 static bool counts_after_departure(const struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
-    bool is_qos2 = (packet->flags >> 1 & 3) == 2;
+    bool is_qos2 = qos_of(packet) == 2;
 
     if (packet->type == MQTT_PUBLISH)
         return conn->session || !conn->had_lasting_session || !is_qos2;
@@ -139,6 +144,8 @@ static COLD bool is_held(struct mqtt_conn *conn, const struct mqtt_packet *packe
 {
     struct flow *flow = &conn->client.flow;
 
+    if (packet->type == MQTT_PUBLISH && qos_of(packet) > 0)
+        mqtt_session_note_use(conn->session); /* The client must keep a message that is held. */
     return is_complete && conn->client.state == CLIENT_OPEN && mqtt_deletes_retained(conn, packet)
                ? flow_holds_transaction(flow)
                : flow_holds_publish(flow);

@@ -307,6 +307,16 @@ void mqtt_session_set_queues(struct mqtt_session *session, uint32_t queues)
     if (session->record.queues == queues)
         return;
     session->record.queues = queues;
+    session->record.is_unused &= queues == 0;
+    session->is_dirty = true;
+    wake(session);
+}
+
+void mqtt_session_note_use(struct mqtt_session *session)
+{
+    if (!session || !session->record.is_unused)
+        return;
+    session->record.is_unused = false;
     session->is_dirty = true;
     wake(session);
 }

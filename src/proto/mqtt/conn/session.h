@@ -55,6 +55,8 @@ void mqtt_session_release(struct mqtt_session *session);
 void mqtt_session_save(struct mqtt_session *session);
 /* Changes record.queues. Nobody waits until that is stored. */
 void mqtt_session_set_queues(struct mqtt_session *session, uint32_t queues);
+/* Clears record.is_unused in the same way. `session` may be NULL. */
+void mqtt_session_note_use(struct mqtt_session *session);
 void mqtt_session_drop_will(struct mqtt_session *session);
 
 /* ---- for the service ---- */

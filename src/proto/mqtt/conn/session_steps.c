@@ -408,6 +408,15 @@ static bool forget_packet_ids(struct mqtt_session *session)
     return session->exists && state && mqtt_has_lost_queue(session) && delete_queue(session, state);
 }
 
+/* Many clients subscribe only after Session Present 0, so an unused session is not present, as in RabbitMQ. The session of
+ * a publisher is present, because that answer would make the client discard its unacknowledged messages. */
+static bool is_present(const struct mqtt_session *session)
+{
+    return session->exists && !mqtt_has_lost_queue(session) &&
+           (!session->record.is_unused || session->record.shares.len > 0 ||
+            mqtt_any_durable_queue(session));
+}
+
 /* The connection's wait for the claim becomes a wait for the record. */
 static void attach_next(struct mqtt_session *session)
 {
@@ -419,7 +428,8 @@ static void attach_next(struct mqtt_session *session)
         session->record.queues = 0;
     }
     mqtt_session_drop_will(session);
-    request->has_session = session->exists && !mqtt_has_lost_queue(session);
+    request->has_session = is_present(session);
+    session->record.is_unused = !request->has_session && request->expiry_s > 0;
     str_free(session->record.user);
     session->record.user = str_dup(identity_name(&conn->client.base.identity));
     session->record.has_internal_user = !conn->client.base.identity.rights;

@@ -30,6 +30,7 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     out->variant = (uint32_t)table_number(setting->value, STR("variant"));
     table_find_integer(setting->value, STR("queues"), &queues);
     out->queues = (uint32_t)queues;
+    out->is_unused = table_number(setting->value, STR("unused")) != 0;
     out->ended_ms = table_number(setting->value, STR("ended"));
     table_find_longstr(setting->value, STR("user"), &out->user);
     out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
@@ -55,6 +56,7 @@ static struct str encode(const struct session_record *record)
     put_number(&w, STR("expiry"), record->expiry_s);
     put_number(&w, STR("variant"), record->variant);
     table_put_i64(&w, STR("queues"), record->queues);
+    put_number(&w, STR("unused"), record->is_unused);
     put_number(&w, STR("ended"), record->ended_ms);
     put_number(&w, STR("internal"), record->has_internal_user);
     if (record->user.len > 0)

@@ -2,6 +2,7 @@
 """MQTT 3.1, 3.1.1 and 5.0: sessions, subscriptions, properties, wills and retained messages.
 
 RabbitMQ has no QoS 2 and no shared subscriptions, so tests/mqtt compares those with Mosquitto."""
+import collections
 import contextlib
 import itertools
 import socket
@@ -40,7 +41,7 @@ KNOWN = [
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
     Known(r"/topic: ('a/b/c' \| 'a/b.c'|'a/\+' \| 'a/\*')", "A topic arrives as it was published."),
-    Known(r"/present: False \| True", "A session exists without a subscription."),
+    Known(r"/present for a publisher: False \| True", "A publisher keeps its unacknowledged messages."),
     Known(r"/arguments/x-expires: \d+ \| absent", "The expiry is stored with the session."),
     Known(r"/arguments/x-queue-type: absent \| 'classic'", "All classic queues name their type.", level="4.2"),
     Known(r"qos0/0/(type: 'rabbit_mqtt_qos0_queue'|arguments/x-max-length: absent)", "QoS 0 has a real queue."),
@@ -119,11 +120,19 @@ def program(random, level, length):
         yield step
 
 
+class History:
+    """What a client has done in its session. Known differences depend on that."""
+
+    def __init__(self):
+        self.has_published = False
+
+
 class Device(wire.Client):
     """A client that notes the end of its connection instead of raising an error."""
 
-    def __init__(self, port, version, listed):
+    def __init__(self, port, version, listed, history):
         super().__init__(port, version)
+        self.history = history
         self.listed, self.own_port = listed, self.socket.getsockname()[1]
         self.is_closed, self.unacknowledged, self.aliases = False, [], {}
 
@@ -145,6 +154,8 @@ class Device(wire.Client):
 
     def describe(self, packet):
         seen = {name: value for name, value in vars(packet).items() if name != "id"}
+        if packet.kind == wire.CONNACK and self.history.has_published:
+            seen["present for a publisher"] = seen.pop("present")
         if packet.kind != wire.PUBLISH:
             return "answers", seen
         if packet.qos:
@@ -171,7 +182,7 @@ class Device(wire.Client):
 class Player(ObservedPlayer):
     def __init__(self, side, name):
         super().__init__(side, name)
-        self.is_transient = {}
+        self.is_transient, self.histories = {}, collections.defaultdict(History)
 
     def compares_event(self, key, headers):
         """RabbitMQ's queue type for QoS 0 has no consumer."""
@@ -191,9 +202,12 @@ class Player(ObservedPlayer):
         self.is_transient[name] = not options.get("session_expiry") if version == 5 else options["clean"]
         if name in self.clients:
             self.clients[f"old {name}"] = self.clients[name]
-        client = self.clients[name] = Device(self.side.ports["MQTT"], version, self.connections_of_user)
+        history = History() if options["clean"] else self.histories[name]
+        client = self.clients[name] = Device(self.side.ports["MQTT"], version, self.connections_of_user, history)
         login = f"{self.vhost}:{self.user}", self.password
         client.ask(client.connect_packet(name, login=login, **options), wire.CONNACK)
+        if client.kept and client.kept[-1].reason == 0:
+            self.histories[name] = history
 
     def disconnect(self, name):
         if client := self.clients.pop(name, None):
@@ -223,6 +237,7 @@ class Player(ObservedPlayer):
 
     def publish(self, name, topic, payload, qos, retain, props):
         if client := self.clients.get(name):
+            client.history.has_published |= qos > 0
             packet = client.publish_packet(topic, payload, qos, next(client.ids), retain, **props)
             client.ask(packet + wire.packet(wire.PINGREQ) * (qos == 0), wire.PUBACK if qos else wire.PINGRESP)
 
