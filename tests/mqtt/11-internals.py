@@ -4,7 +4,7 @@ from amqp10_client import session_at
 from amqp10_codec import message
 from harness import Tagged, check, eq, unique, until
 from mqtt_brokers import MqttNode, run
-from mqtt_wire import AS_PUBLISHED, NO_LOCAL, PUBREC
+from mqtt_wire import AS_PUBLISHED, NO_LOCAL, PUBLISH, PUBREC
 
 b = MqttNode()
 
@@ -123,6 +123,38 @@ def filters_with_the_same_routing_key_are_separate_subscriptions():
         sender.publish(f"{root}/b")
         eq(c.receive().qos, qos)
         eq((c.unsubscribe(f"{root}.b"), sender.publish(f"{root}/b")), ([0], 0x10))
+
+
+@check
+def a_topic_arrives_in_a_spelling_that_matches_the_filter():
+    sender, resumed = b.client(), []
+    for filters, published, delivered in (
+        (["a/+/c"], "a.b.c", "a/b/c"),
+        (["a/b"], "a.b", "a/b"),
+        (["a/#"], "a.b", "a/b"),
+        (["a.#"], "a.b", "a/b"),
+        (["a/+"], "a.+1555", "a/+1555"),
+        (["a/+"], "a." + "b" * 300, "a/" + "b" * 300),
+        (["a/+", "v1.2"], "a.b", "a/b"),
+        (["a/+"], "a.+", "a.+"),
+        (["a/#"], "a/10.0.0.1", "a/10.0.0.1"),
+        (["v1.2/+"], "v1.2/b", "v1.2/b"),
+        (["a/b", "a.b"], "a.b", "a.b"),
+    ):
+        root = unique()
+        clients = {"": b.lasting()} | ({"$share/g/": b.lasting()} if len(filters) == 1 else {})
+        for prefix, c in clients.items():
+            for each in filters:
+                c.subscribe(f"{prefix}{root}/{each}")
+        sender.publish(f"{root}/{published}", "m", retain=True)
+        if len(filters) == 1:
+            eq(b.client().subscribe(f"{root}/{filters[0]}").receive().topic, f"{root}/{delivered}")
+        for c in clients.values():
+            eq(c.wait(PUBLISH).topic, f"{root}/{delivered}")
+            resumed.append((c, f"{root}/{delivered}"))
+    b.crash()
+    for c, topic in resumed:
+        eq(b.lasting(c.id).receive().topic, topic)
 
 
 @check

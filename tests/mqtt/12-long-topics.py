@@ -18,7 +18,7 @@ def levels_behind_the_limit_are_matched():
         for number, end in enumerate(["a/b", "+/b", "a/#"], 1):
             c.subscribe(f"{root}/{end}", 2, ids=[number])
         eq(sender.publish(f"{root}/c/c"), 0x10)
-        for end, ids in ("a/b", [1, 2, 3]), ("c/b", [2]), ("a.c", [3]):
+        for end, ids in ("a/b", [1, 2, 3]), ("c/b", [2]), ("a/.", [3]):
             sender.publish(f"{root}/{end}", qos=2)
             got = c.receive()
             eq((got.topic == f"{root}/{end}", got.qos, sorted(got.props["ids"])), (True, 2, ids))

@@ -54,8 +54,8 @@ struct str mqtt_shared_filter(struct str shared)
 
 /* ---- translation ---- */
 
-/* Copy `name`. If it begins like "spBv1" and `from`, `to` replaces that separator. */
-static void copy_sparkplug(struct writer *w, struct str name, struct str from, struct str to)
+/* If `name` begins like "spBv1" and `separator`, returns the place of that separator. Otherwise returns 0. */
+static size_t find_sparkplug(struct str name, struct str separator)
 {
     size_t start = strlen("spBv");
     size_t end = start;
@@ -63,7 +63,16 @@ static void copy_sparkplug(struct writer *w, struct str name, struct str from, s
     if (str_starts_with(name, STR("spAv")) || str_starts_with(name, STR("spBv")))
         while (end < name.len && isdigit((unsigned char)name.data[end]))
             end++;
-    if (end > start && str_starts_with(str_of(name.data + end, name.len - end), from)) {
+    return end > start && str_starts_with(str_of(name.data + end, name.len - end), separator) ? end
+                                                                                              : 0;
+}
+
+/* Copies `name`, and replaces Sparkplug's separator `from` with `to`. */
+static void copy_sparkplug(struct writer *w, struct str name, struct str from, struct str to)
+{
+    size_t end = find_sparkplug(name, from);
+
+    if (end > 0) {
         writer_bytes(w, name.data, end);
         writer_str(w, to);
         name = str_of(name.data + end + from.len, name.len - end - from.len);
@@ -157,6 +166,69 @@ HOT bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out
         out->len = (uint8_t)writer_len(&w);
     }
     return is_plain || mqtt_is_text(mqtt_name_str(out));
+}
+
+/* ---- dots and slashes ---- */
+
+/* Returns the place from which on dots separate levels. */
+static size_t skip_sparkplug(struct str name, bool sparkplug)
+{
+    size_t dot = sparkplug ? find_sparkplug(name, STR(".")) : 0;
+
+    return dot > 0 ? dot + 1 : 0;
+}
+
+uint32_t mqtt_topic_dots(struct str topic, bool sparkplug)
+{
+    uint32_t dots = 0;
+    uint32_t bit = 1;
+
+    for (size_t i = skip_sparkplug(topic, sparkplug); i < topic.len; i++) {
+        if (topic.data[i] == '.')
+            dots |= bit;
+        if (topic.data[i] == '.' || topic.data[i] == '/')
+            bit <<= 1;
+    }
+    return dots;
+}
+
+uint32_t mqtt_key_slashes(struct str key, uint32_t dots)
+{
+    uint32_t slashes = 0;
+    uint32_t bit = 1;
+
+    for (struct str rest = key; rest.data; bit <<= 1) {
+        struct str level = mqtt_key_next_level(&rest);
+        uint32_t next = rest.data ? bit : 0;
+
+        if (str_equals(level, STR("#")) && rest.data)
+            slashes = UINT32_MAX; /* The further levels have no fixed places. */
+        else if (str_equals(level, STR("#")) || str_equals(level, STR("*")))
+            slashes |= bit >> 1 | next;
+        else
+            slashes |= next & ~dots;
+    }
+    return slashes;
+}
+
+uint32_t mqtt_filter_slashes(struct str filter, bool sparkplug)
+{
+    struct str key = mqtt_new_key(filter, sparkplug);
+    uint32_t dots = mqtt_topic_dots(filter, sparkplug);
+    uint32_t slashes = mqtt_key_slashes(key, dots);
+
+    str_free(key);
+    return (slashes & dots) != 0 ? UINT32_MAX : slashes;
+}
+
+struct str mqtt_new_topic_with_slashes(struct str topic, bool sparkplug)
+{
+    size_t first = skip_sparkplug(topic, sparkplug);
+    char *text = mem_alloc(topic.len + 1);
+
+    for (size_t i = 0; i < topic.len; i++)
+        text[i] = i >= first && topic.data[i] == '.' ? '/' : topic.data[i];
+    return str_of(text, topic.len);
 }
 
 /* ---- matching ---- */

@@ -55,6 +55,14 @@ static inline bool mqtt_is_system(struct str name)
     return str_starts_with(name, STR("$SYS"));
 }
 
+/* Routing takes a dot for a slash, but clients that compare a topic with their filters do not. These masks have a bit for
+ * each of the first 32 separators. If the keys match and the masks overlap, the client would see no match. */
+uint32_t mqtt_topic_dots(struct str topic, bool sparkplug);
+/* The separators at which a filter needs a slash, if it has this key and these dots. */
+uint32_t mqtt_key_slashes(struct str key, uint32_t dots);
+/* A filter in AMQP's notation, such as "a.#", gets only slashes. */
+uint32_t mqtt_filter_slashes(struct str filter, bool sparkplug);
+
 /* Take the first level of a key. `rest->data` is NULL when it was the last. */
 struct str mqtt_key_next_level(struct str *rest);
 /* Does the filter have more levels than a short key can have, or levels behind a '#'? MQTT forbids the latter, but a

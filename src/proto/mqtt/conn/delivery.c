@@ -44,6 +44,8 @@ struct match {
     const struct mqtt_delivery *delivery;
     struct mqtt_options *options;
     struct writer *ids;
+    uint32_t dots; /* mqtt_topic_dots */
+    bool takes_dots;
     bool is_found;
 };
 
@@ -85,6 +87,31 @@ static void apply_options(const struct mqtt_conn *conn, struct mqtt_delivery *de
         delivery->is_wanted = merge_options(conn, delivery, &options) || !needs_match;
     message->qos = (uint8_t)(delivery->is_wanted ? MIN(qos, options.qos) : 0);
     message->retain = marks->retained_for.len > 0 || (marks->retain && options.retain_as_published);
+}
+
+static void compare_dots(void *context, const struct mqtt_filter *filter)
+{
+    struct match *match = context;
+
+    if (!applies(match->conn, filter, match->delivery))
+        return;
+    match->is_found = true;
+    match->takes_dots |= (filter->slashes & match->dots) == 0;
+}
+
+/* Has the message come only because routing takes dots for slashes? A client that dispatches by its filters would drop
+ * that topic, so it gets slashes, as from RabbitMQ. */
+static bool needs_slashes(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
+{
+    uint32_t dots =
+        mqtt_topic_dots(delivery->publish.message.topic, conn->shard->settings->sparkplug);
+    struct match match = {.conn = conn, .delivery = delivery, .dots = dots};
+
+    if (delivery->source->is_shared)
+        return (delivery->source->slashes & dots) != 0;
+    if (dots != 0)
+        mqtt_filters_match(&conn->filters, whole_key(delivery), compare_dots, &match);
+    return match.is_found && !match.takes_dots;
 }
 
 /* ---- reading ---- */
@@ -255,25 +282,42 @@ static inline bool write_delivery(struct mqtt_conn *conn, const struct mqtt_deli
     return write_packet(conn, &delivery->publish, delivery->message);
 }
 
-/* A long key from another protocol comes without a topic, and the delivery has no room for one. */
-static COLD bool write_with_whole_topic(struct mqtt_conn *conn,
-                                        const struct mqtt_delivery *delivery)
+/* Frees `topic`. */
+static COLD bool write_with_topic(struct mqtt_conn *conn, const struct mqtt_delivery *delivery,
+                                  struct str topic)
 {
-    struct str topic = mqtt_new_topic(whole_key(delivery), conn->shard->settings->sparkplug);
-    struct mqtt_delivery whole = *delivery;
+    struct mqtt_delivery copy = *delivery;
     bool is_sent;
 
-    whole.publish.message.topic = topic.len <= UINT16_MAX && mqtt_is_text(topic) ? topic : STR("");
-    is_sent = write_delivery(conn, &whole);
+    copy.publish.message.topic = topic.len <= UINT16_MAX && mqtt_is_text(topic) ? topic : STR("");
+    is_sent = write_delivery(conn, &copy);
     str_free(topic);
     return is_sent;
+}
+
+static COLD bool write_with_slashes(struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
+{
+    struct str topic = mqtt_new_topic_with_slashes(delivery->publish.message.topic,
+                                                   conn->shard->settings->sparkplug);
+
+    if (mqtt_topic_is_valid(topic))
+        return write_with_topic(conn, delivery, topic);
+    str_free(topic); /* A topic such as "a.+" would get a wildcard, at which clients disconnect. */
+    return write_delivery(conn, delivery);
 }
 
 HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delivery)
 {
     if (!delivery->is_wanted)
         return false;
-    if (UNLIKELY(delivery->props.hidden.len > UINT8_MAX) && delivery->marks.topic.len == 0)
-        return write_with_whole_topic(conn, delivery);
+    if (UNLIKELY(delivery->props.hidden.len > 0)) {
+        if (delivery->marks.topic.len > 0 && needs_slashes(conn, delivery))
+            return write_with_slashes(conn, delivery);
+        /* A long key from another protocol comes without a topic, and the delivery has no room for one. */
+        if (delivery->marks.topic.len == 0 && delivery->props.hidden.len > UINT8_MAX)
+            return write_with_topic(
+                conn, delivery,
+                mqtt_new_topic(whole_key(delivery), conn->shard->settings->sparkplug));
+    }
     return write_delivery(conn, delivery);
 }

@@ -11,6 +11,7 @@ struct mqtt_conn;
 /* The queue that it comes from. */
 struct mqtt_source {
     struct mqtt_options options; /* of a shared subscription; else only the QoS of the queue */
+    uint32_t slashes;            /* of a shared subscription (mqtt_filter_slashes) */
     bool is_shared;
     bool takes_system; /* its filter begins with '$' */
 };

@@ -219,14 +219,17 @@ static struct mqtt_options options_of(const struct binding *binding, enum mqtt_q
     return options;
 }
 
+/* Unless the record rules it out, each dot of a key may have been a dot in its filter. */
 void mqtt_bindings_load(struct mqtt_conn *conn)
 {
+    uint32_t dots = conn->session->record.has_only_slashes ? 0 : UINT32_MAX;
     const struct binding *binding;
     struct binding_walk walk;
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++)
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));)
-            mqtt_filters_append(&conn->filters, key_of(binding), options_of(binding, kind));
+            mqtt_filters_append(&conn->filters, key_of(binding),
+                                mqtt_key_slashes(key_of(binding), dots), options_of(binding, kind));
     mqtt_filters_sort(&conn->filters);
 }
 

@@ -426,6 +426,7 @@ static void attach_next(struct mqtt_session *session)
     if (!session->exists) {
         mqtt_choose_queue_names(session);
         session->record.queues = 0;
+        session->record.has_only_slashes = request->expiry_s > 0;
     }
     mqtt_session_drop_will(session);
     request->has_session = is_present(session);

@@ -102,12 +102,13 @@ static bool has_member(const struct vhost_view *view, const struct queue_record 
     return false;
 }
 
-static void set_source(struct subscription *consumer, struct str key,
+static void set_source(struct subscription *consumer, struct str filter, bool sparkplug,
                        const struct mqtt_options *options)
 {
     struct mqtt_source *source = mem_resize(consumer->context, sizeof *source);
 
-    *source = (struct mqtt_source){*options, true, mqtt_is_system(key)};
+    *source = (struct mqtt_source){*options, mqtt_filter_slashes(filter, sparkplug), true,
+                                   mqtt_is_system(filter)};
     consumer->context = source;
 }
 
@@ -140,8 +141,8 @@ int mqtt_share_join(struct mqtt_conn *conn, struct str filter, const struct mqtt
         if (mqtt_consume(conn, bind->destination, options->qos > 0 ? conn->window : QOS0_PREFETCH,
                          on_consuming) != 0)
             return ERR_AGAIN;
-        set_source(session_find_subscription(&conn->channel, bind->destination), bind->routing_key,
-                   options);
+        set_source(session_find_subscription(&conn->channel, bind->destination),
+                   mqtt_shared_filter(filter), conn->shard->settings->sparkplug, options);
         if (has_member(broker_view(conn->client.broker, bind->vhost), queue, bind))
             return 0;
     }

@@ -56,6 +56,20 @@ static int check_filter(struct mqtt_conn *conn, const struct wish *wish)
     return mqtt_check_topic(conn, PERMISSION_READ, wish->key, &request->refusal);
 }
 
+/* The record changes before the binding exists, so that no crash leaves it wrong. */
+static int record_dots(struct mqtt_conn *conn, const struct wish *wish)
+{
+    struct mqtt_session *session = conn->session;
+
+    if (session->record.has_only_slashes &&
+        mqtt_topic_dots(wish->filter, conn->shard->settings->sparkplug) != 0) {
+        session->record.has_only_slashes = false;
+        session->is_dirty = true;
+        mqtt_session_save(session);
+    }
+    return 0;
+}
+
 static int consume_queue(struct mqtt_conn *conn, const struct wish *wish)
 {
     return mqtt_queue_consume(conn, mqtt_queue_for(wish->options.qos));
@@ -70,7 +84,9 @@ static int set_binding(struct mqtt_conn *conn, const struct wish *wish,
         return rc;
     mqtt_filters_remove(&conn->filters, wish->key, wish->spelling);
     if (options)
-        mqtt_filters_add(&conn->filters, wish->key, wish->spelling, *options);
+        mqtt_filters_add(&conn->filters, wish->key, wish->spelling,
+                         mqtt_filter_slashes(wish->filter, conn->shard->settings->sparkplug),
+                         *options);
     return 0;
 }
 
@@ -284,8 +300,9 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
 
 static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
 {
-    static wish_step *const subscribe[] = {check_filter,  consume_queue,    bind_queue,
-                                           find_retained, enqueue_retained, NULL};
+    static wish_step *const subscribe[] = {check_filter, record_dots,   consume_queue,
+                                           bind_queue,   find_retained, enqueue_retained,
+                                           NULL};
     static wish_step *const unsubscribe[] = {unbind_queue, NULL};
     static wish_step *const join[] = {check_filter, check_share, record_share, join_share, NULL};
     static wish_step *const leave[] = {cancel_share, leave_share, forget_share, NULL};

@@ -30,13 +30,14 @@ static bool has_at(const struct mqtt_filters *filters, uint32_t place, struct st
     return place < filters->count && str_equals(filters->all[place].key, key);
 }
 
-void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
+void mqtt_filters_append(struct mqtt_filters *filters, struct str key, uint32_t slashes,
+                         struct mqtt_options options)
 {
     bool is_irregular = mqtt_key_is_irregular(key);
 
     filters->all = mem_resize(filters->all, (filters->count + 1) * sizeof *filters->all);
     filters->all[filters->count++] =
-        (struct mqtt_filter){str_dup(key), MQTT_ANY_SPELLING, options, is_irregular};
+        (struct mqtt_filter){str_dup(key), MQTT_ANY_SPELLING, options, slashes, is_irregular};
     filters->irregular += is_irregular;
     filters->with_id += options.id != 0;
     filters->with_no_local += options.no_local;
@@ -54,12 +55,12 @@ void mqtt_filters_sort(struct mqtt_filters *filters)
 }
 
 void mqtt_filters_add(struct mqtt_filters *filters, struct str key, uint64_t spelling,
-                      struct mqtt_options options)
+                      uint32_t slashes, struct mqtt_options options)
 {
     uint32_t place = find_place(filters, key);
     struct mqtt_filter added;
 
-    mqtt_filters_append(filters, key, options);
+    mqtt_filters_append(filters, key, slashes, options);
     added = filters->all[filters->count - 1];
     added.spelling = spelling;
     memmove(&filters->all[place + 1], &filters->all[place],

@@ -18,6 +18,7 @@ struct mqtt_filter {
     struct str key;    /* heap */
     uint64_t spelling; /* the hash of the filter, because "a/b" and "a.b" have the same key */
     struct mqtt_options options;
+    uint32_t slashes; /* mqtt_filter_slashes */
     bool is_irregular;
 };
 
@@ -31,9 +32,10 @@ struct mqtt_filters {
 };
 
 void mqtt_filters_add(struct mqtt_filters *filters, struct str key, uint64_t spelling,
-                      struct mqtt_options options);
+                      uint32_t slashes, struct mqtt_options options);
 /* To add many: append each, then sort. */
-void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options);
+void mqtt_filters_append(struct mqtt_filters *filters, struct str key, uint32_t slashes,
+                         struct mqtt_options options);
 void mqtt_filters_sort(struct mqtt_filters *filters);
 void mqtt_filters_remove(struct mqtt_filters *filters, struct str key, uint64_t spelling);
 bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key, uint64_t spelling);

@@ -39,7 +39,7 @@ static void every_set_of_filters(void **state)
         for (unsigned p = 0; p < ARRAY_LEN(patterns); p++) {
             mqtt_filters_remove(&filters, str_from_c(patterns[p]), MQTT_ANY_SPELLING);
             if (present >> p & 1)
-                mqtt_filters_add(&filters, str_from_c(patterns[p]), MQTT_ANY_SPELLING,
+                mqtt_filters_add(&filters, str_from_c(patterns[p]), MQTT_ANY_SPELLING, 0,
                                  (struct mqtt_options){.id = p});
         }
         for (size_t k = 0; k < ARRAY_LEN(keys); k++)

@@ -31,6 +31,7 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     table_find_integer(setting->value, STR("queues"), &queues);
     out->queues = (uint32_t)queues;
     out->is_unused = table_number(setting->value, STR("unused")) != 0;
+    out->has_only_slashes = table_number(setting->value, STR("slashes")) != 0;
     out->ended_ms = table_number(setting->value, STR("ended"));
     table_find_longstr(setting->value, STR("user"), &out->user);
     out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
@@ -57,6 +58,7 @@ static struct str encode(const struct session_record *record)
     put_number(&w, STR("variant"), record->variant);
     table_put_i64(&w, STR("queues"), record->queues);
     put_number(&w, STR("unused"), record->is_unused);
+    put_number(&w, STR("slashes"), record->has_only_slashes);
     put_number(&w, STR("ended"), record->ended_ms);
     put_number(&w, STR("internal"), record->has_internal_user);
     if (record->user.len > 0)

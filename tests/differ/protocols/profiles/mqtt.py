@@ -13,7 +13,7 @@ from observer import PROPERTIES, ObservedPlayer, some, weighted_program
 from program import RESTART, Known, Step
 
 PLAIN_TOPICS = ["a", "a/b", "a/b", "b", "/a", "a/", "a//b", "a/ü", "$a/b"]
-TOPICS = [*PLAIN_TOPICS, "a/b/c", "a/b.c", "a/b+", "a/*"]
+TOPICS = [*PLAIN_TOPICS, "a/b/c", "a/b.c", "a.b", "a.b.c", "a/b+", "a/*"]
 # No two filters have the same routing key: TokkiMQ takes those for one subscription.
 FILTERS = [*PLAIN_TOPICS, "a/b/c", "a/b+", "#", "a/#", "a/#", "+", "a/+", "+/b", "a.b.#", "a.*.c", "#/c", "a#"]
 KEYS = ["a", "a.b", "a.b", "a.b.c", "a.+1", "a.#", "a/b", ""]
@@ -40,7 +40,7 @@ KNOWN = [
     Known(r"^unsubscribe_key/.*: b'\\x11' \| b'\\x00'", "RabbitMQ's resumed session forgets the spelling.", ends=True),
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
-    Known(r"/topic: ('a/b/c' \| 'a/b.c'|'a/\+' \| 'a/\*')", "A topic arrives as it was published."),
+    Known(r"/topic: 'a/\+' \| 'a/\*'", "A star arrives as it was published."),
     Known(r"/present for a publisher: False \| True", "A publisher keeps its unacknowledged messages."),
     Known(r"/arguments/x-expires: \d+ \| absent", "The expiry is stored with the session."),
     Known(r"/arguments/x-queue-type: absent \| 'classic'", "All classic queues name their type.", level="4.2"),
@@ -124,7 +124,13 @@ class History:
     """What a client has done in its session. Known differences depend on that."""
 
     def __init__(self):
-        self.has_published = False
+        self.has_published, self.is_resumed, self.has_unsubscribed, self.filters = False, False, False, set()
+
+    def may_keep_dots(self, topic):
+        """TokkiMQ keeps the dots if a filter matches them by MQTT's rules, or if it no longer knows the filter."""
+        if self.has_unsubscribed or self.is_resumed and any("." in each for each in self.filters):
+            return True
+        return any(each == "#" or each.endswith("/#") and topic.startswith(each[:-1]) for each in self.filters)
 
 
 class Device(wire.Client):
@@ -162,6 +168,8 @@ class Device(wire.Client):
             self.unacknowledged.append(packet.id)
         if alias := packet.props.pop("alias", None):
             seen["topic"] = self.aliases[alias] = packet.topic or self.aliases[alias]
+        if self.history.may_keep_dots(seen["topic"]):
+            seen["topic"] = seen["topic"].replace(".", "/")
         if "expiry" in packet.props:
             packet.props["expiry"] = round(packet.props["expiry"] / 3600)
         if "user" in packet.props:
@@ -208,6 +216,7 @@ class Player(ObservedPlayer):
         client.ask(client.connect_packet(name, login=login, **options), wire.CONNACK)
         if client.kept and client.kept[-1].reason == 0:
             self.histories[name] = history
+            history.is_resumed = bool(history.filters)
 
     def disconnect(self, name):
         if client := self.clients.pop(name, None):
@@ -227,11 +236,13 @@ class Player(ObservedPlayer):
 
     def subscribe(self, name, topic_filter, qos, flags, **props):
         if client := self.clients.get(name):
+            client.history.filters.add(topic_filter)
             options = qos | flags if client.version == 5 else qos
             client.ask(client.subscribe_packet({topic_filter: options}, **props), wire.SUBACK)
 
     def unsubscribe(self, name, topic_filter):
         if client := self.clients.get(name):
+            client.history.has_unsubscribed |= topic_filter in client.history.filters
             body = wire.u16(next(client.ids)) + client.props({}) + wire.binary(topic_filter)
             client.ask(wire.packet(wire.UNSUBSCRIBE, body, 2), wire.UNSUBACK)
 
