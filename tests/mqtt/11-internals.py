@@ -178,4 +178,18 @@ def annotations_become_user_properties():
     eq(c.receive().props, {"correlation": b"c", "user": list(annotations.items())})
 
 
+@check
+def the_events_of_a_connection_name_the_device():
+    b.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins", RABBITMQ_ENABLED_PLUGINS_FILE=b.plugins)
+    ch, (vhost, login) = b.connect().channel(), new_vhost()
+    ch.bind(queue := ch.queue(), "amq.rabbitmq.event", "connection.*")
+    ch.consume(queue)
+    b.client("dev", 4, login=login).disconnect()
+    events = (event for event in iter(ch.delivery, None) if event.props["headers"].get("vhost") == vhost)
+    for key in "connection.created", "connection.closed":
+        headers = (event := next(events)).props["headers"]
+        eq((event.routing_key, headers["protocol"], headers["peer_host"]), (key, "{'MQTT',{3,1,1}}", "{127,0,0,1}"))
+        eq(headers["client_properties"], ['{client_id,longstr,<<"dev">>}'])
+
+
 run(b)

@@ -194,19 +194,26 @@ void event_put_actor(struct event *event, const struct requester *by)
 
 /* ---- tables ---- */
 
-/* {<<"x-max-length">>,signedint,5}: the text of a table with one entry, without its brackets. */
-static void put_term(struct writer *w, struct str entry, char *text)
+/* {<<"x-max-length">>,signedint,5}: the text of a table with one entry, without its brackets. Unless `atom` is
+ * empty, it is the entry's name, and is written bare. */
+static void put_term(struct writer *w, struct str entry, struct str atom, char *text)
 {
     const struct table_value table = {.tag = 'F', .bytes = entry};
     size_t len = table_term_text(&table, text, TERM_MAX);
+    size_t start = 1;
 
+    if (atom.len > 0) {
+        start += strlen("<<\"\">>");
+        text[start] = '{';
+        memcpy(text + start + 1, atom.data, atom.len);
+    }
     if (len == TERM_MAX - 1)
         w->failed = true; /* it may have been cut */
     else
-        array_put_longstr(w, str_of(text + 1, len - 2));
+        array_put_longstr(w, str_of(text + start, len - start - 1));
 }
 
-static void put_terms(struct event *event, const char *name, struct str table)
+static void put_terms(struct event *event, const char *name, struct str table, bool has_atoms)
 {
     struct writer *w = &event->headers;
     struct writer before = *w;
@@ -218,7 +225,7 @@ static void put_terms(struct event *event, const char *name, struct str table)
 
     table_iter_init(&iter, table);
     for (const uint8_t *start = iter.in.pos; table_next(&iter, &key, &value); start = iter.in.pos)
-        put_term(w, str_of(start, (size_t)(iter.in.pos - start)), text);
+        put_term(w, str_of(start, (size_t)(iter.in.pos - start)), has_atoms ? key : STR(""), text);
     table_end(w, mark);
     mem_free(text);
     check_room(w, before);
@@ -230,13 +237,21 @@ void event_put_terms(struct event *event, const char *name, struct str table)
     struct writer before = *w;
 
     if (table.len == 0 || !is_amqp10(event)) {
-        put_terms(event, name, table);
+        put_terms(event, name, table, false);
         return;
     }
     table_put(w, str_from_c(name), &(struct table_value){.tag = 'F', .bytes = table});
     w->failed =
         w->failed || table_validate(writer_text(w)) != 0; /* it nests one level deeper now */
     check_room(w, before);
+}
+
+void event_put_atom_terms(struct event *event, const char *name, struct str table)
+{
+    if (is_amqp10(event))
+        event_put_terms(event, name, table);
+    else
+        put_terms(event, name, table, true);
 }
 
 static void put_entries(struct writer *w, const struct table_value *from);

@@ -75,6 +75,8 @@ void event_put_text(struct event *event, const char *name, struct str text);
 /* The entries of a table as RabbitMQ's plugin shows arguments: an array of texts in Erlang's notation.
  * For AMQP 1.0 they stay a table. */
 void event_put_terms(struct event *event, const char *name, struct str table);
+/* The same with atoms as names: {client_id,longstr,<<"a">>}. The names must be lowercase words. */
+void event_put_atom_terms(struct event *event, const char *name, struct str table);
 /* Any value of a table, with the types that the plugin gives to JSON's. */
 void event_put_value(struct event *event, struct str name, const struct table_value *value);
 /* "user_who_performed_action" */

@@ -30,14 +30,22 @@ static struct str format_address(const char *host, char out[64])
     return str_of(out, (size_t)len);
 }
 
-/* {0,9,1} for "AMQP 0-9-1" */
+/* {0,9,1} for "AMQP 0-9-1", {'MQTT',{5,0}} for "MQTT 5-0", and {'STOMP',"1.2"} for "STOMP 1.2" */
 static struct str format_protocol(const char *name, char out[64])
 {
+    const char *space = strrchr(name, ' ');
     int len;
 
-    if (strncmp(name, "AMQP ", 5) != 0)
+    if (!space)
         return str_from_c(name);
-    len = snprintf(out, 64, "{%s}", name + 5);
+    if (strncmp(name, "AMQP ", 5) == 0)
+        len = snprintf(out, 64, "{%s}", space + 1);
+    else if (strchr(space, '-'))
+        len = snprintf(out, 64, "{'%.*s',{%s}}", (int)(space - name), name, space + 1);
+    else if (strchr(space, '.'))
+        len = snprintf(out, 64, "{'%.*s',\"%s\"}", (int)(space - name), name, space + 1);
+    else
+        return str_from_c(name);
     for (char *dash = out; (dash = strchr(dash, '-'));)
         *dash = ',';
     return str_of(out, (size_t)len);
@@ -128,6 +136,28 @@ static void put_certificate(struct event *event)
         event_put_text(event, names[i], STR(""));
 }
 
+static void put_connection(struct event *event, const struct connection *connection,
+                           const struct about *about)
+{
+    put_pid(event, "pid", connection, 0);
+    event_put_text(event, "name", str_from_c(about->names.name));
+    event_put_number(event, "port", about->names.server_port);
+    put_peer(event, about);
+    put_certificate(event);
+    event_put_text(event, "user", identity_name(&connection->identity));
+    event_put_text(event, "vhost", connection->vhost->name);
+    event_put_number(event, "timeout", about->description.heartbeat_s);
+    event_put_number(event, "frame_max", about->description.frame_max);
+    event_put_number(event, "channel_max", about->description.channel_max);
+    event_put_number(event, "connected_at", connection->connected_ms);
+    event_put_text(event, "node", event->here->node->settings.name);
+    event_put_actor(event, &(struct requester){.identity = &connection->identity});
+    if (about->description.has_mqtt_events)
+        event_put_atom_terms(event, "client_properties", about->description.client_properties);
+    else
+        event_put_terms(event, "client_properties", about->description.client_properties);
+}
+
 void event_connection_created(struct broker_shard *here, const struct connection *connection)
 {
     struct event event;
@@ -137,20 +167,7 @@ void event_connection_created(struct broker_shard *here, const struct connection
         return;
     describe(connection, &about);
     event_put_text(&event, "type", STR("network"));
-    put_pid(&event, "pid", connection, 0);
-    event_put_text(&event, "name", str_from_c(about.names.name));
-    event_put_number(&event, "port", about.names.server_port);
-    put_peer(&event, &about);
-    put_certificate(&event);
-    event_put_text(&event, "user", identity_name(&connection->identity));
-    event_put_text(&event, "vhost", connection->vhost->name);
-    event_put_number(&event, "timeout", about.description.heartbeat_s);
-    event_put_number(&event, "frame_max", about.description.frame_max);
-    event_put_number(&event, "channel_max", about.description.channel_max);
-    event_put_number(&event, "connected_at", connection->connected_ms);
-    event_put_text(&event, "node", here->node->settings.name);
-    event_put_actor(&event, &(struct requester){.identity = &connection->identity});
-    event_put_terms(&event, "client_properties", about.description.client_properties);
+    put_connection(&event, connection, &about);
     event_end(&event, "connection.created");
 }
 
@@ -162,13 +179,13 @@ void event_connection_closed(struct broker_shard *here, const struct connection 
     if (!event_begin(&event, here))
         return;
     describe(connection, &about);
-    event_put_text(&event, "name", str_from_c(about.names.name));
-    put_pid(&event, "pid", connection, 0);
-    event_put_text(&event, "node", here->node->settings.name);
-    event_put_terms(&event, "client_properties", about.description.client_properties);
-    if (about.description.tells_login_at_end && connection->vhost) {
-        event_put_text(&event, "vhost", connection->vhost->name);
-        event_put_text(&event, "user", identity_name(&connection->identity));
+    if (about.description.has_mqtt_events && connection->vhost) {
+        put_connection(&event, connection, &about);
+    } else {
+        event_put_text(&event, "name", str_from_c(about.names.name));
+        put_pid(&event, "pid", connection, 0);
+        event_put_text(&event, "node", here->node->settings.name);
+        event_put_terms(&event, "client_properties", about.description.client_properties);
     }
     event_end(&event, "connection.closed");
 }

@@ -37,7 +37,7 @@ void mqtt_describe(const struct client *client, struct connection_description *o
     if (conn->session)
         out->details = write_details(conn, &conn->session->record);
     out->client_properties = conn->client_properties;
-    out->tells_login_at_end = true;
+    out->has_mqtt_events = true;
     out->heartbeat_s = conn->keepalive_s;
     out->memory_bytes = sizeof *conn + conn->filters.count * sizeof *conn->filters.all;
 }
