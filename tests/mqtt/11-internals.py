@@ -192,4 +192,11 @@ def the_events_of_a_connection_name_the_device():
         eq(headers["client_properties"], ['{client_id,longstr,<<"dev">>}'])
 
 
+@check
+def the_queue_of_a_session_is_declared_with_or_without_its_expiry():
+    ch, c = b.connect().channel(), b.lasting().subscribe(unique())
+    for arguments in {"x-expires": 600_000}, {}:
+        ch.queue(f"mqtt-subscription-{c.id}qos1", exclusive=False, durable=True, arguments=arguments)
+
+
 run(b)

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "broker/policy/argument_rules.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 
 #include <stdio.h>
@@ -219,6 +220,16 @@ static bool is_compared(const struct argument_rule *rule, enum type_bit type, st
            (!(rule->extended_types & type) || table_find(received, rule->argument, &value));
 }
 
+/* In RabbitMQ the queues of an MQTT session have its expiry as x-expires, so programs declare them with that argument. */
+static bool is_session_expiry(const struct argument_rule *rule, const struct queue_record *queue)
+{
+    struct table_value value;
+
+    return str_equals(rule->argument, STR("x-expires")) &&
+           (mqtt_names_queue_of_qos(queue->name, 0) || mqtt_names_queue_of_qos(queue->name, 1)) &&
+           !table_find(queue->arguments, rule->argument, &value);
+}
+
 int arguments_compare_queue(const struct queue_record *queue, bool durable, bool auto_delete,
                             struct str arguments, struct str vhost, struct refusal *refusal)
 {
@@ -229,6 +240,7 @@ int arguments_compare_queue(const struct queue_record *queue, bool durable, bool
         return ERR_REFUSED;
     for (size_t i = 0; i < queue_rule_count; i++)
         if (is_compared(&queue_rules[i], type_bit_of(queue->ref.type), arguments) &&
+            !is_session_expiry(&queue_rules[i], queue) &&
             compare_argument(queue_rules[i].argument, arguments, queue->arguments, "queue",
                              queue->name, vhost, refusal) != 0)
             return ERR_REFUSED;
