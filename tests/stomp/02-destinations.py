@@ -13,6 +13,15 @@ def exists(queue):
 
 
 @check
+def clients_need_not_agree_on_arguments_that_rabbitmq_ignores():
+    more = {"x_queue_mode": "lazy", "x_overflow": "reject-publish"}
+    for first, second in (more, {}), ({}, more):
+        subscriber = server.client().subscribe(destination := f"/queue/{unique()}", **first)
+        server.client().publish(destination, b"1", **second)
+        eq(subscriber.message().body, b"1")
+
+
+@check
 def a_queue_is_declared_once_with_its_arguments():
     name, client, ch = unique(), server.client(), server.amqp()
     client.publish(f"/queue/{name}%2Fx", b"1", x_max_length=2, x_dead_letter_exchange="x")

@@ -3,9 +3,12 @@
 #include "proto/stomp/conn.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/policy/arguments.h"
 #include "broker/session/whole_key.h"
+#include "core/table.h"
 #include "proto/stomp/mapping.h"
 
 enum stomp_result stomp_read_destination(struct stomp_conn *conn, const struct stomp_frame *frame,
@@ -51,6 +54,51 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
     stomp_operation_done(operation, here);
 }
 
+static void copy_arguments(struct writer *w, struct str table, bool of_rabbitmq)
+{
+    struct str headers =
+        STR("x-dead-letter-exchange x-dead-letter-routing-key x-expires x-max-age x-max-length "
+            "x-max-length-bytes x-max-priority x-message-ttl x-queue-type "
+            "x-stream-filter-size-bytes x-stream-max-segment-size-bytes");
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, table);
+    while (table_next(&iter, &name, &value))
+        if (str_has_word(headers, name) == of_rabbitmq)
+            table_put(w, name, &value);
+}
+
+static bool is_equivalent(const struct queue_record *queue, struct str arguments)
+{
+    struct refusal ignored;
+
+    return arguments_compare_queue(queue, queue->durable, queue->auto_delete, arguments, STR(""),
+                                   &ignored) == 0;
+}
+
+/* RabbitMQ takes only some arguments from headers, so its clients need not agree on the others. If only those differ from
+ * the queue's, the request gets the queue's. */
+static void start_declare(struct broker_shard *here, struct queue_declare request)
+{
+    const struct queue_record *queue =
+        view_find_queue(broker_view(here, request.vhost), request.name);
+    struct writer w = {0};
+
+    if (queue && !is_equivalent(queue, request.arguments)) {
+        size_t room = request.arguments.len + queue->arguments.len;
+
+        w = writer_of(mem_alloc(room), room);
+        copy_arguments(&w, request.arguments, true);
+        copy_arguments(&w, queue->arguments, false);
+        if (is_equivalent(queue, writer_text(&w)))
+            request.arguments = writer_text(&w);
+    }
+    queue_declare_start(here, &request);
+    mem_free(w.start);
+}
+
 /* `request` has the defaults, which the frame's headers change. */
 static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_frame *frame,
                                  struct queue_declare request)
@@ -70,7 +118,7 @@ static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_fra
     request.auto_delete = stomp_flag(frame, STR("auto-delete"), request.auto_delete);
     request.operation = stomp_operation(conn, STAGE_DECLARED);
     request.operation.done = on_declared;
-    queue_declare_start(conn->client.broker, &request);
+    start_declare(conn->client.broker, request);
     return FRAME_AGAIN;
 }
 
