@@ -63,8 +63,7 @@ def mqtt_times_are_the_same_on_a_node_that_is_ahead():
         eq(retained(b), b"kept")
         until(lambda: a.clock.steps_logged() > number, "the log line about the step")
     for name in "roamer", "orphan":
-        (client := a.lasting(name, session_expiry=HOUR)).publish("nowhere")  # An unused session is never present.
-        client.disconnect()
+        a.lasting(name, session_expiry=HOUR).disconnect()
     assert b.lasting("roamer", session_expiry=HOUR).connack.present
 
 

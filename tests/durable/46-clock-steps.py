@@ -78,8 +78,7 @@ def use_times(node, name):
         channel.exchange("once", "x-message-deduplication", durable=True, arguments=arguments)
         channel.bind(channel.queue("unique", durable=True, exclusive=False), "once")
     assert is_taken(node, name)
-    (client := node.lasting(name, session_expiry=HOUR)).publish("nowhere")  # An unused session is never present.
-    client.disconnect()
+    node.lasting(name, session_expiry=HOUR).disconnect()
     until(
         lambda: not any(c.get("client_id") == name for c in node.api.get("/connections")), "the end of the connection"
     )

@@ -206,13 +206,19 @@ def a_session_that_has_lost_a_queue_is_not_present():
 
 
 @but("mosquitto")
-def a_session_is_not_present_before_its_first_subscription():
+def a_session_that_broke_off_before_its_first_subscription_is_not_present():
     for version in 4, 5:
         (c := b.lasting(version=version)).publish(unique(), qos=0)
         c.drop()
         assert not (c := b.lasting(c.id, version)).connack.present
         c.subscribe(c.id).unsubscribe(c.id)
         assert b.lasting(c.id, version).connack.present
+
+
+@ours
+def a_session_without_subscriptions_is_present():
+    (c := b.lasting()).disconnect()
+    assert b.lasting(c.id).connack.present and b.lasting(c.id, 3).connack.present
 
 
 @ours

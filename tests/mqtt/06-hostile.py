@@ -151,7 +151,7 @@ def the_memory_of_lasting_sessions_is_limited():
     with MqttNode("mqtt.max_sessions_bytes = 2500", "small") as small:
         small.lasting("one", will=("w", bytes(2000), 0, False, {}), reason=0x97)
         for id in "one", "two":
-            small.lasting(id).subscribe(id).disconnect()
+            small.lasting(id).disconnect()
         assert "max_sessions_bytes" in small.lasting("three", reason=0x97).connack.props["text"]
         small.lasting("three", version=4, reason=3)
         assert small.lasting("one", will=("w", "small", 0, False, {})).connack.present

@@ -194,7 +194,7 @@ def the_plugin_is_switched_while_the_node_runs():
     def switch(verb):
         eq(b.tool(verb, "rabbitmq_mqtt", tool="rabbitmq-plugins", RABBITMQ_ENABLED_PLUGINS_FILE=b.plugins)[0], 0)
 
-    c = b.lasting().subscribe(unique())
+    c = b.lasting()
     switch("disable")
     c.ends(0x98)
     assert not answers(b.mqtt_port)

@@ -26,8 +26,8 @@ struct connection_description {
     uint32_t frame_max;
     uint32_t channel_max;
     uint32_t channels;
-    bool
-        has_mqtt_events; /* connection.closed repeats connection.created, and properties are named by atoms */
+    /* The event connection.closed repeats connection.created, and properties are named by atoms. */
+    bool has_mqtt_events;
     uint64_t blocked_ms; /* since when an alarm stops it, since 1970; 0: none does */
     uint64_t
         memory_bytes; /* of itself and its channels, without buffers: those are counted by the shard */

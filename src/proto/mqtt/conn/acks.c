@@ -27,8 +27,7 @@ static struct waiting_ack *ack_at(struct mqtt_conn *conn, uint32_t i)
 void mqtt_acks_add(struct mqtt_conn *conn, enum mqtt_type type, uint16_t id,
                    enum mqtt_reason reason)
 {
-    /* The ring grows for the first acknowledgement. The push makes the same comparison, so it costs nothing. */
-    if (UNLIKELY(conn->acks.count == conn->acks.capacity))
+    if (UNLIKELY(conn->acks.capacity == 0)) /* This is the connection's first acknowledgement. */
         mqtt_session_note_use(conn->session);
     *RING_PUSH(&conn->acks, struct waiting_ack) = (struct waiting_ack){
         .confirm = conn->channel.confirms.next - 1,

@@ -29,6 +29,7 @@ static int on_disconnect(struct mqtt_conn *conn, const struct mqtt_ack *disconne
         return mqtt_fail(conn, MQTT_PROTOCOL_ERROR,
                          "a session expiry interval of 0 cannot be changed");
     record->expiry_s = expiry_s;
+    record->is_unused = false;
     if (disconnect->reason == MQTT_SUCCESS)
         mqtt_session_drop_will(conn->session);
     client_close(&conn->client);
@@ -285,6 +286,8 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
     uint64_t expires_s = rights ? rights_expire_s(rights) : 0;
     bool has_expired = expires_s != 0 && expires_s <= clock_wall_s();
 
+    if (why == DISMISS_FORCED)
+        mqtt_session_note_use(mqtt_conn_of(client)->session);
     mqtt_send_failure(mqtt_conn_of(client), has_expired ? MQTT_CONNECT_TIME_OVER : reasons[why],
                       reason);
 }

@@ -409,7 +409,8 @@ static bool forget_packet_ids(struct mqtt_session *session)
 }
 
 /* Many clients subscribe only after Session Present 0, so an unused session is not present, as in RabbitMQ. The session of
- * a publisher is present, because that answer would make the client discard its unacknowledged messages. */
+ * a publisher is present, because that answer would make the client discard its unacknowledged messages. So is one
+ * whose connection was closed on purpose, as MQTT specifies. */
 static bool is_present(const struct mqtt_session *session)
 {
     return session->exists && !mqtt_has_lost_queue(session) &&

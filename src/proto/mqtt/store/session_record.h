@@ -12,10 +12,11 @@ struct session_record {
     uint32_t expiry_s;
     uint32_t variant; /* of its queue names (queues.h) */
     uint32_t queues;  /* a bit for each durable queue of subscriptions that it has had (queues.h) */
-    bool
-        is_unused; /* since Session Present 0, its client has not subscribed, or published with QoS 1 or 2 */
-    bool
-        has_only_slashes; /* none of its filters has had a dot, so its bindings tell their spelling */
+    /* Since Session Present 0, its client has not subscribed or published with QoS 1 or 2, and neither the client nor
+     * an operator has closed a connection. */
+    bool is_unused;
+    /* None of its filters has had a dot, so its bindings tell their spelling. */
+    bool has_only_slashes;
 
     uint64_t ended_ms; /* when its connection ended, since 1970; 0: it has one */
     struct str user;   /* of the last connection */

@@ -28,6 +28,7 @@ MESSAGE_PROPERTIES = {
 
 JOBS = 10  # These programs mostly wait.
 KNOWN = [
+    Known(r"^publish/c\d answers/0/reason: 131 \| (0|16)$", "RabbitMQ fails a publish while a queue ends."),
     Known(r"^service_\w+/answer: 'basic.nack' \| 'basic.ack'", "RabbitMQ refuses a message while a queue ends."),
     Known(r"-opts: absent", "RabbitMQ 3.13 does not list the options.", level="3.13"),
     Known(r"/packet_max: 268435455", "max_message_size also holds for MQTT.", level="3.13"),
@@ -41,7 +42,7 @@ KNOWN = [
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
     Known(r"/topic: 'a/\+' \| 'a/\*'", "A star arrives as it was published."),
-    Known(r"/present for a publisher: False \| True", "A publisher keeps its unacknowledged messages."),
+    Known(r"/present once used: False \| True", "A publish or a DISCONNECT makes a session present."),
     Known(r"/arguments/x-expires: \d+ \| absent", "The expiry is stored with the session."),
     Known(r"/arguments/x-queue-type: absent \| 'classic'", "All classic queues name their type.", level="4.2"),
     Known(r"qos0/0/(type: 'rabbit_mqtt_qos0_queue'|arguments/x-max-length: absent)", "QoS 0 has a real queue."),
@@ -124,7 +125,7 @@ class History:
     """What a client has done in its session. Known differences depend on that."""
 
     def __init__(self):
-        self.has_published, self.is_resumed, self.has_unsubscribed, self.filters = False, False, False, set()
+        self.is_used, self.is_resumed, self.has_unsubscribed, self.filters = False, False, False, set()
 
     def may_keep_dots(self, topic):
         """TokkiMQ keeps the dots if a filter matches them by MQTT's rules, or if it no longer knows the filter."""
@@ -160,8 +161,8 @@ class Device(wire.Client):
 
     def describe(self, packet):
         seen = {name: value for name, value in vars(packet).items() if name != "id"}
-        if packet.kind == wire.CONNACK and self.history.has_published:
-            seen["present for a publisher"] = seen.pop("present")
+        if packet.kind == wire.CONNACK and self.history.is_used:
+            seen["present once used"] = seen.pop("present")
         if packet.kind != wire.PUBLISH:
             return "answers", seen
         if packet.qos:
@@ -220,6 +221,7 @@ class Player(ObservedPlayer):
 
     def disconnect(self, name):
         if client := self.clients.pop(name, None):
+            client.history.is_used = True
             client.leave()
 
     def unsubscribe_key(self, name, key):
@@ -248,7 +250,7 @@ class Player(ObservedPlayer):
 
     def publish(self, name, topic, payload, qos, retain, props):
         if client := self.clients.get(name):
-            client.history.has_published |= qos > 0
+            client.history.is_used |= qos > 0
             packet = client.publish_packet(topic, payload, qos, next(client.ids), retain, **props)
             client.ask(packet + wire.packet(wire.PINGREQ) * (qos == 0), wire.PUBACK if qos else wire.PINGRESP)
 

@@ -55,6 +55,7 @@ KNOWN = [
     Known(r"list_events/answer/channel\.", "RabbitMQ opens another channel to clean up after a refusal."),
     Known(r"^send/c\d end: \['silent'\] \| absent", "RabbitMQ crashes if a queue ends under a SEND.", ends=True),
     Known(r"^(connect|subscribe)/c\d end: \['silent'\] \| absent", "RabbitMQ crashes at max-channels.", ends=True),
+    Known(r"^connect/c\d ERROR: .*'Processing error'.* \| absent", "RabbitMQ frees a channel late.", ends=True),
     Known(r"^command/answer: 'RECEIPT' \| None", "RabbitMQ confirms a COMMIT, and then refuses it."),
     Known(r"^\w+/c\d RECEIPT: .* \| absent", "RabbitMQ also sends the receipt of a refused frame."),
     Known(r"(?i)ERROR/\d/\w+: .resource_locked.* \| .precondition_failed", "Both refuse durable:false."),
