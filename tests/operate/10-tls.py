@@ -95,6 +95,19 @@ def a_certificate_logs_in():
 
 
 @check
+def events_describe_tls():
+    run("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")
+    ch = connect(port=port, tls=authority.client()).channel()
+    ch.bind(queue := ch.queue(), "amq.rabbitmq.event", "connection.created")
+    ch.consume(queue, no_ack=True)
+    connect(port=port, tls=authority.client(*anna), mechanism="EXTERNAL", response=b"").close()
+    while (event := ch.delivery().props["headers"])["user"] != "anna":
+        pass
+    eq([event[name] for name in ("ssl", "ssl_protocol", "peer_cert_subject")], [True, "tlsv1.3", "CN=anna,O=shop"])
+    ch.c.close()
+
+
+@check
 def strangers_are_named():
     other = Authority("other")
     shown = other.sign("anna")

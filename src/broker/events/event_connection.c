@@ -4,6 +4,8 @@
 #include "broker/session/subscriptions.h"
 #include "broker/state/connection_name.h"
 #include "broker/state/pid.h"
+#include "broker/state/port.h"
+#include "io/tls.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -56,6 +58,7 @@ static struct str format_protocol(const char *name, char out[64])
 struct about {
     struct connection_description description;
     struct connection_names names;
+    bool has_tls;
 };
 
 static void describe(const struct connection *connection, struct about *out)
@@ -65,6 +68,7 @@ static void describe(const struct connection *connection, struct about *out)
     connection->events->describe(connection, &out->description);
     ends = connection_ends_of(&out->description);
     connection_names_fill(&ends, &out->names);
+    out->has_tls = connection->port && connection->port->tls;
 }
 
 static void put_pid(struct event *event, const char *name, const struct connection *connection,
@@ -85,7 +89,7 @@ static void put_peer(struct event *event, const struct about *about)
     event_put_number(event, "peer_port", about->names.client_port);
     event_put_text(event, "protocol", format_protocol(about->description.protocol, text));
     event_put_text(event, "auth_mechanism", str_from_c(mechanism ? mechanism : ""));
-    table_put_bool(&event->headers, STR("ssl"), false);
+    table_put_bool(&event->headers, STR("ssl"), about->has_tls);
 }
 
 /* ---- logins ---- */
@@ -125,15 +129,19 @@ void event_login(struct broker_shard *here, const struct connection *connection,
 
 /* ---- connections ---- */
 
-static void put_certificate(struct event *event)
+static void put_certificate(struct event *event, const struct about *about)
 {
-    static const char *const names[] = {
-        "peer_cert_subject", "peer_cert_issuer", "peer_cert_validity",
-        "ssl_protocol",      "ssl_key_exchange", "ssl_cipher",
-        "ssl_hash"};
+    struct tls_facts facts;
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        event_put_text(event, names[i], STR(""));
+    if (!about->has_tls || !tls_facts_read(about->description.stream, &facts))
+        facts = (struct tls_facts){.protocol = "", .key_exchange = "", .cipher = "", .hash = ""};
+    event_put_text(event, "peer_cert_subject", str_from_c(facts.subject));
+    event_put_text(event, "peer_cert_issuer", str_from_c(facts.issuer));
+    event_put_text(event, "peer_cert_validity", str_from_c(facts.validity));
+    event_put_text(event, "ssl_protocol", str_from_c(facts.protocol));
+    event_put_text(event, "ssl_key_exchange", str_from_c(facts.key_exchange));
+    event_put_text(event, "ssl_cipher", str_from_c(facts.cipher));
+    event_put_text(event, "ssl_hash", str_from_c(facts.hash));
 }
 
 static void put_connection(struct event *event, const struct connection *connection,
@@ -143,7 +151,7 @@ static void put_connection(struct event *event, const struct connection *connect
     event_put_text(event, "name", str_from_c(about->names.name));
     event_put_number(event, "port", about->names.server_port);
     put_peer(event, about);
-    put_certificate(event);
+    put_certificate(event, about);
     event_put_text(event, "user", identity_name(&connection->identity));
     event_put_text(event, "vhost", connection->vhost->name);
     event_put_number(event, "timeout", about->description.heartbeat_s);
