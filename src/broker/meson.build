@@ -78,6 +78,7 @@ sources += files(
   'limits/share_growth.c',
   'limits/share_overhead.c',
   'limits/throttle.c',
+  'limits/unread_output.c',
   'metadata/agreed.c',
   'metadata/agreed_answers.c',
   'metadata/agreed_catch_up.c',

@@ -324,6 +324,14 @@ static void refuse_unfinished(struct connection *base, const char *reason)
     client_dismiss(CONTAINER_OF(base, struct client, base), DISMISS_NO_MEMORY, reason);
 }
 
+static void on_drop(struct connection *base, const char *reason)
+{
+    struct client *client = CONTAINER_OF(base, struct client, base);
+
+    client_close_for(client, LOG_ERROR, "%s", reason);
+    client_drop(client);
+}
+
 static const struct connection_events connection_events = {
     .stop = on_stop,
     .close = on_close,
@@ -331,6 +339,7 @@ static const struct connection_events connection_events = {
     .describe = client_describe,
     .count_unfinished = count_unfinished,
     .refuse_unfinished = refuse_unfinished,
+    .drop = on_drop,
 };
 
 /* False: the client is freed. */

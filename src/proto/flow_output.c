@@ -6,16 +6,21 @@
  *
  *   - Once, at no cost, to just above what is queued. A large delivery is in memory whether we read or not.
  *   - Step by step while the client sends and takes nothing, with memory that the node lends. A client that merely reads
- *     slowly is slowed down instead. */
+ *     slowly is slowed down instead.
+ *
+ * A client that gets no more memory is closed after a while, which ends its wait and returns its loan. */
 #include "proto/flow.h"
 
 #include "base/log.h"
 #include "broker/limits/share.h"
+#include "broker/limits/unread_output.h"
 #include "broker/state/memory_use.h"
 
 /* A client that has taken no output for this long counts as blocked in a write. */
 #define STALLED_MS 2000U
 #define REVIEW_MS 250U
+/* The first rise leaves this much room for confirms. */
+#define FIRST_RISE_BYTES (32U * 1024U)
 
 /* A loan must not take a vhost to its max-bytes, which would block its other publishers. */
 static bool vhost_has_room(const struct flow *flow)
@@ -47,17 +52,23 @@ bool flow_make_room_for_output(struct flow *flow)
         return true;
     if (flow->output_limit.bytes != 0)
         return borrow(flow);
-    flow->output_limit.bytes = flow->stream->out_bytes + CONN_OUTPUT_HIGH;
+    flow->output_limit.bytes = flow->stream->out_bytes + FIRST_RISE_BYTES;
     return true;
 }
 
 /* Other requests that we have read already can wait, since only their own client needs the answers. */
-static bool is_stalled(const struct flow *flow)
+static bool has_urgent_input(const struct flow *flow)
+{
+    return (flow->is_publisher && flow->input_bytes > 0) || stream_unread_bytes(flow->stream) > 0;
+}
+
+static bool may_raise_limit(const struct flow *flow)
 {
     const struct stream *stream = flow->stream;
 
-    return stream->shard->now_ms >= stream->last_sent_ms + STALLED_MS &&
-           ((flow->is_publisher && flow->input_bytes > 0) || stream_unread_bytes(stream) > 0);
+    return (flow->output_limit.bytes == 0 ||
+            stream->shard->now_ms >= stream->last_sent_ms + STALLED_MS) &&
+           has_urgent_input(flow);
 }
 
 static void warn_once(struct flow *flow)
@@ -67,22 +78,10 @@ static void warn_once(struct flow *flow)
     if (flow->output_limit.has_warned || !connection->vhost)
         return;
     flow->output_limit.has_warned = true;
-    log_warn("a client sends without reading, and no more memory is left for its output; it is not "
-             "read until it reads",
+    log_warn("a client sends without reading, and no memory is left for its output; it is blocked, "
+             "and will be closed unless it reads",
              "user='%s' vhost='%.*s' send_pend=%llu", identity_text(&connection->identity),
              STR_ARG(connection->vhost->name), (unsigned long long)flow->stream->out_bytes);
-}
-
-static bool may_read_again(struct flow *flow)
-{
-    bool needs_loan = flow->output_limit.bytes != 0 && flow_exceeds_output(flow, flow->stream);
-
-    if (needs_loan && !is_stalled(flow))
-        return false;
-    if (flow_make_room_for_output(flow))
-        return true;
-    warn_once(flow);
-    return false;
 }
 
 static void read_again(struct flow *flow)
@@ -96,13 +95,20 @@ static void review(struct timer *timer)
 {
     struct flow *flow = CONTAINER_OF(timer, struct flow, output_limit.review);
     struct shard *shard = flow->stream->shard;
+    bool may_try;
 
     if (flow->stream->fd == -1)
         return;
-    if (may_read_again(flow))
+    may_try = !flow_exceeds_output(flow, flow->stream) || may_raise_limit(flow);
+    if (may_try && flow_make_room_for_output(flow)) {
         read_again(flow);
-    else
-        timer_start(&shard->timers, timer, shard->now_ms + REVIEW_MS);
+        return;
+    }
+    timer_start(&shard->timers, timer, shard->now_ms + REVIEW_MS);
+    if (may_try) {
+        warn_once(flow);
+        unread_output_close_if_stopped(flow->connection);
+    }
 }
 
 void flow_await_output(struct flow *flow)

@@ -5,6 +5,7 @@
 #include "broker/limits/alarm.h"
 #include "broker/limits/deadlock_rule.h"
 #include "broker/limits/share_buffers.h"
+#include "broker/limits/unread_output.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/memory_use.h"
 #include "broker/state/service.h"
@@ -24,6 +25,7 @@ struct node_deadlock {
     uint64_t alarm_number; /* The rule is about this memory alarm. */
     struct deadlock_rule rule;
     struct survey surveys[SHARDS_MAX];
+    struct unread_output unread[SHARDS_MAX];
 };
 
 /* Owner: the broker_shard. Thread: its shard. Either the watcher waits, or the timer runs. */
@@ -130,6 +132,25 @@ static void refuse_holder(const struct node *node, struct connection *connection
     connection->events->refuse_unfinished(connection, reason);
 }
 
+static void review_unread_output(struct broker_shard *here)
+{
+    struct node_deadlock *all = here->node->services[SERVICE_DEADLOCK];
+    struct unread_output own = {0};
+    struct unread_output sum = {0};
+
+    if (may_be_deadlock(here->node))
+        own = unread_output_survey(here);
+    pthread_mutex_lock(&all->mutex);
+    all->unread[here->shard->id] = own;
+    for (uint16_t i = 0; i < here->shard->count; i++) {
+        sum.total_bytes += all->unread[i].total_bytes;
+        sum.largest_bytes = MAX(sum.largest_bytes, all->unread[i].largest_bytes);
+    }
+    pthread_mutex_unlock(&all->mutex);
+    if (own.total_bytes > 0)
+        unread_output_relieve(here, sum);
+}
+
 static void on_timer(struct timer *timer)
 {
     struct shard_deadlock *self = CONTAINER_OF(timer, struct shard_deadlock, timer);
@@ -139,6 +160,7 @@ static void on_timer(struct timer *timer)
 
     if (report_survey(here, own) && largest)
         refuse_holder(here->node, largest, own.largest_bytes);
+    review_unread_output(here);
     alarm_watch(here, &self->watcher);
 }
 

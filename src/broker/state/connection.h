@@ -19,7 +19,7 @@ struct unfinished {
     uint64_t pinned_bytes; /* Other connections may pin the same receive blocks. */
 };
 
-/* What a protocol does for its connections, on the connection's shard. Only the last two may be NULL. */
+/* What a protocol does for its connections, on the connection's shard. Only the last three may be NULL. */
 struct connection_events {
     /* The node stops: tell the client and end. */
     void (*stop)(struct connection *connection);
@@ -33,6 +33,8 @@ struct connection_events {
     void (*count_unfinished)(struct connection *connection, struct unfinished *out);
     /* Tells the client `reason` and closes the connection, which frees that memory. */
     void (*refuse_unfinished)(struct connection *connection, const char *reason);
+    /* Logs `reason` and closes the socket at once, which frees the unsent output. */
+    void (*drop)(struct connection *connection, const char *reason);
 };
 
 /* What a connection has published to durable queues, and may not be safe yet (session/client_ack.h). */

@@ -368,6 +368,14 @@ static bool on_close(struct connection *base, const char *reason)
     return true;
 }
 
+static void on_drop(struct connection *base, const char *reason)
+{
+    struct amqp_conn *conn = CONTAINER_OF(base, struct amqp_conn, base);
+
+    conn_log_closing(conn, LOG_ERROR, "%s", reason);
+    conn_drop(conn);
+}
+
 static const struct connection_events amqp_connection_events = {
     .stop = on_stop,
     .close = on_close,
@@ -375,6 +383,7 @@ static const struct connection_events amqp_connection_events = {
     .describe = conn_describe,
     .count_unfinished = conn_count_unfinished,
     .refuse_unfinished = conn_refuse_unfinished,
+    .drop = on_drop,
 };
 
 static void accept_client(struct shard *shard, int fd, const struct sockaddr_storage *peer,

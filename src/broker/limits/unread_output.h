@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Output cannot be paged out, so clients that have stopped reading could keep a memory alarm on for ever. Those that
+ * hold most are closed then, which requeues their unacknowledged messages. */
+#ifndef TOKKI_BROKER_UNREAD_OUTPUT_H
+#define TOKKI_BROKER_UNREAD_OUTPUT_H
+
+#include <stdint.h>
+
+struct broker_shard;
+struct connection;
+
+struct unread_output {
+    uint64_t total_bytes;
+    uint64_t largest_bytes; /* of one connection */
+};
+
+/* Returns what waits for the clients of this shard that have stopped reading. */
+struct unread_output unread_output_survey(const struct broker_shard *here);
+/* Closes the largest of them if `of_node`, the survey of all shards, explains the memory alarm. */
+void unread_output_relieve(struct broker_shard *here, struct unread_output of_node);
+/* Closes the connection if its client has stopped reading. Thread: its shard. */
+void unread_output_close_if_stopped(struct connection *connection);
+
+#endif

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+# Clients that have read nothing for 30 s are closed if the node needs their memory. Three brokers share that wait.
+# timeout: 200
+import socket
+
+import amqp10_client
+import codec
+from attack import push
+from harness import TOKKI, check, eq, main, skip, until
+from management import Api
+from stomp_client import Server
+from tenants import MIB
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+CLOSED = b"the client has read nothing for 30 s"
+RECEIVERS = 12
+replies, deliveries, returns = servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(3)]
+clients = []
+
+
+def node_of(server):
+    return Api(server.broker.http_port()).get("/nodes")[0]
+
+
+def narrow(sock):
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
+    clients.append(sock)
+
+
+def fill(server, queue, count, size):
+    ch = server.amqp()
+    ch.rpc("confirm.select")
+    for _ in range(count):
+        ch.publish("", queue, bytes(size))
+        ch.wait("basic.ack")
+    return ch
+
+
+def slow_consumer(server):
+    ch = server.amqp()
+    narrow(ch.c.sock)
+    ch.consume(ch.queue("slow"), no_ack=True)
+    fill(server, "slow", 100, 100_000)
+    return ch
+
+
+def raise_alarm(server):
+    server.ctl("set_vm_memory_high_watermark", "absolute", "100MiB")
+    until(lambda: node_of(server)["mem_alarm"], "the alarm")
+
+
+if node_of(replies)["mem_used"] > 40 * MIB:
+    for each in servers:
+        each.broker.stop()
+    skip("a sanitizer takes the memory that these checks count on")
+
+bystanders = [slow_consumer(server) for server in servers]
+
+
+@check
+def clients_stop_reading():
+    ch = replies.amqp()
+    narrow(ch.c.sock)
+    ch.consume("amq.rabbitmq.reply-to", no_ack=True)
+    ch.publish("", queue := ch.queue(), b"", {"reply_to": "amq.rabbitmq.reply-to"})
+    fill(replies, ch.get(queue).props["reply_to"], 130, MIB)
+    raise_alarm(replies)
+
+    deliveries.amqp().queue("jobs", exclusive=False, durable=True)
+    for _ in range(RECEIVERS):
+        session = amqp10_client.session_at(deliveries.broker)
+        narrow(session.peer.sock)
+        session.receiver("/queues/jobs", 1)
+    fill(deliveries, "jobs", RECEIVERS, 14 * MIB)
+    raise_alarm(deliveries)
+
+    returns.ctl("set_vm_memory_high_watermark", "absolute", "100MiB")
+    narrow((c := returns.amqp().c).sock)
+    method = codec.method_frame(1, "basic.publish", routing_key="nowhere", mandatory=True)
+    push(c, method + codec.content_frames(1, bytes(100_000)), 100 * MIB, 5)
+
+
+@check
+def they_are_closed_and_the_alarms_end():
+    for server in servers:
+        until(lambda: CLOSED in server.broker.log() and not node_of(server)["mem_alarm"], "a close", 60)
+    until(lambda: f"jobs\t{RECEIVERS}\n" in deliveries.ctl("list_queues"), "all jobs")
+
+
+@check
+def a_slow_consumer_is_spared():
+    for ch in bystanders:
+        eq(len(ch.deliveries(100)), 100)
+
+
+@check
+def the_brokers_stop():
+    for sock in clients:
+        sock.close()
+    eq([server.broker.stop() for server in servers], [[]] * 3)
+
+
+main()
