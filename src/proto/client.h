@@ -216,6 +216,9 @@ MUST_CHECK int client_publish(struct client *client, struct session *session,
                               struct message *message, bool is_mandatory, struct refusal *refusal);
 /* ops->unfinished_bytes has fallen, perhaps without any input. */
 void client_count_input(struct client *client);
+/* Parse what was read before, or advance the end, at the end of this turn: now another connection may be parsed in
+ * the shard's receive block. */
+void client_schedule(struct client *client);
 
 /* Write the body of a delivery to the output. Call flow_note_output when the frame is complete. */
 void client_write_body(struct client *client, struct message *message);

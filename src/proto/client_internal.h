@@ -7,9 +7,6 @@
 
 /* client.c: close the socket now, without sending what is left. */
 void client_drop(struct client *client);
-/* Parse what was read before, or advance the end, at the end of this turn: now another connection may be parsed in
- * the shard's receive block. */
-void client_schedule(struct client *client);
 /* As flow_awaits_answers. After true, the timer asks again. */
 bool client_awaits_answers(struct client *client);
 void client_dismiss(struct client *client, enum client_dismissal why, const char *reason);

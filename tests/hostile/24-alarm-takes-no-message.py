@@ -428,15 +428,33 @@ def an_unsettled_amqp10_message_outlasts_a_short_alarm():
 
 
 @check
+def a_waiting_amqp10_message_holds_up_no_request_and_no_settled_message():
+    with Site() as site:
+        asking, leaving = (amqp10_client.session_at(site.broker).sender("/queues/q") for _ in range(2))
+        asking.session.count("/queues/q")
+        site.set_alarm()
+        for link in asking, leaving:
+            link.wait("flow", credit=0)
+            link.transfer(b"declined")
+        eq(asking.session.count("/queues/q"), 0)
+        leaving.transfer(b"settled", settled=True)
+        close(leaving.session.peer.sock)
+        await_departed(site, 1)
+        site.clear_alarm()
+        until(site.taken, "the settled message")
+        eq(site.watcher.drain("q"), ["settled"])
+
+
+@check
 def an_amqp10_receiver_goes_on_beside_a_rejected_sender():
     with Site() as site:
         session = amqp10_client.session_at(site.broker)
         link = session.sender("/queues/q").put(b"from before")
-        receiver = session.receiver("/queues/q", 0)
         site.set_alarm()
         link.wait("flow", credit=0)
-        for body in b"on its way", bytes(LARGE):
-            outcome = link.outcome(body)
+        number = link.transfer(b"on its way")
+        receiver = session.receiver("/queues/q", 0)
+        for outcome in session.wait("disposition", first=number).state, link.outcome(bytes(LARGE)):
             eq((outcome.kind, outcome.error.condition), ("rejected", "amqp:resource-limit-exceeded"))
         eq(site.taken(), 1)
         session.settle(receiver.flow(100).get())

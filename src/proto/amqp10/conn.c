@@ -88,12 +88,16 @@ static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame
     return on_close(conn, frame);
 }
 
-static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame)
+static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame, struct str input)
 {
     enum handled handled;
 
     while ((handled = dispatch(conn, frame)) != DONE) {
         conn->is_repeated = true;
+        if (conn->blockade.holds_frame) {
+            incoming_review_wait(conn, input);
+            return 0;
+        }
         if (handled == NEXT_TURN)
             conn->client.broker->work += CONN_WORK_MAX;
         if (handled == NEXT_TURN || !may_work(conn) || client_awaits_flow(&conn->client))
@@ -116,7 +120,7 @@ static size_t parse(struct client *client, struct str input)
         return amqp10_on_header(conn, input);
     status = frame_read(input, conn->frame_max, &frame);
     if (status == FRAME_COMPLETE)
-        return handle_frame(conn, &frame);
+        return handle_frame(conn, &frame, input);
     if (status == FRAME_BAD_HEADER)
         amqp10_fail(conn, "amqp:connection:framing-error",
                     "a frame has a bad header, or is larger than max-frame-size");

@@ -29,7 +29,8 @@ struct blockade {
     struct timer timer;
     struct alarm_watcher watcher; /* it watches while a sender has credit */
     uint64_t since_ms;            /* since 1970; 0: there is none */
-    uint64_t waits_until_ms;      /* incoming_may_wait; 0: no message has waited yet */
+    uint64_t waits_until_ms; /* Unsettled messages are declined from then on; 0: they may wait. */
+    bool holds_frame;        /* This is set from incoming_hold to incoming_review_wait. */
     bool has_waited;
 };
 
@@ -134,6 +135,8 @@ void amqp10_logged_in(struct client *client, enum client_admission admission, co
 /* ---- session.c ---- */
 
 enum handled amqp10_on_session_frame(struct amqp10_conn *conn, const struct frame *frame);
+/* Returns true for a transfer, unless it is a request to the management node. */
+bool amqp10_is_publish(const struct amqp10_conn *conn, const struct frame *frame);
 enum handled amqp10_session_fail(struct amqp10_session *session, const char *condition,
                                  const char *text);
 /* End the broker's session; the client waits for that. No operation of the session may be under way. */

@@ -305,8 +305,8 @@ static void take_frame(struct amqp10_link *link, const struct frame *transfer)
         gather(link, transfer->payload);
 }
 
-/* No queue takes a message during an alarm. The client still has an unsettled one, so after a while we decline it
- * and go on reading: the client's next frames may be what ends the alarm. A settled one has no other copy and must wait. */
+/* No queue takes a message during an alarm. The client still has an unsettled one, so we decline it if it holds up
+ * other frames, which may be what ends the alarm. A settled one has no other copy and must wait. */
 static bool must_wait_for_alarm(struct amqp10_link *link)
 {
     struct client *client = &link->conn->client;
@@ -319,8 +319,8 @@ static bool must_wait_for_alarm(struct amqp10_link *link)
     if (link->in.is_settled)
         return flow_holds_publish(&client->flow);
     if (UNLIKELY(flow_alarms(&client->flow) != 0) && flow_alarms_for_rest(&client->flow) != 0) {
-        if (incoming_may_wait(link->conn))
-            return flow_holds_publish(&client->flow);
+        if (incoming_hold(link->conn))
+            return true;
         link->in.is_declined = true;
         incoming_drop_partial(link);
     }

@@ -10,10 +10,12 @@
 /* We stop reading a connection that has this many unconfirmed messages on all its links together. */
 #define UNCONFIRMED_MAX 262144U
 #define BLOCKADE_POLL_MS 100U
-/* Unsettled messages wait so long for the end of an alarm. Receivers on their connection may be the ones that end it,
- * so beside those the wait covers only what paging needs. */
-#define WAIT_MS 30000U
-#define WAIT_BESIDE_RECEIVERS_MS 1000U
+/* During an alarm we read so far behind an unsettled message. It waits while it holds up nothing but other messages. */
+#define READ_AHEAD_BYTES (32U * 1024U)
+/* Other frames wait only as long as paging needs to end an alarm. */
+#define WAIT_SHORT_MS 1000U
+/* This applies when we cannot see what follows, and the connection has no receivers. */
+#define WAIT_LONG_MS 30000U
 
 struct unconfirmed {
     struct amqp10_link *link; /* NULL: nobody waits any more */
@@ -107,12 +109,46 @@ static bool has_receivers(const struct amqp10_conn *conn)
     return false;
 }
 
-bool incoming_may_wait(struct amqp10_conn *conn)
+/* A client that has left learns no outcome, and its settled messages must not stay behind this one. */
+bool incoming_hold(struct amqp10_conn *conn)
 {
-    if (is_blocked(conn) && conn->blockade.waits_until_ms == 0)
-        conn->blockade.waits_until_ms = conn->client.broker->shard->now_ms +
-                                        (has_receivers(conn) ? WAIT_BESIDE_RECEIVERS_MS : WAIT_MS);
-    return !conn->blockade.has_waited;
+    if (!is_blocked(conn)) /* The alarm has just ended, so no timer repeats the frame. */
+        client_schedule(&conn->client);
+    conn->blockade.holds_frame = !conn->blockade.has_waited && !conn->client.has_input_end;
+    return conn->blockade.holds_frame;
+}
+
+/* Empty frames are heartbeats, and can wait too. */
+static bool has_only_publishes(const struct amqp10_conn *conn, struct str input)
+{
+    enum frame_status status;
+    struct frame frame;
+
+    while ((status = frame_read(input, conn->frame_max, &frame)) == FRAME_COMPLETE) {
+        if (frame.fields.kind != UNKNOWN_COMPOSITE && !amqp10_is_publish(conn, &frame))
+            return false;
+        input = str_of(input.data + frame.size, input.len - frame.size);
+    }
+    return status == FRAME_INCOMPLETE;
+}
+
+static void limit_wait(struct amqp10_conn *conn, uint64_t wait_ms)
+{
+    if (conn->blockade.waits_until_ms == 0 && conn->blockade.since_ms != 0)
+        conn->blockade.waits_until_ms = conn->client.broker->shard->now_ms + wait_ms;
+}
+
+void incoming_review_wait(struct amqp10_conn *conn, struct str input)
+{
+    struct client *client = &conn->client;
+
+    conn->blockade.holds_frame = false;
+    if (!has_only_publishes(conn, input))
+        limit_wait(conn, WAIT_SHORT_MS);
+    if (input.len + conn->partial_bytes > READ_AHEAD_BYTES) {
+        limit_wait(conn, has_receivers(conn) ? WAIT_SHORT_MS : WAIT_LONG_MS);
+        (void)flow_holds_publish(&client->flow);
+    }
 }
 
 static void end_wait_if_due(struct amqp10_conn *conn)
@@ -124,6 +160,7 @@ static void end_wait_if_due(struct amqp10_conn *conn)
         return;
     blockade->has_waited = true;
     flow_go_on(&conn->client.flow, STOP_ALARM);
+    client_schedule(&conn->client);
 }
 
 void incoming_on_blockade_timer(struct timer *timer)
@@ -138,6 +175,7 @@ void incoming_on_blockade_timer(struct timer *timer)
     conn->blockade.since_ms = 0;
     conn->blockade.waits_until_ms = 0;
     conn->blockade.has_waited = false;
+    client_schedule(&conn->client);
     for_each_publisher(conn, incoming_top_up);
 }
 

@@ -162,8 +162,10 @@ void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
 /* After the frames of one read. */
-/* An unsettled message has met an alarm. Returns true while it may block its connection. */
-bool incoming_may_wait(struct amqp10_conn *conn);
+/* An unsettled message has met an alarm. Returns true if its frame is to stay in the input. */
+bool incoming_hold(struct amqp10_conn *conn);
+/* The parser calls this afterwards, with the input that begins at that frame. */
+void incoming_review_wait(struct amqp10_conn *conn, struct str input);
 void incoming_on_alarm(struct alarm_watcher *watcher);
 void incoming_on_blockade_timer(struct timer *timer);
 

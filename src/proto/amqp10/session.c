@@ -151,6 +151,17 @@ static struct amqp10_link *find_link(const struct amqp10_session *session, uint3
     return handle < session->handle_room ? session->by_handle[handle] : NULL;
 }
 
+bool amqp10_is_publish(const struct amqp10_conn *conn, const struct frame *frame)
+{
+    const struct amqp10_session *session = find_session(conn, frame->channel);
+    const struct amqp10_link *link;
+
+    if (frame->fields.kind != AMQP10_TRANSFER || !session || session->state != SESSION_BEGUN)
+        return false;
+    link = find_link(session, frame_number(frame, TRANSFER_HANDLE));
+    return link && link->node != NODE_MANAGEMENT;
+}
+
 static enum handled fail_handle(struct amqp10_session *session)
 {
     return amqp10_session_fail(session, "amqp:session:unattached-handle",
