@@ -57,6 +57,7 @@ struct flow {
     struct deferred rest;
     struct share_buffers buffers;
     struct output_limit output_limit;
+    uint64_t excess_output_bytes;
     uint64_t blocked_ms; /* when STOP_ALARM was set */
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
@@ -140,14 +141,17 @@ static inline void flow_count_input(struct flow *flow, uint64_t bytes)
         share_buffers_count_incoming(&flow->buffers, flow->connection->vhost, bytes);
 }
 
+/* The slow part of flow_count_output. */
+void flow_recount_output(struct flow *flow, uint64_t excess_bytes);
+
 /* Output above CONN_OUTPUT_HIGH counts, too. Call this when some was sent. */
 static inline void flow_count_output(struct flow *flow)
 {
     uint64_t bytes =
         MAX((uint64_t)flow->stream->out_bytes, (uint64_t)CONN_OUTPUT_HIGH) - CONN_OUTPUT_HIGH;
 
-    if (UNLIKELY(bytes != flow->buffers.outgoing_bytes))
-        share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost, bytes);
+    if (UNLIKELY(bytes != flow->excess_output_bytes))
+        flow_recount_output(flow, bytes);
 }
 
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays

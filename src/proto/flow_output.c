@@ -147,8 +147,17 @@ void flow_output_drained(struct flow *flow)
         read_again(flow);
 }
 
+void flow_recount_output(struct flow *flow, uint64_t excess_bytes)
+{
+    memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, excess_bytes);
+    flow->excess_output_bytes = excess_bytes;
+    share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost, excess_bytes);
+}
+
 void flow_fini(struct flow *flow)
 {
+    if (flow->excess_output_bytes > 0)
+        memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, 0);
     reset_limit(flow);
     share_buffers_fini(&flow->buffers);
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Clients that have read nothing for 30 s are closed if the node needs their memory. Three brokers share that wait.
+# Clients that have read nothing for 30 s are closed if the node needs their memory. Four brokers share that wait.
 # timeout: 200
 import socket
 
@@ -16,8 +16,9 @@ if not TOKKI:
 
 CLOSED = b"the client has read nothing for 30 s"
 RECEIVERS = 12
-replies, deliveries, returns = servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(3)]
-clients = []
+servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(4)]
+replies, deliveries, returns, backlog = servers
+clients, workers, used = [], [], []
 
 
 def node_of(server):
@@ -76,10 +77,31 @@ def clients_stop_reading():
     fill(deliveries, "jobs", RECEIVERS, 14 * MIB)
     raise_alarm(deliveries)
 
+    backlog.amqp().queue("jobs", exclusive=False, durable=True)
+    fill(backlog, "jobs", 2 * RECEIVERS, 14 * MIB)
+    backlog.ctl("set_vm_memory_high_watermark", "absolute", "100MiB")
+    for i in range(2 * RECEIVERS):
+        workers.append(ch := backlog.amqp())
+        narrow(ch.c.sock)
+        ch.rpc("basic.qos", prefetch_count=1)
+        ch.send("basic.get" if i % 2 else "basic.consume", queue="jobs")
+
     returns.ctl("set_vm_memory_high_watermark", "absolute", "100MiB")
     narrow((c := returns.amqp().c).sock)
     method = codec.method_frame(1, "basic.publish", routing_key="nowhere", mandatory=True)
     push(c, method + codec.content_frames(1, bytes(100_000)), 100 * MIB, 5)
+
+
+@check
+def a_backlog_is_not_read_into_their_output():
+    until(lambda: used.append(node_of(backlog)["mem_used"]) or CLOSED in backlog.broker.log(), "a close", 60)
+    assert max(used) < 250 * MIB, max(used) // MIB
+    reader = backlog.amqp()
+    reader.consume("jobs", no_ack=True)
+    for ch in workers:
+        ch.c.sock.close()
+    for _ in workers:
+        eq(len(reader.delivery().body), 14 * MIB)
 
 
 @check
@@ -99,7 +121,7 @@ def a_slow_consumer_is_spared():
 def the_brokers_stop():
     for sock in clients:
         sock.close()
-    eq([server.broker.stop() for server in servers], [[]] * 3)
+    eq([server.broker.stop() for server in servers], [[]] * 4)
 
 
 main()

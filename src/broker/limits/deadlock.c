@@ -138,7 +138,7 @@ static void review_unread_output(struct broker_shard *here)
     struct unread_output own = {0};
     struct unread_output sum = {0};
 
-    if (may_be_deadlock(here->node))
+    if (unread_output_may_matter(here->node))
         own = unread_output_survey(here);
     pthread_mutex_lock(&all->mutex);
     all->unread[here->shard->id] = own;

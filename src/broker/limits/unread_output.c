@@ -2,6 +2,7 @@
 /* A slow consumer looks like one that has stopped, so nobody is closed for an alarm that has another cause. */
 #include "broker/limits/unread_output.h"
 
+#include "broker/limits/alarm.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/connection.h"
 #include "broker/state/memory_use.h"
@@ -48,13 +49,26 @@ void unread_output_close_if_stopped(struct connection *connection)
     connection->events->drop(connection, reason);
 }
 
-/* With a watermark below the overhead, the alarm would stay on without any output. */
+/* With a watermark below the overhead, or with an alarm that was set by hand, the output makes no difference. */
+bool unread_output_may_matter(const struct node *node)
+{
+    return (node_alarms(node) & ALARM_MEMORY) && !alarm_is_held(node, ALARM_MEMORY) &&
+           node_memory_used(node) < node_bytes_in_use(node) + node_limits(node)->memory_bytes;
+}
+
+bool unread_output_is_excessive(const struct node *node)
+{
+    uint64_t used;
+
+    if (LIKELY(!unread_output_may_matter(node)))
+        return false;
+    used = node_memory_used(node);
+    return used > node_limits(node)->memory_bytes / 4 * 5 && node_excess_output(node) > used / 2;
+}
+
 void unread_output_relieve(struct broker_shard *here, struct unread_output of_node)
 {
-    uint64_t used = node_memory_used(here->node);
-    uint64_t overhead = used - MIN(used, node_bytes_in_use(here->node));
-
-    if (of_node.total_bytes < used / 4 || overhead >= node_limits(here->node)->memory_bytes)
+    if (of_node.total_bytes < node_memory_used(here->node) / 4)
         return;
     LIST_FOR_EACH_SAFE (link, &here->connections) {
         struct connection *connection = CONTAINER_OF(link, struct connection, link);

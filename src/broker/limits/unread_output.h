@@ -4,15 +4,23 @@
 #ifndef TOKKI_BROKER_UNREAD_OUTPUT_H
 #define TOKKI_BROKER_UNREAD_OUTPUT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct broker_shard;
 struct connection;
+struct node;
 
 struct unread_output {
     uint64_t total_bytes;
     uint64_t largest_bytes; /* of one connection */
 };
+
+/* Returns true during a memory alarm that less output could end. Any thread may call these two. */
+bool unread_output_may_matter(const struct node *node);
+/* Returns true while output has taken the node so far above its watermark that no more messages may be read from disk for
+ * consumers. That ends, because their clients either read or are closed. */
+bool unread_output_is_excessive(const struct node *node);
 
 /* Returns what waits for the clients of this shard that have stopped reading. */
 struct unread_output unread_output_survey(const struct broker_shard *here);

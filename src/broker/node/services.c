@@ -20,6 +20,7 @@
 #include "broker/limits/meter.h"
 #include "broker/limits/share.h"
 #include "broker/limits/throttle.h"
+#include "broker/limits/unread_output.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/node/catalog_turn.h"
@@ -55,6 +56,7 @@
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/paging.h"
 #include "core/queue/paging/relocate.h"
+#include "core/queue/paging/load_budget.h"
 
 /* Each hook may be NULL. services.h says when the first five run. */
 struct service {
@@ -90,6 +92,7 @@ static void return_tickets(struct broker_shard *here)
 
 static void take_fetched(struct broker_shard *here)
 {
+    load_pause_deliveries(&here->queues, unread_output_is_excessive(here->node));
     queue_host_fetched(&here->queues);
 }
 

@@ -16,6 +16,7 @@
 struct node_memory {
     _Atomic uint64_t overhead; /* Only whoever measures writes it. */
     _Atomic uint64_t lent_bytes;
+    _Atomic uint64_t excess_output_bytes;
 };
 
 /* Thread: its shard writes it, and whoever measures reads it. */
@@ -113,6 +114,16 @@ bool memory_use_lend(struct node *node, uint64_t owed_bytes, uint64_t bytes)
 void memory_use_take_back(struct node *node, uint64_t bytes)
 {
     atomic_fetch_sub(&of_node(node)->lent_bytes, bytes);
+}
+
+void memory_use_recount_output(struct node *node, uint64_t old_bytes, uint64_t new_bytes)
+{
+    atomic_fetch_add(&of_node(node)->excess_output_bytes, new_bytes - old_bytes);
+}
+
+uint64_t node_excess_output(const struct node *node)
+{
+    return atomic_load(&of_node(node)->excess_output_bytes);
 }
 
 /* What the logs keep for reuse counts as used, up to 16 MiB of each for each shard. Blocked publishers would never use it

@@ -159,6 +159,8 @@ void conn_drop(struct amqp_conn *conn)
         conn_log_end(conn);
         event_connection_closed(conn->broker, &conn->base);
         stream_close(&conn->stream);
+        flow_count_output(
+            &conn->flow); /* Its channels may wait for a get that the count holds up. */
         if (conn->base.has_departed)
             flow_forget(&conn->flow);
         /* The parser still reads the input; it frees it when it returns. */

@@ -120,6 +120,7 @@ struct load_budget {
     uint64_t reading_bytes[LOAD_PURPOSES]; /* of the requests that have no answer yet */
     struct ring waiting;                   /* of struct queue_ref, the longest waiting first */
     uint64_t round;                        /* it rises whenever `waiting` is emptied */
+    bool are_deliveries_paused;            /* load_pause_deliveries */
 };
 
 /* Owner: the broker's per-shard state. Thread: its shard, except `table` (above). */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A queue waits only while a request is under way, so an answer always comes to wake it. */
+/* A queue waits only while a request is under way, or during a pause. The answer or the end of the pause wakes it. */
 #include "core/queue/paging/load_budget.h"
 
 #include "base/mem.h"
@@ -8,6 +8,8 @@
 
 static bool is_used_up(const struct load_budget *budget, enum load_purpose purpose)
 {
+    if (UNLIKELY(budget->are_deliveries_paused) && purpose == LOAD_FOR_DELIVERY)
+        return true;
     return budget->reading_bytes[purpose] >= MAX(budget->room_bytes, (uint64_t)LOAD_AHEAD_BYTES);
 }
 
@@ -78,4 +80,13 @@ void load_wake_waiting(struct queue_host *host)
     host->load_budget.round++;
     visit(host, &waiting, load_wake);
     mem_free(waiting.items);
+}
+
+void load_pause_deliveries(struct queue_host *host, bool is_paused)
+{
+    bool resumes = host->load_budget.are_deliveries_paused && !is_paused;
+
+    host->load_budget.are_deliveries_paused = is_paused;
+    if (UNLIKELY(resumes))
+        load_wake_waiting(host);
 }

@@ -33,5 +33,7 @@ void load_wake(struct queue *queue);
 void load_line_up_waiting(struct queue_host *host);
 /* Call this after answers were taken. */
 void load_wake_waiting(struct queue_host *host);
+/* During a pause, nothing is read for consumers and gets. */
+void load_pause_deliveries(struct queue_host *host, bool is_paused);
 
 #endif
