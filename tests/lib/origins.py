@@ -128,7 +128,7 @@ def transaction(cell, exchange, messages):
 
 
 # An alarm takes its credit, which this client does not mind.
-@origin((CLIENT - {"blocked"}) | {"cc", "turned away"})
+@origin(CLIENT | {"cc"})
 def amqp10(cell, exchange, messages):
     peer = cell.closing(amqp10_client.Peer(cell.site.port), lambda peer: peer.sock.close())
     sender = amqp10_client.Session(peer.sasl().open()).sender(None)

@@ -208,6 +208,8 @@ def requester(cell):
 
 def gets_replies(cell, channel):
     got = channel.deliveries(len(cell.bodies))
+    if cell.origin.name == "http":  # Requests may go to different nodes, and none waits until its reply has arrived.
+        got.sort(key=lambda one: one.body)
     eq([(one.body.decode(), "BCC" in one.props.get("headers", {})) for one in got], [(b, False) for b in cell.bodies])
     channel.quiet()
 
