@@ -279,7 +279,7 @@ void mqtt_session_claim(struct mqtt_conn *conn)
 
     mqtt_session_refuse_next(session, "a newer connection has the same client id");
     session->next = conn;
-    session->has_asked = false;
+    session->ask_again_ms = 0;
     session->claim_until_ms = shard_of(session)->now_ms + CLAIM_MS;
     client_wait(&conn->client);
     wake(session);

@@ -26,9 +26,9 @@ struct mqtt_session {
     struct deferred step;
     struct timer timer;
     uint64_t claim_until_ms; /* `next` waits so long for another node */
+    uint64_t ask_again_ms;   /* when `asked_home` is asked once more; 0: no node was asked yet */
     uint64_t links_until_ms; /* a will from before this node's start waits so long for its links */
     uint32_t asked_home;     /* the node that was last asked; the cluster's founder has number 0 */
-    bool has_asked;          /* a node was asked to make way for `next` */
     bool is_wanted;          /* another node has asked for the end of `conn` */
     bool is_ours;            /* this node is responsible, and `record` is valid */
     bool exists;             /* it has begun and not ended */

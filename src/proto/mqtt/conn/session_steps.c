@@ -28,6 +28,8 @@
 
 /* How often a waiting node looks whether the home has gone down. */
 #define CLAIM_POLL_MS 100U
+/* The home forgets a request when it gives the session to a newer connection of its own, so the request is repeated. */
+#define ASK_AGAIN_MS 1000U
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
 /* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
@@ -170,6 +172,7 @@ static bool must_wait_for_home(const struct mqtt_session *session,
 static bool acquire(struct mqtt_session *session, const struct session_record *stored)
 {
     const struct operation operation = operation_of(session, on_done);
+    uint64_t now_ms = session->shard->broker->shard->now_ms;
     bool is_local = stored && mqtt_session_is_local(session->shard->broker->node, stored);
 
     if (!is_local && !session->next)
@@ -179,9 +182,9 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
         return stored && !session->is_stored && store(session);
     }
     mqtt_session_wake_in(session, CLAIM_POLL_MS);
-    if (session->has_asked && session->asked_home == stored->home)
+    if (now_ms < session->ask_again_ms && session->asked_home == stored->home)
         return false;
-    session->has_asked = true;
+    session->ask_again_ms = now_ms + ASK_AGAIN_MS;
     session->asked_home = stored->home;
     session_record_ask(session->shard->broker, session->vhost, session->item.key, &operation);
     return true;
