@@ -44,7 +44,7 @@ struct output_limit {
     struct timer review;     /* It runs while input waits for room. */
     uint64_t bytes;          /* the raised limit, or 0 */
     uint64_t borrowed_bytes; /* memory_use_lend */
-    bool was_reached;
+    uint64_t reached_ms;     /* when input last began to wait, before any loan */
     bool has_warned;
 };
 

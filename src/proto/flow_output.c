@@ -16,7 +16,7 @@
 #include "broker/limits/unread_output.h"
 #include "broker/state/memory_use.h"
 
-/* A client that has taken no output for this long counts as blocked in a write. */
+/* A client that takes no output for this long while we do not read it counts as blocked in a write. */
 #define STALLED_MS 2000U
 #define REVIEW_MS 250U
 /* The first rise leaves this much room for confirms. */
@@ -65,9 +65,9 @@ static bool has_urgent_input(const struct flow *flow)
 static bool may_raise_limit(const struct flow *flow)
 {
     const struct stream *stream = flow->stream;
+    uint64_t since_ms = MAX(stream->last_sent_ms, flow->output_limit.reached_ms);
 
-    return (flow->output_limit.bytes == 0 ||
-            stream->shard->now_ms >= stream->last_sent_ms + STALLED_MS) &&
+    return (flow->output_limit.bytes == 0 || stream->shard->now_ms >= since_ms + STALLED_MS) &&
            has_urgent_input(flow);
 }
 
@@ -117,9 +117,10 @@ void flow_await_output(struct flow *flow)
     struct shard *shard = flow->stream->shard;
 
     flow_count_output(flow);
-    flow->output_limit.was_reached = true;
     if (timer_is_running(timer))
         return;
+    if (flow->output_limit.borrowed_bytes == 0)
+        flow->output_limit.reached_ms = shard->now_ms;
     timer_init(timer, review);
     timer_start(&shard->timers, timer, shard->now_ms + 1);
 }
@@ -137,7 +138,7 @@ static void reset_limit(struct flow *flow)
 
 void flow_output_drained(struct flow *flow)
 {
-    bool was_limited = flow->output_limit.was_reached || flow->output_limit.bytes != 0;
+    bool was_limited = flow->output_limit.reached_ms != 0 || flow->output_limit.bytes != 0;
 
     if (UNLIKELY(was_limited))
         reset_limit(flow);

@@ -8,8 +8,9 @@ from harness import *
 MESSAGES, SIZE = 20000, 2048
 
 
-def push(c, raw, limit, patience=1.0):
-    """Writes raw again and again without reading, until the broker stops taking it or `limit` octets; returns how many went."""
+def push(c, raw, limit, patience=0.5):
+    """Writes raw again and again without reading, until the broker stops taking it or `limit` octets; returns how many went.
+    The patience must be well below the 2 s after which the broker lends memory, which hostile/33 tests."""
     c.sock.setblocking(False)
     sent = 0
     while sent < limit and select.select([], [c.sock], [], patience)[1]:
