@@ -184,6 +184,7 @@ class Device(wire.Client):
         return [self.describe(packet) for packet in arrived if packet.kind != wire.PINGRESP]
 
     def leave(self):
+        self.history.is_used = True
         self.ask(wire.packet(wire.DISCONNECT), None)
         self.drop()
 
@@ -221,7 +222,6 @@ class Player(ObservedPlayer):
 
     def disconnect(self, name):
         if client := self.clients.pop(name, None):
-            client.history.is_used = True
             client.leave()
 
     def unsubscribe_key(self, name, key):
