@@ -201,9 +201,10 @@ static inline bool flow_exceeds_output(const struct flow *flow, const struct str
 
 /* Frames wait because of flow_exceeds_output. This calls flow_ops.output_has_room when they may go on. */
 void flow_await_output(struct flow *flow);
-/* Raises the limit for output that cannot wait. Returns false if the output still exceeds it. */
+/* If the unsent output exceeds the limit of the connection, this raises the limit. Returns false if the node or the
+ * vhost has no memory for that. */
 MUST_CHECK bool flow_make_room_for_output(struct flow *flow);
-/* Call this when a send has left less than CONN_OUTPUT_LOW. */
+/* Resets the output limit, and resumes deliveries and reading. Call this when less than CONN_OUTPUT_LOW is unsent. */
 void flow_output_drained(struct flow *flow);
 void flow_fini(struct flow *flow);
 

@@ -19,7 +19,7 @@
 /* A client that takes no output for this long while we do not read it counts as blocked in a write. */
 #define STALLED_MS 2000U
 #define REVIEW_MS 250U
-/* The first rise leaves this much room for confirms. */
+/* The output limit first rises to this much above what is queued, so that confirms fit behind a large delivery. */
 #define FIRST_RISE_BYTES (32U * 1024U)
 
 /* A loan must not take a vhost to its max-bytes, which would block its other publishers. */

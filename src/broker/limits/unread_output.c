@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-/* RabbitMQ closes a client after this time even if it has memory to spare. */
+/* A client counts as stopped when its socket has taken no output for this many seconds. */
 #define STOPPED_S 30U
 
 static uint64_t bytes_if_stopped(const struct connection *connection)

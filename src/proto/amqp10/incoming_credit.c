@@ -14,7 +14,8 @@
 #define READ_AHEAD_BYTES (32U * 1024U)
 /* Other frames wait only as long as paging needs to end an alarm. */
 #define WAIT_SHORT_MS 1000U
-/* This applies when we cannot see what follows, and the connection has no receivers. */
+/* A connection without receivers is blocked this long if more than READ_AHEAD_BYTES of its messages wait for an alarm.
+ * They are then rejected, because an attach or a close may be unread behind them. */
 #define WAIT_LONG_MS 30000U
 
 struct unconfirmed {

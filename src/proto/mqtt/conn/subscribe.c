@@ -56,7 +56,8 @@ static int check_filter(struct mqtt_conn *conn, const struct wish *wish)
     return mqtt_check_topic(conn, PERMISSION_READ, wish->key, &request->refusal);
 }
 
-/* The record changes before the binding exists, so that no crash leaves it wrong. */
+/* A binding does not show whether its filter had dots, so the session record notes that. It is stored before the
+ * binding is made, or a session that resumes after a crash would take the dots for slashes. */
 static int record_dots(struct mqtt_conn *conn, const struct wish *wish)
 {
     struct mqtt_session *session = conn->session;
