@@ -163,6 +163,7 @@ sources += files(
   'remote/zones.c',
   'session/access.c',
   'session/broadcast.c',
+  'session/byte_window.c',
   'session/client_ack.c',
   'session/commit_waits.c',
   'session/confirm_spans.c',

@@ -23,6 +23,7 @@
 #include "core/stream/reader.h"
 #include "core/stream/stream.h"
 #include "core/table.h"
+#include "broker/session/byte_window.h"
 
 /* What a consumer takes in its session and its queue, without names and arguments. */
 #define CONSUMER_BYTES 1024U
@@ -42,7 +43,7 @@ static struct consumer_settings settings_for(const struct consume *consume, bool
         .priority = consume->priority,
         .prefetch = consume->no_ack ? 0 : consume->prefetch,
         .window = is_local ? CONSUMER_NO_WINDOW : 0,
-        .gate = is_local ? &session->gate : &remote_consumer_gate,
+        .gate = is_local ? &session->gate : &byte_window_open_gate,
         .events = is_local ? &local_consumer_events : &remote_consumer_events,
         .owner =
             {

@@ -12,10 +12,9 @@
 #include "broker/state/peers.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/replica/copy.h"
+#include "broker/session/byte_window.h"
 
 #include <stdio.h>
-
-const uint8_t remote_consumer_gate = 0;
 
 /* ---- one delivery ---- */
 
@@ -112,6 +111,7 @@ static void deliver_remote(struct consumer *consumer, struct message *message, u
 
     mail_deliver(broker_of(queue->host->shard), &consumer->owner, message, position,
                  queue->copy ? queue_copy_name(queue, position) : (struct message_name){0});
+    byte_window_count(consumer, message);
 }
 
 static void cancelled_remote(struct consumer *consumer)

@@ -8,7 +8,6 @@
 /* What a queue calls for a consumer whose session is on its shard / on another. */
 extern const struct consumer_events local_consumer_events;
 extern const struct consumer_events remote_consumer_events;
-extern const uint8_t remote_consumer_gate; /* always open: `window` limits those */
 
 /* A delivery from a queue of another shard. `message` is borrowed. The subscription is alive: it ends
  * after the queue's shard has answered its cancel, and mail keeps its order. */

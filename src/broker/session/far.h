@@ -117,6 +117,7 @@ struct far_ops {
     void (*lend)(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,
                  bool keeps_turn);
     void (*decline)(struct broker_shard *here, struct consumer_ref consumer);
+    void (*answer_ping)(struct broker_shard *here, struct consumer_ref consumer, uint32_t steps);
     void (*recall)(struct broker_shard *here, struct consumer_ref consumer);
     /* Takes the message's reference. */
     void (*reply)(struct broker_shard *here, const struct reply_address *to,

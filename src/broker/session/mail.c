@@ -10,6 +10,7 @@
 #include "broker/state/service.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
+#include "broker/session/byte_window.h"
 
 /* A mark follows so many bytes of publishes to a shard, which sends it back when it has taken them. */
 #define MARK_BYTES ((uint64_t)256 << 10)
@@ -39,6 +40,8 @@ enum mail_kind {
     MAIL_FENCED,
     MAIL_MARK,
     MAIL_MARK_BACK,
+    MAIL_PING,
+    MAIL_PING_ANSWER,
 };
 
 struct publish_mail {
@@ -507,6 +510,28 @@ void mail_activity(struct broker_shard *from, const struct consumer_owner *owner
     mail_places(from, owner, MAIL_ACTIVITY, is_active);
 }
 
+void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, uint32_t steps)
+{
+    mail_places(from, owner, MAIL_PING, steps);
+}
+
+void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
+                      uint32_t steps)
+{
+    struct credit_mail *mail = put(from, to, MAIL_PING_ANSWER);
+    mail->consumer = consumer;
+    mail->window = steps;
+}
+
+static void on_ping_answer(struct broker_shard *broker, const struct credit_mail *mail)
+{
+    struct consumer *consumer = consumer_find(&broker->queues, mail->consumer);
+    if (consumer)
+        byte_window_take_answer(consumer, mail->window);
+    else if (far_is_here(broker))
+        broker->far->ops->answer_ping(broker, mail->consumer, mail->window);
+}
+
 /* What is ready uses its places first: they may have come with the mail before. A cancelled consumer does
  * not answer, its subscription may be gone. */
 static void on_recall(struct broker_shard *broker, const struct credit_mail *mail)
@@ -642,6 +667,14 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         places_returned(mail->subscription, mail->count);
         return;
     }
+    case MAIL_PING: {
+        const struct places_mail *mail = entry;
+        byte_window_take_ping(mail->subscription, mail->count);
+        return;
+    }
+    case MAIL_PING_ANSWER:
+        on_ping_answer(broker, entry);
+        return;
     case MAIL_ACTIVITY: {
         const struct places_mail *mail = entry;
         receive_activity(mail->subscription, mail->count != 0);

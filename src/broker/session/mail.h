@@ -33,6 +33,10 @@ void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref con
 void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
 /* There is no place for an awaited consumer (places.h). */
 void mail_decline(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
+/* These are the two directions of byte_window.h. */
+void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, uint32_t steps);
+void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
+                      uint32_t steps);
 /* It needs a place (places_ask) / answers a recall: it had so many that it does not need (places_returned). */
 void mail_ask(struct broker_shard *from, const struct consumer_owner *owner, bool is_awaited);
 void mail_return(struct broker_shard *from, const struct consumer_owner *owner, uint32_t places);

@@ -7,8 +7,8 @@
 #include "broker/session/subscriptions.h"
 #include "core/queue/model/consumer.h"
 
-/* A stream makes a new copy of each message for each consumer, and so does a protocol with credit. Their windows are
- * limited in bytes, too. */
+/* A stream makes a new copy of each message for each consumer, and so does a protocol with credit. Their windows
+ * shrink with the size of messages, which is stricter than byte_window.h and also works with older nodes. */
 #define SIZED_WINDOW_BYTES (4U * 1024U * 1024U)
 #define SIZED_WINDOW_MIN 2U
 /* A sender with credit adds 1,024 messages in a turn. With REMOTE_WINDOW a receiver on another shard took a quarter of them. */
@@ -506,6 +506,7 @@ void places_leave(struct subscription *subscription)
     places->count--;
     subscription->consumer = (struct consumer_ref){0};
     subscription->lent = 0;
+    subscription->unanswered_steps = 0;
     subscription->window = 0; /* nothing is lent to it until it joins again */
     subscription->is_recalled = false;
     places_look(subscription->session);

@@ -63,6 +63,8 @@ struct session_events {
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
+    /* Such a session passes the pings of byte_window.h on. */
+    void (*pinged)(struct subscription *subscription, uint32_t steps);
     /* The protocol has no channels, so the session is in no limit, count, listing or event of channels. */
     bool is_channel_less;
     /* Its messages may have MQTT's private headers in their older form (core/mqtt_names.h). */
@@ -117,19 +119,20 @@ struct subscription {
     bool is_exclusive;
     uint8_t activity; /* enum activity */
     int32_t priority;
-    bool is_moving;           /* it has no consumer, and looks for its queue's next leader ... */
-    struct operation *cancel; /* ... and this waits for the outcome; or NULL */
-    bool is_reply;            /* direct reply-to: no queue behind it */
-    bool is_recalled;         /* what was lent is asked back */
-    uint32_t lent;            /* deliveries that its queue, on another shard, may still send ... */
-    uint32_t window;          /* ... and how many these may be */
-    uint32_t credit;          /* deliveries that its client still takes (places.h); or NO_CREDIT */
-    uint32_t pauses;          /* places.pauses when that was set */
-    struct list waiting;      /* on session->places.waiting */
-    struct list awaited;      /* on session->places.awaited */
-    struct list to_lend;      /* on session->places.to_lend */
-    struct list namesakes;    /* subscriptions.c */
-    struct list peers;        /* a ring of the session's subscriptions to the same queue */
+    bool is_moving;            /* it has no consumer, and looks for its queue's next leader ... */
+    struct operation *cancel;  /* ... and this waits for the outcome; or NULL */
+    bool is_reply;             /* direct reply-to: no queue behind it */
+    bool is_recalled;          /* what was lent is asked back */
+    uint32_t lent;             /* deliveries that its queue, on another shard, may still send ... */
+    uint32_t window;           /* ... and how many these may be */
+    uint32_t credit;           /* deliveries that its client still takes (places.h); or NO_CREDIT */
+    uint32_t pauses;           /* places.pauses when that was set */
+    uint32_t unanswered_steps; /* byte_window.h */
+    struct list waiting;       /* on session->places.waiting */
+    struct list awaited;       /* on session->places.awaited */
+    struct list to_lend;       /* on session->places.to_lend */
+    struct list namesakes;     /* subscriptions.c */
+    struct list peers;         /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
     uint64_t reply_token;              /* with is_reply: the secret in its address */

@@ -7,6 +7,7 @@
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
 #include "core/queue/model/consumer.h"
+#include "broker/session/byte_window.h"
 
 #include <stdlib.h>
 
@@ -152,6 +153,8 @@ void session_set_gate(struct session *session, enum consumer_gate reason, bool c
         struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
         if (subscription->local)
             consumer_wake(subscription->local);
+        else
+            byte_window_answer_waiting(subscription);
     }
     places_look(session);
 }

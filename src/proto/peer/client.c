@@ -156,6 +156,8 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
         mail_ask(links->here, &consumer->owner, note.count != 0);
     } else if (type == PEER_RETURN) {
         mail_return(links->here, &consumer->owner, note.count);
+    } else if (type == PEER_PING) {
+        mail_ping(links->here, &consumer->owner, note.count);
     } else if (type == PEER_ACTIVITY) {
         mail_activity(links->here, &consumer->owner, note.count != 0);
     } else if (type == PEER_CANCELLED) {

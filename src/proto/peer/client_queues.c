@@ -132,6 +132,11 @@ void far_decline(struct broker_shard *here, struct consumer_ref consumer)
     send_places(here, consumer, PEER_DECLINE, (struct peer_note){0});
 }
 
+void far_answer_ping(struct broker_shard *here, struct consumer_ref consumer, uint32_t steps)
+{
+    send_places(here, consumer, PEER_PING, (struct peer_note){.count = steps});
+}
+
 void far_recall(struct broker_shard *here, struct consumer_ref consumer)
 {
     send_places(here, consumer, PEER_RECALL, (struct peer_note){0});

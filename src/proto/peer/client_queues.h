@@ -12,6 +12,7 @@ void far_settle(struct broker_shard *here, const struct ledger_run *run, enum qu
 void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,
               bool keeps_turn);
 void far_decline(struct broker_shard *here, struct consumer_ref consumer);
+void far_answer_ping(struct broker_shard *here, struct consumer_ref consumer, uint32_t steps);
 void far_recall(struct broker_shard *here, struct consumer_ref consumer);
 void far_reply(struct broker_shard *here, const struct reply_address *to, struct message *message);
 

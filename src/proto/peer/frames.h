@@ -30,6 +30,7 @@
  *       ASK       <-  consumer: it needs a place; count: 1 if lower priorities wait for LEND or DECLINE, since version 9
  *       DECLINE   ->  consumer: it gets no place now; since version 9
  *       RETURN    <-  consumer, count: the answer to RECALL
+ *       PING      <-> consumer, count: the steps of broker/session/byte_window.h, or their answer; since version 9
  *       CANCELLED <-  consumer: its queue is gone
  *       ACTIVITY  <-  consumer, count: 1 if it is the single active one, 0 if it waits; since version 5
  *       SETTLE    ->  how: enum queue_settle_how, number: the first tag, count: so many follow each other
@@ -95,6 +96,7 @@ enum peer_frame {
     PEER_ABSENT,
     PEER_DECLINE,
     PEER_REPLY_FROM,
+    PEER_PING,
 };
 
 #define PEER_VERSION_LOWEST 1U

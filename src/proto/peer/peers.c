@@ -202,6 +202,7 @@ static const struct far_ops peer_ops = {
     .settle = far_settle,
     .lend = far_lend,
     .decline = far_decline,
+    .answer_ping = far_answer_ping,
     .recall = far_recall,
     .reply = far_reply,
     .ask = question_ask,

@@ -20,6 +20,7 @@
 #include "proto/peer/client.h"
 #include "proto/peer/full_shares.h"
 #include "proto/peer/usage_reports.h"
+#include "broker/session/byte_window.h"
 
 #include <unistd.h>
 
@@ -116,6 +117,15 @@ static void on_returned(struct subscription *subscription, uint32_t places)
     tell(subscription, PEER_RETURN, places);
 }
 
+/* An older node cannot answer, so only places limit what it gets. */
+static void on_pinged(struct subscription *subscription, uint32_t steps)
+{
+    if (server_of(subscription->session)->wire.version >= PEER_VERSION_0_12)
+        tell(subscription, PEER_PING, steps);
+    else
+        byte_window_answer(subscription, steps);
+}
+
 void server_tell_activity(struct subscription *subscription)
 {
     uint32_t since =
@@ -134,6 +144,7 @@ static const struct session_events session_events = {
     .activity_changed = server_tell_activity,
     .asked = on_asked,
     .returned = on_returned,
+    .pinged = on_pinged,
 };
 
 /* ---- frames ---- */
@@ -295,8 +306,10 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         places_relay_recall(consumer);
     if (type == PEER_DECLINE && consumer)
         places_decline(consumer);
+    if (type == PEER_PING && consumer)
+        byte_window_answer(consumer, note.count);
     return type == PEER_PLACE || type == PEER_SEEN || type == PEER_LEND || type == PEER_RECALL ||
-                   type == PEER_DECLINE
+                   type == PEER_DECLINE || type == PEER_PING
                ? LINK_TAKEN
                : LINK_BROKEN;
 }

@@ -12,7 +12,8 @@ enum consumer_gate {
     GATE_FLOW_STOPPED = 1 << 1,  /* channel.flow(false) */
     GATE_SESSION_LIMIT = 1 << 2, /* no free place: the limit of all its consumers is reached */
     GATE_CLOSING = 1 << 3,
-    GATE_RELAYING = 1 << 4, /* always: another node lends the places (broker/session/places.h) */
+    GATE_RELAYING = 1 << 4,   /* always: another node lends the places (broker/session/places.h) */
+    GATE_IN_TRANSIT = 1 << 5, /* Too many bytes are on their way (broker/session/byte_window.h). */
 };
 
 /* A consumer's handle on its shard; generation 0 is nobody (basic.get). */
@@ -79,9 +80,12 @@ struct consumer {
     bool is_awaited;    /* consumers of a lower priority get nothing until that answer */
     bool
         keeps_turn; /* It shares its session's limit, so those of its own priority await it, too. */
-    const uint8_t *gate; /* closed while not 0; the session's, or a constant 0 for remote ones */
+    const uint8_t *gate; /* closed while not 0; the session's, or a constant for remote ones */
     const struct consumer_events *events;
     struct consumer_owner owner;
+    /* broker/session/byte_window.h counts these two for a session on another shard. */
+    uint32_t step_bytes;
+    uint32_t unanswered_steps;
     struct stream_reader *reader; /* of a stream (core/stream/reader.h); else NULL */
     struct queue *left;           /* where it is `leaving` */
     uint64_t since_ms;            /* when it came, or last became or ceased to be the active one */

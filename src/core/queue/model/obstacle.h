@@ -33,7 +33,7 @@ static inline enum obstacle obstacle_of_consumer(const struct consumer *consumer
         return OBSTACLE_TURN;
     if (consumer->prefetch > 0 && consumer->unacked >= consumer->prefetch)
         return OBSTACLE_PREFETCH;
-    if (*consumer->gate == 0 && consumer->window == 0)
+    if (*consumer->gate == GATE_IN_TRANSIT || (*consumer->gate == 0 && consumer->window == 0))
         return OBSTACLE_SESSION;
     return obstacle_of_gate(*consumer->gate);
 }

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A gate closes only together with a ping, so an answer is always due that opens it again. */
+#include "broker/session/byte_window.h"
+
+#include "broker/session/mail.h"
+
+#define STEPS_TO_SHARD 4U
+/* An answer of another node waits behind its publishes. These steps fit a whole FAR_WINDOW of 1 KiB messages. */
+#define STEPS_TO_NODE 16U
+
+const uint8_t byte_window_open_gate = 0;
+static const uint8_t closed_gate = GATE_IN_TRANSIT;
+
+/* When memory is short, a consumer gets as little as one on the queue's own shard. */
+static uint32_t steps_allowed(const struct consumer *consumer)
+{
+    const struct node *node = broker_of(consumer->queue->host->shard)->node;
+
+    if (node_alarms(node) & (ALARM_MEMORY | ALARM_FAR_MEMORY))
+        return 1;
+    return consumer->owner.shard == node_link_shard(node) ? STEPS_TO_NODE : STEPS_TO_SHARD;
+}
+
+void byte_window_ping(struct consumer *consumer)
+{
+    uint32_t steps = consumer->step_bytes / BYTE_WINDOW_STEP;
+
+    consumer->step_bytes %= BYTE_WINDOW_STEP;
+    consumer->unanswered_steps += steps;
+    if (consumer->unanswered_steps >= steps_allowed(consumer))
+        consumer->gate = &closed_gate;
+    mail_ping(broker_of(consumer->queue->host->shard), &consumer->owner, steps);
+}
+
+void byte_window_take_answer(struct consumer *consumer, uint32_t steps)
+{
+    consumer->unanswered_steps -= MIN(steps, consumer->unanswered_steps);
+    if (consumer->gate != &closed_gate || !consumer->queue ||
+        consumer->unanswered_steps >= steps_allowed(consumer))
+        return;
+    consumer->gate = &byte_window_open_gate;
+    consumer_wake(consumer);
+}
+
+void byte_window_answer(const struct subscription *subscription, uint32_t steps)
+{
+    if (subscription->consumer.generation != 0 && !subscription->is_cancelling)
+        mail_ping_answer(subscription->session->broker, subscription->queue.shard,
+                         subscription->consumer, steps);
+}
+
+void byte_window_answer_waiting(struct subscription *subscription)
+{
+    if (subscription->unanswered_steps > 0)
+        byte_window_answer(subscription, subscription->unanswered_steps);
+    subscription->unanswered_steps = 0;
+}
+
+void byte_window_take_ping(struct subscription *subscription, uint32_t steps)
+{
+    const struct session *session = subscription->session;
+
+    if (session->gate & GATE_RELAYING)
+        session->events->pinged(subscription, steps);
+    else if (session->gate & ~(unsigned)GATE_SESSION_LIMIT)
+        subscription->unanswered_steps += steps;
+    else
+        byte_window_answer(subscription, steps);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This limits the bytes of the deliveries that are in transit to a consumer on another shard or node. */
+#ifndef TOKKI_BROKER_BYTE_WINDOW_H
+#define TOKKI_BROKER_BYTE_WINDOW_H
+
+#include "broker/session/session.h"
+
+/* Places (places.h) count messages, so a few hundred of them can let gigabytes pass. The queue therefore follows each
+ * step of bytes with a ping, which the session answers as soon as it takes deliveries. While too many pings are unanswered,
+ * the consumer's gate is closed. Only the queue counts bytes, so the two ends cannot disagree about a size. */
+#define BYTE_WINDOW_STEP (1024U * 1024U)
+
+/* ---- on the queue's shard ---- */
+
+/* A new consumer whose session is on another shard points at this gate. */
+extern const uint8_t byte_window_open_gate;
+
+/* This is the slow part of byte_window_count. */
+void byte_window_ping(struct consumer *consumer);
+
+/* Call this after the delivery was sent. */
+static inline void byte_window_count(struct consumer *consumer, const struct message *message)
+{
+    consumer->step_bytes += MAX(message_image_len(message), message->body_bytes);
+    if (UNLIKELY(consumer->step_bytes >= BYTE_WINDOW_STEP))
+        byte_window_ping(consumer);
+}
+
+void byte_window_take_answer(struct consumer *consumer, uint32_t steps);
+
+/* ---- on the session's shard ---- */
+
+void byte_window_take_ping(struct subscription *subscription, uint32_t steps);
+/* Answers the pings that came while the session took no deliveries. */
+void byte_window_answer_waiting(struct subscription *subscription);
+/* A session with GATE_RELAYING calls this with the answer of the other node. */
+void byte_window_answer(const struct subscription *subscription, uint32_t steps);
+
+#endif
