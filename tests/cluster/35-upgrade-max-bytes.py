@@ -58,6 +58,17 @@ def refused_beside_an_old_node():
 
 
 @check
+def deliveries_between_the_versions_do_not_wait_for_a_byte_window():
+    for home, other in (new, old), (old, new):
+        home.declare(home.name)
+        with other.visit() as channel:
+            channel.consume(home.name, no_ack=True)
+            for _ in range(10):
+                home.publish(home.name, bytes(2_000_000))
+                eq(len(channel.delivery().body), 2_000_000)
+
+
+@check
 def accepted_after_the_upgrade():
     upgrade(old)
     for way in WAYS:

@@ -11,6 +11,8 @@
 
 /* A client counts as stopped when its socket has taken no output for this many seconds. */
 #define STOPPED_S 30U
+/* The large messages that are under way when their pause begins must not pause the small ones, too. */
+#define OVERSHOOT_BYTES ((uint64_t)64 << 20)
 
 static uint64_t bytes_if_stopped(const struct connection *connection)
 {
@@ -56,14 +58,28 @@ bool unread_output_may_matter(const struct node *node)
            node_memory_used(node) < node_bytes_in_use(node) + node_limits(node)->memory_bytes;
 }
 
-bool unread_output_is_excessive(const struct node *node)
+enum delivery_pause unread_output_own_pause(const struct node *node)
 {
+    uint64_t quarter;
     uint64_t used;
 
     if (LIKELY(!unread_output_may_matter(node)))
-        return false;
+        return PAUSE_NONE;
+    quarter = node_limits(node)->memory_bytes / 4;
     used = node_memory_used(node);
-    return used > node_limits(node)->memory_bytes / 4 * 5 && node_excess_output(node) > used / 2;
+    if (used <= 5 * quarter || node_excess_output(node) <= used / 2)
+        return PAUSE_NONE;
+    return used > 6 * quarter + OVERSHOOT_BYTES ? PAUSE_ALL : PAUSE_LARGE;
+}
+
+enum delivery_pause unread_output_pause(const struct node *node)
+{
+    enum delivery_pause own;
+
+    if (LIKELY(node_alarms(node) == 0))
+        return PAUSE_NONE;
+    own = unread_output_own_pause(node);
+    return own == PAUSE_NONE && node_peer_has_excess_output(node) ? PAUSE_LARGE : own;
 }
 
 void unread_output_relieve(struct broker_shard *here, struct unread_output of_node)

@@ -4,8 +4,7 @@
 #ifndef TOKKI_BROKER_UNREAD_OUTPUT_H
 #define TOKKI_BROKER_UNREAD_OUTPUT_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "core/queue/model/host.h"
 
 struct broker_shard;
 struct connection;
@@ -16,11 +15,13 @@ struct unread_output {
     uint64_t largest_bytes; /* of one connection */
 };
 
-/* Returns true during a memory alarm that less output could end. Any thread may call these two. */
+/* Returns true during a memory alarm that less output could end. Any thread may call these three. */
 bool unread_output_may_matter(const struct node *node);
-/* Returns true while output has taken the node so far above its watermark that no more messages may be read from disk for
- * consumers. That ends, because their clients either read or are closed. */
-bool unread_output_is_excessive(const struct node *node);
+/* Returns which stored messages must wait, because output has taken this node far above its watermark. That ends, because
+ * clients and other nodes either read or are disconnected. */
+enum delivery_pause unread_output_own_pause(const struct node *node);
+/* This also pauses large messages for the sake of another node, whose consumers would get them. */
+enum delivery_pause unread_output_pause(const struct node *node);
 
 /* Returns what waits for the clients of this shard that have stopped reading. */
 struct unread_output unread_output_survey(const struct broker_shard *here);

@@ -92,7 +92,7 @@ static void return_tickets(struct broker_shard *here)
 
 static void take_fetched(struct broker_shard *here)
 {
-    load_pause_deliveries(&here->queues, unread_output_is_excessive(here->node));
+    load_pause_deliveries(&here->queues, unread_output_pause(here->node));
     queue_host_fetched(&here->queues);
 }
 

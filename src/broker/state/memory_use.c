@@ -17,6 +17,7 @@ struct node_memory {
     _Atomic uint64_t overhead; /* Only whoever measures writes it. */
     _Atomic uint64_t lent_bytes;
     _Atomic uint64_t excess_output_bytes;
+    _Atomic bool peer_has_excess_output;
 };
 
 /* Thread: its shard writes it, and whoever measures reads it. */
@@ -124,6 +125,17 @@ void memory_use_recount_output(struct node *node, uint64_t old_bytes, uint64_t n
 uint64_t node_excess_output(const struct node *node)
 {
     return atomic_load(&of_node(node)->excess_output_bytes);
+}
+
+void memory_use_set_peer_excess(struct node *node, bool has_excess)
+{
+    if (has_excess != node_peer_has_excess_output(node))
+        atomic_store(&of_node(node)->peer_has_excess_output, has_excess);
+}
+
+bool node_peer_has_excess_output(const struct node *node)
+{
+    return atomic_load(&of_node(node)->peer_has_excess_output);
 }
 
 /* What the logs keep for reuse counts as used, up to 16 MiB of each for each shard. Blocked publishers would never use it

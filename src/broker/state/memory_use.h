@@ -38,6 +38,9 @@ void memory_use_take_back(struct node *node, uint64_t bytes);
 /* The sum of what connections hold of unsent output beyond their usual buffer. Any thread may call these two. */
 void memory_use_recount_output(struct node *node, uint64_t old_bytes, uint64_t new_bytes);
 uint64_t node_excess_output(const struct node *node);
+/* The link shard sets whether such output has paused deliveries on another node. Any thread may read it. */
+void memory_use_set_peer_excess(struct node *node, bool has_excess);
+bool node_peer_has_excess_output(const struct node *node);
 
 /* Publish how much the pools of this shard keep for reuse. During a memory alarm, free what its logs keep. */
 void memory_use_count_spare(struct broker_shard *broker);

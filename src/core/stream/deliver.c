@@ -6,6 +6,7 @@
 #include "core/stream/raw_entry.h"
 #include "core/stream/sharing.h"
 #include "core/stream/unpack.h"
+#include "core/queue/paging/load_budget.h"
 
 /* The work of a dispatch is counted in bytes of the tape. One reader may do so much ... */
 #define READER_WORK (1024U * 1024U)
@@ -269,6 +270,33 @@ static void deliver_records(struct stream_reader *reader, const struct found_chu
         reader->cursor.position += chunk_bytes(&chunk->header);
 }
 
+/* ---- pauses ---- */
+
+/* Each delivery is a new copy, so a pause also holds back the chunks that are in memory. */
+static bool pauses_at(struct stream_reader *reader, const struct found_chunk *chunk)
+{
+    const struct stream_queue *stream = reader->cursor.stream;
+
+    if (!load_is_paused(stream->queue.host, chunk_bytes(&chunk->header)))
+        return false;
+    reader->paused_bytes = chunk_bytes(&chunk->header);
+    list_push_back(&stream_host_of(stream)->paused_readers, &reader->paused);
+    tape_cursor_close(&reader->cursor);
+    return true;
+}
+
+void readers_resume(struct stream_host *host)
+{
+    LIST_FOR_EACH_SAFE (link, &host->paused_readers) {
+        struct stream_reader *reader = CONTAINER_OF(link, struct stream_reader, paused);
+
+        if (load_is_paused(host->queues, reader->paused_bytes))
+            continue;
+        list_remove(link);
+        queue_mark_dirty(&reader->cursor.stream->queue);
+    }
+}
+
 /* ---- a reader's turn ---- */
 
 static enum tape_answer deliver_before(struct stream_reader *reader, uint64_t limit)
@@ -282,6 +310,8 @@ static enum tape_answer deliver_before(struct stream_reader *reader, uint64_t li
             return answer;
         if (shared)
             deliver_shared(reader, shared);
+        else if (pauses_at(reader, &chunk))
+            return TAPE_WAIT;
         else if (!reader->wants_chunks)
             deliver_records(reader, &chunk);
         else if (deliver_chunks(reader, &chunk) == TAPE_UNREADABLE)
@@ -323,7 +353,7 @@ void readers_dispatch(struct queue *queue)
         }
         if (reader->group)
             stream_group_dispatch(reader);
-        else
+        else if (LIKELY(!list_is_linked(&reader->paused)))
             work += dispatch_one(reader);
     }
 }

@@ -140,6 +140,7 @@ void stream_host_turn(struct stream_host *host, bool has_failed)
     if (has_durable_pass(host))
         copying_finish(host);
     tape_cursors_submit(host);
+    readers_resume(host);
     submit_removals(host);
     if (copying_is_due(host))
         copying_begin(host);
@@ -173,6 +174,7 @@ void stream_host_new(struct queue_host *queues, struct archive *archive, uint64_
     list_init(&host->inbox.jobs);
     list_init(&host->holds);
     list_init(&host->unstored);
+    list_init(&host->paused_readers);
     list_init(&host->reads.waiting);
     list_init(&host->reads.done);
     timer_init(&host->pass_timer, on_pass_timer);

@@ -20,6 +20,7 @@ struct stream_host {
     struct ring removals;             /* they wait for the log, too */
     struct list holds;                /* of open transactions (transaction.c) */
     struct list unstored;             /* streams with committed chunks that no pass has taken */
+    struct list paused_readers;       /* readers_resume */
     struct copy_pass *pass;           /* NULL: the copier has nothing of this shard */
     uint64_t pass_bytes;              /* a pass begins when so much waits ... */
     struct timer pass_timer;          /* ... or this has run out */

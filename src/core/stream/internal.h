@@ -22,6 +22,8 @@ struct stream_reader {
     struct consumer *consumer;
     struct stream_group *group; /* NULL: it reads; else it only waits for its turn, ... */
     struct list member;         /* ... on the group's list */
+    struct list paused; /* The reader is on host->paused_readers while its next chunk must wait. */
+    uint64_t paused_bytes; /* the size of that chunk */
     struct tape_cursor cursor;
     uint64_t last_offset; /* where its last delivery began */
     uint64_t from_offset; /* it passes over earlier records ... */
@@ -101,6 +103,8 @@ void stream_drop_holds(struct stream_queue *stream);
 
 /* Deliver what the stream's consumers can take. May cancel some of them. */
 void readers_dispatch(struct queue *queue);
+/* Lets the readers go on whose next chunk is no longer paused (load_is_paused). */
+void readers_resume(struct stream_host *host);
 /* Ask only when there is something to deliver. False: the consumer is blocked now, until it has room. */
 bool reader_is_ready(struct stream_reader *reader);
 /* Takes the reference of `message`. */

@@ -126,6 +126,7 @@ void stream_reader_begin(struct consumer *consumer, struct str arguments,
     struct str group;
 
     reader->consumer = consumer;
+    list_init(&reader->paused);
     reader->joins_data = !level->has_amqp10_plugin;
     reader->cursor.stream = stream_of(consumer->queue);
     reader->cursor.stream->unlisted_readers += reader->is_unlisted;
@@ -157,6 +158,7 @@ void stream_reader_end(struct consumer *consumer)
     sharing_forget(consumer->reader->cursor.stream);
     queue_mark_dirty(&consumer->reader->cursor.stream->queue); /* others may wait for its reads */
     tape_cursor_close(&consumer->reader->cursor);
+    list_remove(&consumer->reader->paused);
     mem_free(consumer->reader);
     consumer->reader = NULL;
 }

@@ -116,7 +116,8 @@ enum peer_frame {
 enum peer_state {
     PEER_LOW_MEMORY = 1 << 0,
     PEER_LOW_DISK = 1 << 1,
-    PEER_IS_BEHIND = 1 << 2, /* publishers must wait */
+    PEER_IS_BEHIND = 1 << 2,     /* publishers must wait */
+    PEER_EXCESS_OUTPUT = 1 << 3, /* Large stored messages must wait. It is sent since version 9. */
 };
 
 struct peer_hello {

@@ -17,6 +17,7 @@
 #include "proto/peer/server.h"
 #include "proto/peer/transactions.h"
 #include "proto/peer/usage_reports.h"
+#include "broker/state/memory_use.h"
 
 #include <errno.h>
 #include <openssl/ssl.h>
@@ -74,6 +75,7 @@ void links_look_at_output(struct peer_links *links)
             room = client->room;
     }
     disk_budget_set_remote(links->node, room);
+    memory_use_set_peer_excess(links->node, state & PEER_EXCESS_OUTPUT);
     had_alarm = node_alarms(links->node) != 0;
     if (must_wait && !was_behind)
         atomic_fetch_or(&links->node->shards_behind, bit);

@@ -21,6 +21,8 @@
 #include "proto/peer/full_shares.h"
 #include "proto/peer/usage_reports.h"
 #include "broker/session/byte_window.h"
+#include "broker/state/memory_use.h"
+#include "broker/limits/unread_output.h"
 
 #include <unistd.h>
 
@@ -334,6 +336,16 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
     return on_note(server, type, in);
 }
 
+/* Deliveries that another node has not read take memory as those to a client do (broker/limits/unread_output.h). */
+static void count_output(struct peer_server *server, uint64_t bytes)
+{
+    uint64_t excess_bytes = bytes - MIN(bytes, (uint64_t)BYTE_WINDOW_STEP);
+
+    if (excess_bytes != server->excess_output_bytes)
+        memory_use_recount_output(server->node, server->excess_output_bytes, excess_bytes);
+    server->excess_output_bytes = excess_bytes;
+}
+
 /* ---- the end ---- */
 
 static void end_call(struct deferred *work, struct shard *shard)
@@ -368,6 +380,7 @@ static void on_lost(struct peer_link *link)
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
 
     server->is_ending = true;
+    count_output(server, 0);
     replication_clear_shelf(server);
     usage_forget(server->node->usage, link);
     full_shares_forget(server);
@@ -449,9 +462,12 @@ static uint32_t state_of(const struct peer_server *server)
     uint32_t alarms = node_alarms(server->node);
     bool is_behind =
         dead_letters_are_behind(&server->session) || memories_are_behind(&server->session);
+    bool has_excess = server->wire.version >= PEER_VERSION_0_12 &&
+                      unread_output_own_pause(server->node) != PAUSE_NONE;
 
     return (alarms & ALARM_MEMORY ? PEER_LOW_MEMORY : 0U) |
-           (alarms & ALARMS_OF_DISK ? PEER_LOW_DISK : 0U) | (is_behind ? PEER_IS_BEHIND : 0U);
+           (alarms & ALARMS_OF_DISK ? PEER_LOW_DISK : 0U) | (is_behind ? PEER_IS_BEHIND : 0U) |
+           (has_excess ? PEER_EXCESS_OUTPUT : 0U);
 }
 
 static void look_at(struct peer_server *server)
@@ -462,6 +478,7 @@ static void look_at(struct peer_server *server)
 
     if (!link_is_open(wire) || !wire->is_greeted)
         return;
+    count_output(server, wire->stream.out_bytes);
     state = state_of(server);
     if (state != server->state || room != server->room)
         link_send_note(wire, PEER_STATE, &(struct peer_note){.how = (uint8_t)state, .count = room});

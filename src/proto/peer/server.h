@@ -27,11 +27,12 @@ struct peer_server {
     uint32_t consumer_capacity;
     uint32_t questions; /* under way */
     bool is_ending;
-    uint64_t place;        /* of the other node's catalog, when it sent what comes next */
-    uint32_t state;        /* enum peer_state bits that it was told */
-    uint32_t room;         /* the disk_budget_report that it was told */
-    struct queue_ref last; /* the queue of the last publish */
-    uint32_t home;         /* of the other node */
+    uint64_t place;               /* of the other node's catalog, when it sent what comes next */
+    uint64_t excess_output_bytes; /* memory_use_recount_output */
+    uint32_t state;               /* enum peer_state bits that it was told */
+    uint32_t room;                /* the disk_budget_report that it was told */
+    struct queue_ref last;        /* the queue of the last publish */
+    uint32_t home;                /* of the other node */
     char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;

@@ -114,13 +114,16 @@ struct commit_source {
 /* Disk reads for deliveries, dead letters and the rest have separate limits, so that none starves another. */
 enum load_purpose { LOAD_FOR_DELIVERY, LOAD_FOR_LETTERS, LOAD_FOR_OTHERS, LOAD_PURPOSES };
 
+/* Unsent output can be so much that stored messages must wait: first the large ones, then all. */
+enum delivery_pause { PAUSE_NONE, PAUSE_LARGE, PAUSE_ALL };
+
 /* The memory that all queues of a shard may take for reading messages back (paging/load_budget.h). */
 struct load_budget {
     uint64_t room_bytes;                   /* the broker sets it in each turn; 0: memory is short */
     uint64_t reading_bytes[LOAD_PURPOSES]; /* of the requests that have no answer yet */
     struct ring waiting;                   /* of struct queue_ref, the longest waiting first */
     uint64_t round;                        /* it rises whenever `waiting` is emptied */
-    bool are_deliveries_paused;            /* load_pause_deliveries */
+    enum delivery_pause pause;             /* load_pause_deliveries */
 };
 
 /* Owner: the broker's per-shard state. Thread: its shard, except `table` (above). */

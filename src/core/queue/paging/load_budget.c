@@ -8,8 +8,6 @@
 
 static bool is_used_up(const struct load_budget *budget, enum load_purpose purpose)
 {
-    if (UNLIKELY(budget->are_deliveries_paused) && purpose == LOAD_FOR_DELIVERY)
-        return true;
     return budget->reading_bytes[purpose] >= MAX(budget->room_bytes, (uint64_t)LOAD_AHEAD_BYTES);
 }
 
@@ -18,15 +16,28 @@ bool load_may_read_ahead(const struct queue_host *host)
     return !load_is_short(host) && !is_used_up(&host->load_budget, LOAD_FOR_DELIVERY);
 }
 
-bool load_must_wait(struct lane *lane, enum load_purpose purpose)
+static void begin_wait(struct lane *lane)
 {
     struct load_budget *budget = &lane->host->load_budget;
 
-    if (LIKELY(!is_used_up(budget, purpose)))
-        return false;
     if (lane->waiting_round != budget->round)
         *RING_PUSH(&budget->waiting, struct queue_ref) = lane->queue->ref;
     lane->waiting_round = budget->round;
+}
+
+bool load_must_wait(struct lane *lane, enum load_purpose purpose)
+{
+    if (LIKELY(!is_used_up(&lane->host->load_budget, purpose)))
+        return false;
+    begin_wait(lane);
+    return true;
+}
+
+bool load_delivery_must_wait(struct lane *lane, uint64_t bytes)
+{
+    if (!load_is_paused(lane->host, bytes))
+        return load_must_wait(lane, LOAD_FOR_DELIVERY);
+    begin_wait(lane);
     return true;
 }
 
@@ -82,11 +93,11 @@ void load_wake_waiting(struct queue_host *host)
     mem_free(waiting.items);
 }
 
-void load_pause_deliveries(struct queue_host *host, bool is_paused)
+void load_pause_deliveries(struct queue_host *host, enum delivery_pause pause)
 {
-    bool resumes = host->load_budget.are_deliveries_paused && !is_paused;
+    bool resumes = pause < host->load_budget.pause;
 
-    host->load_budget.are_deliveries_paused = is_paused;
+    host->load_budget.pause = pause;
     if (UNLIKELY(resumes))
         load_wake_waiting(host);
 }

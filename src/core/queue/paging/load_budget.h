@@ -9,10 +9,18 @@
  * only what it needs now, and a queue whose consumers are busy loses its read-ahead. Thread: the host's shard. */
 
 #define LOAD_SHORT_BYTES (32U * 1024U)
+#define LOAD_LARGE_BYTES (256U * 1024U)
 
 static inline bool load_is_short(const struct queue_host *host)
 {
-    return host->load_budget.room_bytes == 0;
+    return host->load_budget.room_bytes == 0 || host->load_budget.pause != PAUSE_NONE;
+}
+
+/* Returns true if a stored message or stream chunk of this size must not go to consumers now. */
+static inline bool load_is_paused(const struct queue_host *host, uint64_t bytes)
+{
+    return UNLIKELY(host->load_budget.pause != PAUSE_NONE) &&
+           (host->load_budget.pause == PAUSE_ALL || bytes > LOAD_LARGE_BYTES);
 }
 
 /* A queue requests messages until it has this many bytes. */
@@ -24,6 +32,8 @@ static inline uint64_t load_window_bytes(const struct queue_host *host)
 bool load_may_read_ahead(const struct queue_host *host);
 /* True: the lane must request nothing now. Its queue is woken by the next answer that the host gets. */
 MUST_CHECK bool load_must_wait(struct lane *lane, enum load_purpose purpose);
+/* This works the same way for a message that a consumer or a get needs, which a pause can also hold back. */
+MUST_CHECK bool load_delivery_must_wait(struct lane *lane, uint64_t bytes);
 /* True: the lane's ready messages may all leave memory, and are read again only when a consumer can take them. */
 bool load_give_up_read_ahead(struct lane *lane);
 
@@ -33,7 +43,7 @@ void load_wake(struct queue *queue);
 void load_line_up_waiting(struct queue_host *host);
 /* Call this after answers were taken. */
 void load_wake_waiting(struct queue_host *host);
-/* During a pause, nothing is read for consumers and gets. */
-void load_pause_deliveries(struct queue_host *host, bool is_paused);
+/* Sets what load_is_paused answers, and wakes the queues that may go on. */
+void load_pause_deliveries(struct queue_host *host, enum delivery_pause pause);
 
 #endif

@@ -264,6 +264,8 @@ static struct entry_bits missing_bytes(const struct lane *lane, const struct ent
         const struct message *message = entries_at(&lane->entries, position);
         if (!message || !(message->flags & MESSAGE_OUT))
             continue;
+        if (bytes > 0 && load_is_paused(lane->host, queue_out_bytes(message)))
+            break;
         bytes += queue_out_bytes(message);
         bits_set(&missing, (uint32_t)(position % ENTRIES_PER_CHUNK));
     }
@@ -297,13 +299,14 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
 {
     uint64_t number = position / ENTRIES_PER_CHUNK;
     struct entry_page *page = entries_page(&lane->entries, position);
+    const struct message *message = page ? NULL : entries_at(&lane->entries, position);
 
     if (!wants_body) {
         if (page && !page->is_loading)
             load_page(lane, page, number, 0);
         return;
     }
-    if (load_must_wait(lane, LOAD_FOR_DELIVERY))
+    if (load_delivery_must_wait(lane, message ? queue_out_bytes(message) : 0))
         return;
     lane->ahead_from = number;
     lane->ahead_to = number + 1;
