@@ -116,6 +116,25 @@ def dead_letters_wait_for_the_links_of_a_starting_node():
 
 
 @check
+def transient_queues_end_with_a_stop_of_their_node():
+    def announced():
+        return (a.log() + b.log()).count(b"transient queues of a node that was stopped")
+
+    c.declare("outlives-stops")
+    c.publish("outlives-stops", b"kept")
+    for stop, start in (c.halt, c.start), (lambda: c.ctl("stop_app"), lambda: c.ctl("start_app")):
+        await_all_voters()
+        with c.visit() as channel:
+            channel.queue("ends-with-a-stop", exclusive=False)
+        before = announced()
+        stop()
+        until(lambda: "ends-with-a-stop" not in a.queues(), "the end of the queue")
+        until(lambda: announced() > before, "the stop as its reason")
+        start()
+    eq(c.take("outlives-stops"), b"kept")
+
+
+@check
 def the_old_disk_of_a_replaced_node_starts_only_on_request():
     def swap_disks():
         os.rename(c.data, f"{c.data}.spare")

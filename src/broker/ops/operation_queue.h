@@ -107,6 +107,7 @@ enum absent_scope {
     ABSENT_MQTT,       /* Those of clean MQTT sessions end. */
     ABSENT_OF_CLIENTS, /* Exclusive and auto-delete queues end. */
     ABSENT_ALL,
+    ABSENT_STOPPED, /* All end, too, but the node was stopped on purpose. */
 };
 
 /* A majority has lost the node with this home, so some of its queues are deleted. Nothing happens while etcd has no

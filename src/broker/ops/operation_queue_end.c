@@ -669,7 +669,7 @@ static bool ends_with_node(const struct absent_end *end, const struct vhost_view
         !(queue->exclusive && str_starts_with(queue->name, STR(MQTT_QUEUE_PREFIX))))
         return false;
     return queue_home(queue) == end->home && !queue->durable &&
-           (end->scope == ABSENT_ALL || queue->exclusive || queue->auto_delete) &&
+           (end->scope != ABSENT_OF_CLIENTS || queue->exclusive || queue->auto_delete) &&
            !view_find_replicated(view, queue->ref.incarnation);
 }
 
@@ -712,7 +712,10 @@ static void end_of_absent(struct operation *operation, struct broker_shard *here
     hamt_iter_init(&iter, catalog_working_vhosts(here->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
         count += end_of_absent_in(here, vhost, end);
-    if (count > 0)
+    if (count > 0 && end->scope == ABSENT_STOPPED)
+        log_info("deleting the transient queues of a node that was stopped",
+                 "node='%.*s' queues=%u", STR_ARG(facts.name), count);
+    else if (count > 0)
         log_warn("deleting transient queues of a node that a majority cannot "
                  "reach; check that node and the network",
                  "node='%.*s' queues=%u", STR_ARG(facts.name), count);

@@ -140,11 +140,12 @@ static void on_early_refusal(struct peer_client *client)
     struct peer_links *links = client->links;
 
     report(client, true);
-    if (!does_majority_agree(client, true) || now_of(links) < client->absence.next_mqtt_ms ||
+    if (!does_majority_agree(client, true) || now_of(links) < client->absence.next_early_ms ||
         links->is_stopping)
         return;
-    client->absence.next_mqtt_ms = now_of(links) + REPORT_COUNTS_MS;
-    queues_end_of_absent_start(links->here, client->home, ABSENT_MQTT);
+    client->absence.next_early_ms = now_of(links) + REPORT_COUNTS_MS;
+    queues_end_of_absent_start(links->here, client->home,
+                               client->absence.has_stopped ? ABSENT_STOPPED : ABSENT_MQTT);
 }
 
 /* The shorter time applies only right after a refusal. Between two dials the node may have started and declared new queues. */

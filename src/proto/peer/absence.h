@@ -10,7 +10,8 @@
  *    deletion by another node, which cancels the consumers.
  * 4. Nodes also report each refused connection at once. Such an early report counts only for a client that declares a
  *    queue's name again (broker/ops/absent_queue.h), and for the queues of clean MQTT sessions: MQTT 3 has no nack,
- *    so these would disconnect all who publish to their topics. */
+ *    so these would disconnect all who publish to their topics.
+ * 5. If the node has announced its stop, its transient queues are certainly lost, so early reports count for all of them. */
 #ifndef TOKKI_PROTO_PEER_ABSENCE_H
 #define TOKKI_PROTO_PEER_ABSENCE_H
 
@@ -27,11 +28,12 @@ struct peer_links;
 
 /* In the struct peer_client of the node that may be absent. Thread: the link shard's. Freed by: absence_fini. */
 struct absence {
-    uint64_t since_ms;     /* the start of the time that counts; 0: it has not been looked at yet */
-    uint64_t next_end_ms;  /* its queues are not looked for again before */
-    uint64_t next_mqtt_ms; /* The same holds for its MQTT queues. */
-    struct ring reports;   /* the latest of each other node */
-    bool is_refusing;      /* The latest failure was a refusal. */
+    uint64_t since_ms;    /* the start of the time that counts; 0: it has not been looked at yet */
+    uint64_t next_end_ms; /* its queues are not looked for again before */
+    uint64_t next_early_ms; /* The same holds for those that end after early reports. */
+    struct ring reports;    /* the latest of each other node */
+    bool is_refusing;       /* The latest failure was a refusal. */
+    bool has_stopped;       /* The node has announced its stop on its last link. */
 };
 
 /* At least once a second. */

@@ -124,6 +124,7 @@ static void on_state(struct peer_client *client, uint32_t state, uint32_t room)
 
     client->state = state;
     client->room = room;
+    client->absence.has_stopped |= (state & PEER_STOPS) != 0;
     peer_set_disk_alarm(client->links->node, client->home, state & PEER_LOW_DISK);
     if (changed & PEER_LOW_MEMORY)
         alarm_log(client->name, ALARM_FAR_MEMORY, state & PEER_LOW_MEMORY);
@@ -235,6 +236,8 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->version = link->version;
     clients_note_versions(client->links);
     client->is_cut_off = false;
+    client->absence.has_stopped = false;
+    client->absence.next_early_ms = 0;
     qos0_queues_clear(&client->qos0_queues);
     set_up(client, true);
     replication_set_reach(client, REACH_UP);

@@ -498,8 +498,20 @@ void servers_look(struct peer_links *links)
         look_at(CONTAINER_OF(link, struct peer_server, link));
 }
 
+/* If the announcement is lost, the other node treats the stop as a crash (absence.h). */
+static void stop(struct peer_server *server)
+{
+    struct peer_link *wire = &server->wire;
+
+    if (link_is_open(wire) && wire->is_greeted && wire->version >= PEER_VERSION_0_12) {
+        link_send_note(wire, PEER_STATE, &(struct peer_note){.how = PEER_STOPS});
+        stream_send(&wire->stream);
+    }
+    link_close(wire, NULL);
+}
+
 void servers_stop(struct peer_links *links)
 {
     LIST_FOR_EACH_SAFE (link, &links->servers)
-        link_close(&CONTAINER_OF(link, struct peer_server, link)->wire, NULL);
+        stop(CONTAINER_OF(link, struct peer_server, link));
 }
