@@ -15,8 +15,8 @@ nodes = a, b = [Node(name, options=["--shards=2", "--management-port=0"]) for na
 b.join(a)
 STREAM = {"x-queue-type": "stream"}
 FIRST = {"x-stream-offset": "first"}
-LARGE = 8 * MIB
-CROWD = 50
+LARGE = 14 * MIB
+CROWD = 44
 
 
 def narrow_channel(node):
@@ -36,18 +36,21 @@ def leaves_the_rest_to_another(stalled, queue, at_most):
 
 
 @check
+def a_queue_of_another_shard():
+    """The first two queues go to different shards, and an exclusive one keeps the connection where it is."""
+    for name in "first", "second":
+        a.declare(name)
+    (stalled := narrow_channel(a)).queue(exclusive=True)
+    for name in "first", "second":
+        leaves_the_rest_to_another(stalled, name, 15)
+
+
+@check
 def a_queue_of_another_node():
     for name, arguments, limit in ("classic", {}, 0), ("quorum", QUORUM, 0), ("limited", {}, 100):
         a.declare(name, arguments)
         (stalled := narrow_channel(b)).rpc("basic.qos", prefetch_count=limit, global_=True)
         leaves_the_rest_to_another(stalled, name, 30)
-
-
-@check
-def a_queue_of_another_shard():
-    stalled, *owners = [narrow_channel(a) for _ in range(3)]
-    for owner in owners:
-        leaves_the_rest_to_another(stalled, owner.queue(exclusive=False), 15)
 
 
 @check
@@ -80,13 +83,13 @@ def crowd_waits(node, queue, arguments, count):
     for channel in (crowd := [narrow_channel(node) for _ in range(CROWD)]):
         channel.rpc("basic.qos", prefetch_count=1)
         channel.consume(queue, arguments=start)
-    until(lambda: used_mib(node) > 160, "the start of the pause")
+    until(lambda: used_mib(node) > 140, "the memory to fill")
     with a.visit() as bystander:
         bystander.rpc("basic.qos", prefetch_count=1)
         bystander.consume(queue + "-small", arguments=start)
         for _ in range(100):
             bystander.ack(bystander.delivery().delivery_tag)
-            memory_below(max(map(used_mib, nodes)), 360, "the memory in MiB")
+            memory_below(max(map(used_mib, nodes)), 420, "the memory in MiB")
     for channel in crowd[:-1]:
         channel.c.sock.close()
     eq(len(crowd[-1].delivery().body), LARGE)
@@ -102,13 +105,13 @@ def a_crowd_on_a_stream():
 
 
 @check
-def a_crowd_on_a_queue():
-    crowd_waits(a, "local", {}, CROWD)
+def a_crowd_on_another_node():
+    crowd_waits(b, "remote", {}, CROWD)
 
 
 @check
-def a_crowd_on_another_node():
-    crowd_waits(b, "remote", {}, CROWD)
+def a_crowd_on_a_queue():
+    crowd_waits(a, "local", {}, CROWD)
 
 
 @check
