@@ -36,7 +36,7 @@ def by_offset_by_filter_and_from_the_end():
         channel.confirms(1000)
         channel.c.end()
         eq({query: browse(broker, query) for query in wanted}, wanted)
-        eq(Api(broker.http_port()).get("/queues/%2F/log")["message_stats"].get("deliver", 0), 0)
+        eq(Api(broker.http_port()).get("/queues/%2F/log").get("message_stats", {}).get("deliver", 0), 0)
         broker.halt()
         broker.start()
         with ThreadPoolExecutor() as pool:
