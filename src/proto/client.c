@@ -324,6 +324,15 @@ static void refuse_unfinished(struct connection *base, const char *reason)
     client_dismiss(CONTAINER_OF(base, struct client, base), DISMISS_NO_MEMORY, reason);
 }
 
+static uint64_t stalled_bytes(struct connection *base, uint64_t for_ms)
+{
+    struct client *client = CONTAINER_OF(base, struct client, base);
+
+    if (client->state != CLIENT_OPEN || client->flow.held_output_bytes == 0)
+        return 0;
+    return client->ops->stalled_bytes(client, for_ms);
+}
+
 static void on_drop(struct connection *base, const char *reason)
 {
     struct client *client = CONTAINER_OF(base, struct client, base);
@@ -339,6 +348,7 @@ static const struct connection_events connection_events = {
     .describe = client_describe,
     .count_unfinished = count_unfinished,
     .refuse_unfinished = refuse_unfinished,
+    .stalled_bytes = stalled_bytes,
     .drop = on_drop,
 };
 

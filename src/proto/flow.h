@@ -58,9 +58,11 @@ struct flow {
     struct share_buffers buffers;
     struct output_limit output_limit;
     uint64_t excess_output_bytes;
-    uint64_t blocked_ms; /* when STOP_ALARM was set */
-    uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
-    uint64_t aged_ms;    /* ... as of then */
+    uint64_t
+        held_output_bytes; /* The protocol keeps these deliveries until its client has credit. */
+    uint64_t blocked_ms;   /* when STOP_ALARM was set */
+    uint64_t old_bytes; /* of all that it has sent, so many do not count as recent any more ... */
+    uint64_t aged_ms;   /* ... as of then */
     uint64_t answers_until_ms; /* flow_awaits_answers; 0 until the input has ended */
     uint64_t pass;             /* alarm_take_pass; 0: it has none */
     uint64_t asks_at_ms;       /* it asks for that pass if it is still blocked then */
@@ -148,7 +150,8 @@ void flow_recount_output(struct flow *flow, uint64_t excess_bytes);
 static inline void flow_count_output(struct flow *flow)
 {
     uint64_t bytes =
-        MAX((uint64_t)flow->stream->out_bytes, (uint64_t)CONN_OUTPUT_HIGH) - CONN_OUTPUT_HIGH;
+        MAX(flow->stream->out_bytes + flow->held_output_bytes, (uint64_t)CONN_OUTPUT_HIGH) -
+        CONN_OUTPUT_HIGH;
 
     if (UNLIKELY(bytes != flow->excess_output_bytes))
         flow_recount_output(flow, bytes);

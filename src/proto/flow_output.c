@@ -148,11 +148,13 @@ void flow_output_drained(struct flow *flow)
         read_again(flow);
 }
 
+/* Held output does not count for max-bytes, which could block the connection whose credit would free it. */
 void flow_recount_output(struct flow *flow, uint64_t excess_bytes)
 {
     memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, excess_bytes);
     flow->excess_output_bytes = excess_bytes;
-    share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost, excess_bytes);
+    share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost,
+                                 excess_bytes - MIN(excess_bytes, flow->held_output_bytes));
 }
 
 void flow_fini(struct flow *flow)

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Clients that have read nothing for 30 s are closed if the node needs their memory. Four brokers share that wait.
+# Clients that have read nothing for 30 s are closed if the node needs their memory. Six brokers share that wait.
 # timeout: 200
 import socket
 
 import amqp10_client
 import codec
+import stream_client
 from attack import push
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
@@ -16,8 +17,10 @@ if not TOKKI:
 
 CLOSED = b"the client has read nothing for 30 s"
 RECEIVERS = 12
-servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(4)]
-replies, deliveries, returns, backlog = servers
+UNSHARED = {"filter.0": "all"}  # Readers with a filter get copies of their own.
+servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(5)]
+servers.append(stream_client.Server("vm_memory_high_watermark.absolute = 300MB"))  # That sizes its read buffers.
+replies, deliveries, returns, backlog, windows, chunks = servers
 clients, workers, used = [], [], []
 
 
@@ -58,6 +61,37 @@ if node_of(replies)["mem_used"] > 40 * MIB:
     skip("a sanitizer takes the memory that these checks count on")
 
 bystanders = [slow_consumer(server) for server in servers]
+
+
+@check
+def subscriptions_that_have_used_their_credit_hold_nothing():
+    c = chunks.client()
+    c.declare(c.create("log"))
+    for _ in range(3):
+        c.publish([bytes(900_000)], filter_value="all")
+    for number in range(150):
+        c.subscribe("log", subscription=number, credit=1, **UNSHARED)
+        c.chunk()
+    assert (mib := node_of(chunks)["mem_used"] // MIB) < 120, mib
+    for number in range(150):
+        c.credit(subscription=number)
+        c.chunk()
+    c.drop()
+
+
+@check
+def clients_give_no_credit():
+    clients.append((c := chunks.client()).sock)
+    for number in range(150):
+        c.subscribe("log", subscription=number, credit=0, **UNSHARED)
+    raise_alarm(chunks)
+
+    windows.amqp().queue("jobs", exclusive=False, durable=True)
+    for _ in range(RECEIVERS):
+        clients.append((peer := amqp10_client.Peer(windows.broker.port).sasl().open(max_frame_size=4096)).sock)
+        amqp10_client.Session(peer, window=1).receiver("/queues/jobs", 1)
+    fill(windows, "jobs", RECEIVERS, 14 * MIB)
+    raise_alarm(windows)
 
 
 @check
@@ -108,7 +142,8 @@ def a_backlog_is_not_read_into_their_output():
 def they_are_closed_and_the_alarms_end():
     for server in servers:
         until(lambda: CLOSED in server.broker.log() and not node_of(server)["mem_alarm"], "a close", 60)
-    until(lambda: f"jobs\t{RECEIVERS}\n" in deliveries.ctl("list_queues"), "all jobs")
+    for server in deliveries, windows:
+        until(lambda: f"jobs\t{RECEIVERS}\n" in server.ctl("list_queues"), "all jobs")
 
 
 @check
@@ -121,7 +156,7 @@ def a_slow_consumer_is_spared():
 def the_brokers_stop():
     for sock in clients:
         sock.close()
-    eq([server.broker.stop() for server in servers], [[]] * 4)
+    eq([server.broker.stop() for server in servers], [[]] * len(servers))
 
 
 main()

@@ -9,19 +9,24 @@
 
 #include <stdio.h>
 
-/* A client counts as stopped when its socket has taken no output for this many seconds. */
+/* A client counts as stopped when its socket has taken no output, or one of its subscriptions none of what waits for it,
+ * for this many seconds. */
 #define STOPPED_S 30U
 /* The large messages that are under way when their pause begins must not pause the small ones, too. */
 #define OVERSHOOT_BYTES ((uint64_t)64 << 20)
 
-static uint64_t bytes_if_stopped(const struct connection *connection)
+static uint64_t bytes_if_stopped(struct connection *connection)
 {
+    const struct connection_events *events = connection->events;
     const struct stream *stream = connection->stream;
+    bool has_stopped;
 
-    if (!connection->events->drop || stream->out_bytes == 0 || list_is_linked(&stream->dirty))
+    if (!events->drop)
         return 0;
-    return stream->shard->now_ms >= stream->last_sent_ms + STOPPED_S * 1000ULL ? stream->out_bytes
-                                                                               : 0;
+    has_stopped = stream->out_bytes > 0 && !list_is_linked(&stream->dirty) &&
+                  stream->shard->now_ms >= stream->last_sent_ms + STOPPED_S * 1000ULL;
+    return (has_stopped ? stream->out_bytes : 0) +
+           (events->stalled_bytes ? events->stalled_bytes(connection, STOPPED_S * 1000ULL) : 0);
 }
 
 struct unread_output unread_output_survey(const struct broker_shard *here)

@@ -33,6 +33,8 @@ struct connection_events {
     void (*count_unfinished)(struct connection *connection, struct unfinished *out);
     /* Tells the client `reason` and closes the connection, which frees that memory. */
     void (*refuse_unfinished)(struct connection *connection, const char *reason);
+    /* Returns the size of the deliveries that have waited this long to enter the output. May be NULL. */
+    uint64_t (*stalled_bytes)(struct connection *connection, uint64_t for_ms);
     /* Logs `reason` and closes the socket at once, which frees the unsent output. */
     void (*drop)(struct connection *connection, const char *reason);
 };

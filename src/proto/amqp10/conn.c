@@ -252,6 +252,7 @@ static const struct client_ops ops = {
     .dismissed = on_dismissed,
     .heartbeat = send_heartbeat,
     .is_congested = incoming_is_congested,
+    .stalled_bytes = outgoing_stalled_bytes,
     .describe = amqp10_describe,
     .stop_consuming = stop_consuming,
     .unfinished_bytes = unfinished_bytes,

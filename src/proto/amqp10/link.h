@@ -51,11 +51,12 @@ struct outgoing {
     bool has_flow;         /* the client has sent one */
     uint8_t told_activity; /* enum activity */
     struct filter filter;
-    struct ring held;   /* of struct held */
-    size_t sent_bytes;  /* of the first of them, which has taken its credit then */
-    uint32_t id;        /* the delivery-id of the last message that has begun */
-    struct list holder; /* on session->holders */
-    struct ring acks;   /* of tags: what a stream has delivered and no client will settle */
+    struct ring held;     /* of struct held */
+    size_t sent_bytes;    /* of the first of them, which has taken its credit then */
+    uint64_t progress_ms; /* when it last added to them, or sent a frame of them */
+    uint32_t id;          /* the delivery-id of the last message that has begun */
+    struct list holder;   /* on session->holders */
+    struct ring acks;     /* of tags: what a stream has delivered and no client will settle */
     struct ring
         overdue; /* of tags that have timed out: no delivery until the client settles them */
     struct review review;
@@ -182,6 +183,8 @@ enum late_answer outgoing_on_overdue(struct session *core, struct subscription *
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
 /* The window or the credit may have grown. */
 void outgoing_resume(struct amqp10_session *session);
+/* This is client_ops.stalled_bytes. */
+uint64_t outgoing_stalled_bytes(struct client *client, uint64_t for_ms);
 /* Held messages but for the first `kept` return to their queue. */
 void outgoing_give_back(struct amqp10_link *link, uint32_t kept);
 

@@ -85,12 +85,33 @@ static void hold(struct amqp10_link *link, struct str sections, uint64_t tag)
         join_holders(link);
     *RING_PUSH(&link->out.held, struct held) = (struct held){str_dup(sections), tag};
     link->conn->client.broker->other_bytes += sections.len;
+    link->out.progress_ms = link->conn->client.broker->shard->now_ms;
+    link->conn->client.flow.held_output_bytes += sections.len;
+    flow_count_output(&link->conn->client.flow);
 }
 
 static void free_held(struct amqp10_link *link, const struct held *held)
 {
     link->conn->client.broker->other_bytes -= held->sections.len;
+    link->conn->client.flow.held_output_bytes -= held->sections.len;
     str_free(held->sections);
+}
+
+uint64_t outgoing_stalled_bytes(struct client *client, uint64_t for_ms)
+{
+    uint64_t bytes = 0;
+
+    LIST_FOR_EACH (session, &CONN_OF(client, client)->sessions) {
+        LIST_FOR_EACH (at, &SESSION_OF(session, in_conn)->holders) {
+            const struct amqp10_link *link = LINK_OF(at, out.holder);
+
+            if (client->broker->shard->now_ms < link->out.progress_ms + for_ms)
+                continue;
+            for (uint32_t i = 0; i < link->out.held.count; i++)
+                bytes += held_at(link, i)->sections.len;
+        }
+    }
+    return bytes;
 }
 
 void outgoing_give_back(struct amqp10_link *link, uint32_t kept)
@@ -195,11 +216,15 @@ void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag)
 
 static void send_held(struct amqp10_link *link)
 {
+    uint32_t window = link->session->window;
+
     while (link->out.held.count > 0 &&
            send_frames(link, held_at(link, 0)->sections, held_at(link, 0)->tag)) {
         free_held(link, held_at(link, 0));
         ring_pop(&link->out.held);
     }
+    if (link->session->window != window)
+        link->out.progress_ms = link->conn->client.broker->shard->now_ms;
     if (link->out.held.count > 0)
         join_holders(link);
     outgoing_pass_credit(link);

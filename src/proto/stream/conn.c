@@ -259,6 +259,7 @@ void rsp_accept(struct shard *shard, int fd, const struct sockaddr_storage *peer
         .dismissed = on_dismissed,
         .heartbeat = send_heartbeat,
         .drained = rsp_send_chunks,
+        .stalled_bytes = rsp_stalled_bytes,
         .is_congested = is_out_of_credit,
         .describe = describe,
         .stop_consuming = stop_consuming,

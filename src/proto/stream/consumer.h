@@ -5,6 +5,9 @@
 
 #include "proto/stream/conn.h"
 
+/* A connection with more subscriptions than this is kept busy without much read-ahead. */
+#define RSP_FEW_SUBSCRIPTIONS 16U
+
 /* A plain consumer has a reader for all its life. A single active consumer has a member in its group instead, and a
  * reader only during its turns:
  *
@@ -27,6 +30,9 @@ struct rsp_consumer {
     struct subscription *reader;
     struct ring held; /* chunks that wait for credit (deliver.c) */
     size_t held_bytes;
+    uint64_t progress_ms; /* when it last got or sent a chunk */
+    uint64_t
+        withheld_tag; /* This sent delivery is acknowledged with the next credit. It is 0 if there is none. */
     struct list ready;
     struct timer head_start; /* no chunk is sent while it runs */
     struct rsp_turn turn;
@@ -68,6 +74,8 @@ void rsp_send_chunks(struct client *client);
 /* The answer to Subscribe was just written. */
 void rsp_delay_first_chunk(struct rsp_consumer *consumer);
 void rsp_drop_chunks(struct rsp_consumer *consumer);
+/* This is client_ops.stalled_bytes. */
+uint64_t rsp_stalled_bytes(struct client *client, uint64_t for_ms);
 
 /* ---- turns.c ---- */
 

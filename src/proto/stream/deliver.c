@@ -31,14 +31,53 @@ void rsp_finish_delivery(struct rsp_conn *conn, uint64_t tag)
     rsp_settle_later(conn);
 }
 
+static void finish_withheld(struct rsp_consumer *consumer)
+{
+    rsp_finish_delivery(consumer->conn, consumer->withheld_tag);
+    consumer->withheld_tag = 0;
+}
+
+/* An acknowledgement brings the next delivery, which would wait here for as long as the client gives no credit. */
+static void finish_or_withhold(struct rsp_consumer *consumer, uint64_t tag)
+{
+    if (consumer->facts.credit == 0 && consumer->withheld_tag == 0 &&
+        consumer->conn->consuming.count > RSP_FEW_SUBSCRIPTIONS)
+        consumer->withheld_tag = tag;
+    else
+        rsp_finish_delivery(consumer->conn, tag);
+}
+
+static void set_held_bytes(struct rsp_consumer *consumer, size_t bytes)
+{
+    struct client *client = &consumer->conn->client;
+
+    client->flow.held_output_bytes += (uint64_t)bytes - consumer->held_bytes;
+    consumer->held_bytes = bytes;
+    consumer->progress_ms = client->broker->shard->now_ms;
+}
+
+uint64_t rsp_stalled_bytes(struct client *client, uint64_t for_ms)
+{
+    const struct rsp_consuming *all = &RSP_OF(client, client)->consuming;
+    uint64_t bytes = 0;
+
+    for (size_t id = 0; id < ARRAY_LEN(all->consumers); id++) {
+        const struct rsp_consumer *one = all->consumers[id];
+
+        if (one && client->broker->shard->now_ms >= one->progress_ms + for_ms)
+            bytes += one->held_bytes;
+    }
+    return bytes;
+}
+
 static void drop_first(struct rsp_consumer *consumer)
 {
     const struct held_part *part = part_at(consumer, 0);
 
     if (part->block)
         stream_unref_when_sent(&consumer->conn->client.stream, part->block);
-    rsp_finish_delivery(consumer->conn, part->tag);
-    consumer->held_bytes -= part->bytes.len;
+    finish_or_withhold(consumer, part->tag);
+    set_held_bytes(consumer, consumer->held_bytes - part->bytes.len);
     ring_pop(&consumer->held);
 }
 
@@ -46,6 +85,7 @@ void rsp_drop_chunks(struct rsp_consumer *consumer)
 {
     while (consumer->held.count > 0)
         drop_first(consumer);
+    finish_withheld(consumer);
     list_remove(&consumer->ready);
     timer_stop(&consumer->conn->client.broker->shard->timers, &consumer->head_start);
 }
@@ -84,7 +124,7 @@ static void send_held(struct rsp_consumer *consumer, size_t size)
 
     BUG_ON(size > consumer->held_bytes, "a stream has delivered %zu bytes of a chunk of %zu",
            consumer->held_bytes, size);
-    consumer->held_bytes -= size;
+    set_held_bytes(consumer, consumer->held_bytes - size);
     while (size > 0) {
         struct str *bytes = &part_at(consumer, 0)->bytes;
         size_t n = MIN(size, bytes->len);
@@ -105,8 +145,8 @@ static void send_chunk(struct rsp_consumer *consumer)
     size_t size = (size_t)CHUNK_HEADER_BYTES + header.entry_bytes;
 
     send_head(consumer, size);
-    send_held(consumer, size);
     consumer->facts.credit--;
+    send_held(consumer, size);
     consumer->facts.offset = header.offset;
     consumer->facts.consumed += header.records;
     consumer->conn->consuming.delivered += header.records;
@@ -170,6 +210,7 @@ void rsp_on_credit(struct rsp_conn *conn, const struct rsp_request *request)
         return;
     }
     consumer->facts.credit += request->credit;
+    finish_withheld(consumer);
     line_up(consumer);
     rsp_send_chunks(&conn->client);
 }
@@ -179,7 +220,7 @@ void rsp_on_credit(struct rsp_conn *conn, const struct rsp_request *request)
 static void hold_part(struct rsp_consumer *consumer, struct str bytes, struct block *block)
 {
     *RING_PUSH(&consumer->held, struct held_part) = (struct held_part){bytes, block, 0};
-    consumer->held_bytes += bytes.len;
+    set_held_bytes(consumer, consumer->held_bytes + bytes.len);
 }
 
 /* To take a reference may move the bytes, so that comes first. */
@@ -212,10 +253,11 @@ static void take_chunks(struct rsp_consumer *consumer, struct message *message, 
     part_at(consumer, consumer->held.count - 1)->tag = tag;
     in = cursor_of_str(part_at(consumer, first)->bytes);
     consumer->facts.committed = cursor_u64(&in);
-    consumer->held_bytes -= sizeof consumer->facts.committed;
+    set_held_bytes(consumer, consumer->held_bytes - sizeof consumer->facts.committed);
     part_at(consumer, first)->bytes = cursor_str(&in, cursor_left(&in));
     line_up(consumer);
     rsp_send_chunks(&consumer->conn->client);
+    flow_count_output(&consumer->conn->client.flow);
 }
 
 void rsp_on_delivery(struct subscription *subscription, struct message *message, uint64_t tag)

@@ -10,9 +10,8 @@
 #include <stdio.h>
 
 /* A consumer without credit holds its prefetch in memory, STREAM_DELIVERY_BYTES each. With 2 the stream reads one
- * delivery while the other is sent. A connection with more subscriptions than FEW is kept busy with 1 each. */
+ * delivery while the other is sent. Those beyond RSP_FEW_SUBSCRIPTIONS get 1 each. */
 #define PREFETCH 2U
-#define FEW 16U
 #define PROPERTIES_MAX_BYTES (32U * 1024U)
 
 /* ---- subscriptions of the session ---- */
@@ -136,7 +135,7 @@ void rsp_reader_start(struct rsp_consumer *consumer, struct rsp_start start)
     consumer->facts.is_active = true;
     consume(consumer,
             rsp_reader_arguments(start, consumer->facts.properties, consumer->facts.group.len == 0),
-            consumer->conn->session.places.count < FEW ? PREFETCH : 1);
+            consumer->conn->session.places.count < RSP_FEW_SUBSCRIPTIONS ? PREFETCH : 1);
 }
 
 static void join_group(struct rsp_consumer *consumer)
