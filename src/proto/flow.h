@@ -58,11 +58,11 @@ struct flow {
     struct share_buffers buffers;
     struct output_limit output_limit;
     uint64_t excess_output_bytes;
-    uint64_t
-        held_output_bytes; /* The protocol keeps these deliveries until its client has credit. */
-    uint64_t blocked_ms;   /* when STOP_ALARM was set */
-    uint64_t old_bytes; /* of all that it has sent, so many do not count as recent any more ... */
-    uint64_t aged_ms;   /* ... as of then */
+    /* The protocol keeps so many bytes of deliveries until its client gives credit. */
+    uint64_t held_output_bytes;
+    uint64_t blocked_ms; /* when STOP_ALARM was set */
+    uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
+    uint64_t aged_ms;    /* ... as of then */
     uint64_t answers_until_ms; /* flow_awaits_answers; 0 until the input has ended */
     uint64_t pass;             /* alarm_take_pass; 0: it has none */
     uint64_t asks_at_ms;       /* it asks for that pass if it is still blocked then */

@@ -9,8 +9,8 @@
 
 #include <stdio.h>
 
-/* A client counts as stopped when its socket has taken no output, or one of its subscriptions none of what waits for it,
- * for this many seconds. */
+/* A client counts as stopped when its socket has taken no output for this many seconds. So does a subscription
+ * whose deliveries have waited that long for credit. */
 #define STOPPED_S 30U
 /* The large messages that are under way when their pause begins must not pause the small ones, too. */
 #define OVERSHOOT_BYTES ((uint64_t)64 << 20)

@@ -107,7 +107,7 @@ enum absent_scope {
     ABSENT_MQTT,       /* Those of clean MQTT sessions end. */
     ABSENT_OF_CLIENTS, /* Exclusive and auto-delete queues end. */
     ABSENT_ALL,
-    ABSENT_STOPPED, /* All end, too, but the node was stopped on purpose. */
+    ABSENT_STOPPED, /* All transient queues end, and the log says that the node was stopped. */
 };
 
 /* A majority has lost the node with this home, so some of its queues are deleted. Nothing happens while etcd has no

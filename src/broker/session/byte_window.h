@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* This limits the bytes of the deliveries that are in transit to a consumer on another shard or node. */
+/* The byte window limits the bytes of the deliveries that are in transit to a consumer on another shard or node. */
 #ifndef TOKKI_BROKER_BYTE_WINDOW_H
 #define TOKKI_BROKER_BYTE_WINDOW_H
 

@@ -33,7 +33,7 @@ void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref con
 void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
 /* There is no place for an awaited consumer (places.h). */
 void mail_decline(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
-/* These are the two directions of byte_window.h. */
+/* A queue sends a ping after each step of delivered bytes, and the session answers it (byte_window.h). */
 void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, uint32_t steps);
 void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
                       uint32_t steps);

@@ -63,7 +63,7 @@ struct session_events {
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
-    /* Such a session passes the pings of byte_window.h on. */
+    /* A session with GATE_RELAYING forwards the pings of byte_window.h to the other node. */
     void (*pinged)(struct subscription *subscription, uint32_t steps);
     /* The protocol has no channels, so the session is in no limit, count, listing or event of channels. */
     bool is_channel_less;

@@ -23,7 +23,7 @@ struct stream_reader {
     struct stream_group *group; /* NULL: it reads; else it only waits for its turn, ... */
     struct list member;         /* ... on the group's list */
     struct list paused; /* The reader is on host->paused_readers while its next chunk must wait. */
-    uint64_t paused_bytes; /* the size of that chunk */
+    uint64_t paused_bytes; /* That chunk has this size. */
     struct tape_cursor cursor;
     uint64_t last_offset; /* where its last delivery began */
     uint64_t from_offset; /* it passes over earlier records ... */

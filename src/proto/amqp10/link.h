@@ -53,7 +53,7 @@ struct outgoing {
     struct filter filter;
     struct ring held;     /* of struct held */
     size_t sent_bytes;    /* of the first of them, which has taken its credit then */
-    uint64_t progress_ms; /* when it last added to them, or sent a frame of them */
+    uint64_t progress_ms; /* The link last held a message, or sent a held frame, at this time. */
     uint32_t id;          /* the delivery-id of the last message that has begun */
     struct list holder;   /* on session->holders */
     struct ring acks;     /* of tags: what a stream has delivered and no client will settle */

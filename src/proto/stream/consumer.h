@@ -30,9 +30,9 @@ struct rsp_consumer {
     struct subscription *reader;
     struct ring held; /* chunks that wait for credit (deliver.c) */
     size_t held_bytes;
-    uint64_t progress_ms; /* when it last got or sent a chunk */
-    uint64_t
-        withheld_tag; /* This sent delivery is acknowledged with the next credit. It is 0 if there is none. */
+    uint64_t progress_ms; /* The consumer last got or sent a chunk at this time. */
+    /* The delivery with this tag was sent, and is acknowledged when the client gives credit. 0 means none. */
+    uint64_t withheld_tag;
     struct list ready;
     struct timer head_start; /* no chunk is sent while it runs */
     struct rsp_turn turn;
