@@ -67,7 +67,8 @@ struct client_ops {
     void (*dismissed)(struct client *client, enum client_dismissal why, const char *reason);
     /* Write a heartbeat. May be NULL when client_set_heartbeat never asks for one. */
     void (*heartbeat)(struct client *client);
-    /* This is connection_events.stalled_bytes. Only a protocol that has flow.held_output_bytes needs it. */
+    /* Returns the bytes of deliveries that have waited `for_ms` for the client's credit. It may be NULL if the protocol
+     * never sets flow.held_output_bytes. */
     uint64_t (*stalled_bytes)(struct client *client, uint64_t for_ms);
     /* The output has room again (flow.is_output_full). May be NULL. */
     void (*drained)(struct client *client);

@@ -148,7 +148,8 @@ void flow_output_drained(struct flow *flow)
         read_again(flow);
 }
 
-/* Held output does not count for max-bytes, which could block the connection whose credit would free it. */
+/* Deliveries that wait for credit do not count towards the vhost's max-bytes. At that limit a publishing connection is
+ * not read, so the credit that frees them might never arrive. */
 void flow_recount_output(struct flow *flow, uint64_t excess_bytes)
 {
     memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, excess_bytes);

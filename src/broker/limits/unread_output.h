@@ -15,7 +15,8 @@ struct unread_output {
     uint64_t largest_bytes; /* of one connection */
 };
 
-/* Returns true during a memory alarm that less output could end. Any thread may call these three. */
+/* Returns true if the memory alarm is on, and freeing unsent output could clear it. Any thread may call this function
+ * and the next two. */
 bool unread_output_may_matter(const struct node *node);
 /* Returns which stored messages must wait, because output has taken this node far above its watermark. That ends, because
  * clients and other nodes either read or are disconnected. */

@@ -11,7 +11,8 @@
 const uint8_t byte_window_open_gate = 0;
 static const uint8_t closed_gate = GATE_IN_TRANSIT;
 
-/* When memory is short, a consumer gets as little as one on the queue's own shard. */
+/* Returns the size of the consumer's byte window in steps. During a memory alarm on any node it shrinks to one step,
+ * which equals the output buffer of a local consumer. */
 static uint32_t steps_allowed(const struct consumer *consumer)
 {
     const struct node *node = broker_of(consumer->queue->host->shard)->node;

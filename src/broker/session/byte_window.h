@@ -12,7 +12,8 @@
 
 /* ---- on the queue's shard ---- */
 
-/* A new consumer whose session is on another shard points at this gate. */
+/* A queue cannot read the back-pressure flags of a session on another thread. Such a consumer's `gate` points at this
+ * constant, which allows deliveries, until its byte window is full. */
 extern const uint8_t byte_window_open_gate;
 
 /* This is the slow part of byte_window_count. */

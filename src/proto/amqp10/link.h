@@ -183,7 +183,7 @@ enum late_answer outgoing_on_overdue(struct session *core, struct subscription *
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
 /* The window or the credit may have grown. */
 void outgoing_resume(struct amqp10_session *session);
-/* This is client_ops.stalled_bytes. */
+/* Returns the bytes of unsent messages on the links that have made no progress for `for_ms`. */
 uint64_t outgoing_stalled_bytes(struct client *client, uint64_t for_ms);
 /* Held messages but for the first `kept` return to their queue. */
 void outgoing_give_back(struct amqp10_link *link, uint32_t kept);

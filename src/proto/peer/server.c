@@ -336,7 +336,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
     return on_note(server, type, in);
 }
 
-/* Deliveries that another node has not read take memory as those to a client do (broker/limits/unread_output.h). */
+/* Adds the link's unsent bytes to the node's total of unread output, so that a slow node pauses deliveries as a slow
+ * client does (broker/limits/unread_output.h). */
 static void count_output(struct peer_server *server, uint64_t bytes)
 {
     uint64_t excess_bytes = bytes - MIN(bytes, (uint64_t)BYTE_WINDOW_STEP);

@@ -74,7 +74,7 @@ void rsp_send_chunks(struct client *client);
 /* The answer to Subscribe was just written. */
 void rsp_delay_first_chunk(struct rsp_consumer *consumer);
 void rsp_drop_chunks(struct rsp_consumer *consumer);
-/* This is client_ops.stalled_bytes. */
+/* Returns the bytes of unsent chunks in the subscriptions that have made no progress for `for_ms`. */
 uint64_t rsp_stalled_bytes(struct client *client, uint64_t for_ms);
 
 /* ---- turns.c ---- */
