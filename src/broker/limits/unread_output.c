@@ -50,8 +50,8 @@ void unread_output_close_if_stopped(struct connection *connection)
     if (bytes == 0)
         return;
     (void)snprintf(reason, sizeof reason,
-                   "the client has read nothing for %u s, and the node needs the memory of its "
-                   "output (%llu bytes)",
+                   "the client has read nothing for %u s, or has given a consumer no credit, and "
+                   "the node needs the memory of its output (%llu bytes)",
                    STOPPED_S, (unsigned long long)bytes);
     connection->events->drop(connection, reason);
 }
