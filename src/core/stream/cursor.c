@@ -10,6 +10,8 @@
 #define READ_BYTES_MAX (1024U * 1024U)
 /* So many reads of a shard are with the archive at once. The others wait, and get no buffer yet. */
 #define READS_UNDER_WAY 8U
+/* A read takes a whole chunk, however large. A read of large messages therefore counts as up to this many reads. */
+#define READ_WEIGHT_MAX 4U
 /* The read buffers of a shard may take as much memory as so many passes of the copier. */
 #define READ_MEMORY_PASSES 4U
 /* Older chunks have probably left the page cache, and a read past it takes half of the CPU time. */
@@ -21,6 +23,7 @@ struct cursor_read {
     struct archive_read read;
     struct tape_cursor *cursor; /* NULL: it was closed while this was under way */
     enum read_state state;
+    uint32_t weight;
     struct list link;     /* on host->reads.waiting or .done */
     size_t counted_bytes; /* in the host's totals */
 };
@@ -92,7 +95,7 @@ static void submit_read(struct stream_host *host, struct cursor_read *read)
 {
     list_remove(&read->link);
     if (host->reads.under_way < READS_UNDER_WAY) {
-        host->reads.under_way++;
+        host->reads.under_way += read->weight;
         read->state = READ_UNDER_WAY;
         stream_host_submit(host, &read->read.job, ARCHIVE_READ);
         return;
@@ -144,7 +147,7 @@ void tape_cursor_answered(struct stream_host *host, struct archive_job *job)
     read->state = READ_DONE;
     list_push_back(&host->reads.done, &read->link);
     count_buffer(host, read);
-    host->reads.under_way--;
+    host->reads.under_way -= read->weight;
     if (read->cursor)
         queue_mark_dirty(&read->cursor->stream->queue);
     else
@@ -194,6 +197,14 @@ static bool uses_page_cache(const struct stream_queue *stream, const struct arch
            (stream->queue.consumer_count > 1 && read->file.end < stored);
 }
 
+static uint32_t read_weight(const struct tape_segment *segment)
+{
+    uint64_t messages = MAX(segment->end.offset - segment->first_offset, (uint64_t)1);
+    uint64_t average_bytes = (segment->end.position - segment->start) / messages;
+
+    return (uint32_t)MIN(1 + average_bytes / READ_BYTES_MAX, (uint64_t)READ_WEIGHT_MAX);
+}
+
 /* `read` is used again, if it is not NULL. */
 static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uint64_t position)
 {
@@ -224,6 +235,7 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
                               .skips_damage = stream->queue.settings.effective.stream.skips_damage,
                               .buffer = read->read.buffer,
                               .capacity = read->read.capacity};
+    read->weight = read_weight(segment);
     read->read.is_cached = uses_page_cache(stream, &read->read);
     submit_read(stream_host_of(stream), read);
 }
