@@ -319,7 +319,7 @@ static void on_ended(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
-    mqtt_outbox_fini(conn->outbox, client->broker);
+    mqtt_outbox_fini(conn);
     if (conn->is_connected)
         mqtt_count(conn->counts, MQTT_CONNECTED, -1);
     if (conn->session && !conn->is_connected)
@@ -348,6 +348,7 @@ static const struct client_ops client_ops = {
     .logged_in = on_logged_in,
     .dismissed = on_dismissed,
     .describe = mqtt_describe,
+    .stalled_bytes = mqtt_outbox_stalled_bytes,
     .stop_consuming = stop_consuming,
     .end = on_end,
     .ended = on_ended,

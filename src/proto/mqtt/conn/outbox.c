@@ -145,8 +145,33 @@ static struct outgoing *outgoing_at(struct mqtt_outbox *outbox, uint32_t i)
     return RING_AT(&outbox->waiting, struct outgoing, i);
 }
 
-static void drop_first(struct mqtt_outbox *outbox, struct broker_shard *here)
+static void hold(struct mqtt_conn *conn, struct outgoing outgoing)
 {
+    if (conn->outbox->waiting.count == 0)
+        conn->outbox->progress_ms = conn->client.broker->shard->now_ms;
+    *RING_PUSH(&conn->outbox->waiting, struct outgoing) = outgoing;
+    conn->client.flow.held_output_bytes += outgoing.message.body_bytes;
+    flow_count_output(&conn->client.flow);
+}
+
+/* A delivery that waits for our own commit is not the client's fault. */
+uint64_t mqtt_outbox_stalled_bytes(struct client *client, uint64_t for_ms)
+{
+    const struct mqtt_outbox *outbox = mqtt_conn_of(client)->outbox;
+
+    if (outbox->admitted > 0 || client->broker->shard->now_ms < outbox->progress_ms + for_ms)
+        return 0;
+    return client->flow.held_output_bytes;
+}
+
+static void drop_first(struct mqtt_conn *conn)
+{
+    struct mqtt_outbox *outbox = conn->outbox;
+    struct broker_shard *here = conn->client.broker;
+
+    outbox->progress_ms = here->shard->now_ms;
+    conn->client.flow.held_output_bytes -= outgoing_at(outbox, 0)->message.body_bytes;
+    flow_count_output(&conn->client.flow);
     message_unref(here->shard, &here->queues.descriptors, &outgoing_at(outbox, 0)->message);
     ring_pop(&outbox->waiting);
 }
@@ -179,7 +204,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn)
             settle(conn, outgoing_at(outbox, 0)->tag, QUEUE_SETTLE_ACK);
         else
             send_outgoing(conn, outgoing_at(outbox, 0));
-        drop_first(outbox, conn->client.broker);
+        drop_first(conn);
         outbox->admitted--;
     }
 }
@@ -214,10 +239,10 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
     if (subscription->no_ack) {
         mqtt_delivery_send(conn, &delivery);
     } else if (!send_at_once(conn, &delivery, tag)) {
-        *RING_PUSH(&conn->outbox->waiting, struct outgoing) =
-            (struct outgoing){.message = message_reference(conn->client.broker->shard, message),
-                              .source = source,
-                              .tag = tag};
+        hold(conn,
+             (struct outgoing){.message = message_reference(conn->client.broker->shard, message),
+                               .source = source,
+                               .tag = tag});
         mqtt_schedule(conn);
     }
 }
@@ -281,12 +306,14 @@ void mqtt_outbox_resume(struct mqtt_conn *conn)
             mqtt_acks_add(conn, MQTT_PUBREL, flight_at(flights, i)->id, MQTT_SUCCESS);
 }
 
-void mqtt_outbox_fini(struct mqtt_outbox *outbox, struct broker_shard *here)
+void mqtt_outbox_fini(struct mqtt_conn *conn)
 {
+    struct mqtt_outbox *outbox = conn->outbox;
+
     if (!outbox)
         return;
     while (outbox->waiting.count > 0)
-        drop_first(outbox, here);
+        drop_first(conn);
     mem_free(outbox->waiting.items);
     mem_free(outbox->received.items);
     mem_free(outbox->flights.ring.items);

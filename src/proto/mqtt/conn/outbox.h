@@ -7,6 +7,7 @@
 #include "proto/mqtt/codec/codec.h"
 #include "proto/mqtt/store/flights.h"
 
+struct client;
 struct mqtt_conn;
 
 /* Most deliveries are written at once. The others wait here: for a place in the window, for a commit of QoS 2, or
@@ -15,7 +16,8 @@ struct mqtt_conn;
  * Owner: the connection. Thread: its shard. Freed by: mqtt_outbox_fini, then mem_free. */
 struct mqtt_outbox {
     struct ring waiting;
-    uint32_t admitted; /* so many of the first have their packet id, or need none */
+    uint32_t admitted;    /* so many of the first have their packet id, or need none */
+    uint64_t progress_ms; /* At this time the first waiting delivery became the first. */
     struct flights flights;
     struct ring received; /* in a cluster: deliveries that are settled after a commit (qos2.h) */
 };
@@ -29,7 +31,9 @@ void mqtt_outbox_flush(struct mqtt_conn *conn);
 void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struct mqtt_ack *ack);
 /* After CONNACK: repeat the PUBRELs of the last connection. */
 void mqtt_outbox_resume(struct mqtt_conn *conn);
-/* Drops what it holds. The struct stays. NULL is fine. */
-void mqtt_outbox_fini(struct mqtt_outbox *outbox, struct broker_shard *here);
+/* This is client_ops.stalled_bytes. */
+uint64_t mqtt_outbox_stalled_bytes(struct client *client, uint64_t for_ms);
+/* Drops what the connection's outbox holds, if it has one. The struct stays. */
+void mqtt_outbox_fini(struct mqtt_conn *conn);
 
 #endif
