@@ -76,6 +76,7 @@ sources += files(
   'limits/share.c',
   'limits/share_buffers.c',
   'limits/share_growth.c',
+  'limits/share_output.c',
   'limits/share_overhead.c',
   'limits/throttle.c',
   'limits/unread_output.c',

@@ -57,7 +57,7 @@ struct flow {
     struct deferred rest;
     struct share_buffers buffers;
     struct output_limit output_limit;
-    uint64_t excess_output_bytes;
+    uint64_t unread_bytes; /* flow_count_output has counted this much. */
     /* The protocol keeps so many bytes of deliveries until its client gives credit. */
     uint64_t held_output_bytes;
     uint64_t blocked_ms; /* when STOP_ALARM was set */
@@ -144,17 +144,16 @@ static inline void flow_count_input(struct flow *flow, uint64_t bytes)
 }
 
 /* The slow part of flow_count_output. */
-void flow_recount_output(struct flow *flow, uint64_t excess_bytes);
+void flow_recount_output(struct flow *flow, uint64_t bytes);
 
-/* Output above CONN_OUTPUT_HIGH counts, too. Call this when some was sent. */
+/* Counts the output for the limits of the node and the vhost, unless it is little. Call this when some was sent, and
+ * when held_output_bytes has changed. */
 static inline void flow_count_output(struct flow *flow)
 {
-    uint64_t bytes =
-        MAX(flow->stream->out_bytes + flow->held_output_bytes, (uint64_t)CONN_OUTPUT_HIGH) -
-        CONN_OUTPUT_HIGH;
+    uint64_t bytes = flow->stream->out_bytes + flow->held_output_bytes;
 
-    if (UNLIKELY(bytes != flow->excess_output_bytes))
-        flow_recount_output(flow, bytes);
+    if (UNLIKELY(bytes >= CONN_OUTPUT_LOW || flow->unread_bytes > 0))
+        flow_recount_output(flow, bytes >= CONN_OUTPUT_LOW ? bytes : 0);
 }
 
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays

@@ -148,20 +148,33 @@ void flow_output_drained(struct flow *flow)
         read_again(flow);
 }
 
+static uint64_t excess_of(uint64_t bytes)
+{
+    return bytes - MIN(bytes, (uint64_t)CONN_OUTPUT_HIGH);
+}
+
+static void recount_for_node(struct flow *flow, uint64_t bytes)
+{
+    if (excess_of(bytes) != excess_of(flow->unread_bytes))
+        memory_use_recount_output(flow_broker(flow)->node, excess_of(flow->unread_bytes),
+                                  excess_of(bytes));
+    flow->unread_bytes = bytes;
+}
+
 /* Deliveries that wait for credit do not count towards the vhost's max-bytes. At that limit a publishing connection is
  * not read, so the credit that frees them might never arrive. */
-void flow_recount_output(struct flow *flow, uint64_t excess_bytes)
+void flow_recount_output(struct flow *flow, uint64_t bytes)
 {
-    memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, excess_bytes);
-    flow->excess_output_bytes = excess_bytes;
-    share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost,
-                                 excess_bytes - MIN(excess_bytes, flow->held_output_bytes));
+    const struct vhost *vhost = flow->connection->vhost;
+
+    recount_for_node(flow, bytes);
+    share_buffers_count_unread(&flow->buffers, vhost, bytes);
+    share_buffers_count_outgoing(&flow->buffers, vhost, excess_of(flow->stream->out_bytes));
 }
 
 void flow_fini(struct flow *flow)
 {
-    if (flow->excess_output_bytes > 0)
-        memory_use_recount_output(flow_broker(flow)->node, flow->excess_output_bytes, 0);
+    recount_for_node(flow, 0);
     reset_limit(flow);
     share_buffers_fini(&flow->buffers);
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Clients that have read nothing for 30 s are closed if the node needs their memory. Six brokers share that wait.
+# Clients that have read nothing for 30 s are closed if the node needs their memory. Seven brokers share that wait.
 # timeout: 200
 import socket
 
@@ -9,8 +9,9 @@ import stream_client
 from attack import push
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
+from mqtt_brokers import MqttNode
 from stomp_client import Server
-from tenants import MIB
+from tenants import MIB, Tenant, offer, resume
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -61,6 +62,20 @@ if node_of(replies)["mem_used"] > 40 * MIB:
     skip("a sanitizer takes the memory that these checks count on")
 
 bystanders = [slow_consumer(server) for server in servers]
+shared = MqttNode("vm_memory_high_watermark.absolute = 200MiB")
+tenant = Tenant(shared, 1024 * MIB)
+publisher = tenant.channel()
+subscriber = shared.client(login=(f"{tenant.name}:guest", "guest"))
+
+
+@check
+def an_mqtt_client_that_acknowledges_nothing_blocks_its_vhost():
+    """Each shared subscription has a prefetch of its own, so most deliveries wait for the client's window."""
+    for number in range(12):
+        subscriber.subscribe(f"$share/group/topic{number}")
+    sizes = [1] * 10 + [MIB] * 100
+    answers = (offer(publisher, "amq.topic", f"topic{i % 12}", bytes(size)) for i, size in enumerate(sizes))
+    assert "blocked" in answers
 
 
 @check
@@ -147,6 +162,13 @@ def they_are_closed_and_the_alarms_end():
 
 
 @check
+def the_mqtt_client_is_closed_without_an_alarm():
+    until(lambda: CLOSED in shared.log(), "a close", 60)
+    resume(publisher)
+    assert b"alarm set" not in shared.log()
+
+
+@check
 def a_slow_consumer_is_spared():
     for ch in bystanders:
         eq(len(ch.deliveries(100)), 100)
@@ -157,6 +179,7 @@ def the_brokers_stop():
     for sock in clients:
         sock.close()
     eq([server.broker.stop() for server in servers], [[]] * len(servers))
+    eq(shared.stop(), [])
 
 
 main()

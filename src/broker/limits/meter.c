@@ -34,6 +34,7 @@ struct meter {
 struct meters {
     struct list changed;
     uint64_t watermark_bytes; /* as the shard saw it last */
+    struct output_watch output;
 };
 
 static struct meters *meters_of(const struct broker_shard *here)
@@ -120,6 +121,7 @@ void meters_report(struct broker_shard *here)
         meters_of(here)->watermark_bytes = watermark_bytes;
         shares_follow_watermark(here->node);
     }
+    output_watch_turn(&meters_of(here)->output);
     while ((link = list_pop_front(&meters_of(here)->changed))) {
         struct meter *meter = CONTAINER_OF(link, struct meter, changed);
 
@@ -185,6 +187,7 @@ void meters_init(struct broker_shard *here)
     struct meters *meters = shard_service_new(here, SERVICE_SHARES, sizeof *meters);
 
     list_init(&meters->changed);
+    output_watch_init(&meters->output, here);
 }
 
 static void set_gauge(struct queue *queue, struct gauge *gauge)
@@ -216,8 +219,10 @@ static void meter_new(struct queue *queue, struct share *share)
 {
     struct meter *meter = mem_alloc_zero(sizeof *meter);
 
-    meter->gauge = (struct gauge){
-        .changed = on_changed, .lets_grow = lets_grow, .forbids_undo = &share->forbids_undo};
+    meter->gauge = (struct gauge){.changed = on_changed,
+                                  .lets_grow = lets_grow,
+                                  .forbids_undo = &share->forbids_undo,
+                                  .budget = &share->output.budget};
     meter->queue = queue;
     meter->share = share;
     list_init(&meter->changed);

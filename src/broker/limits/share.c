@@ -13,8 +13,6 @@
 /* Open transactions may exceed the limit while together they hold less than this part of it. So a publisher of small
  * transactions is blocked between two of them, and is not refused in the middle of one. */
 #define TRANSACTIONS_PART 8U
-/* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
-#define WATERMARK_PART 4U
 #define ALLOWANCE_MIN ((uint64_t)1 << 20)
 /* Definitions count beyond this size, so that the ordinary ones of an application never meet a small limit. */
 #define DEFINITIONS_FREE_BYTES ((uint64_t)1 << 20)
@@ -24,6 +22,7 @@ struct shares {
     pthread_mutex_t mutex; /* of those who add a share */
     struct share *_Atomic first;
     _Atomic uint64_t changes;
+    _Atomic uint64_t output_changes;
     _Atomic bool is_stopping; /* the node frees its queues, which does not unblock anybody */
 };
 
@@ -84,6 +83,7 @@ struct share *share_of(struct node *node, const struct vhost *vhost)
         share->node = node;
         share->vhost = (struct vhost *)(uintptr_t)vhost; /* only the broker's atomics change */
         share->limit_bytes = SHARE_NO_LIMIT;
+        share_output_init(&share->output);
         share->vhost->share = share;
         shares->first = share;
     }
@@ -124,7 +124,8 @@ static bool change_alarm(struct share *share, enum alarm alarm, bool on)
 
 static uint64_t memory_limit(const struct share *share)
 {
-    uint64_t part = MAX(node_limits(share->node)->memory_bytes / WATERMARK_PART, ALLOWANCE_MIN);
+    uint64_t part =
+        MAX(node_limits(share->node)->memory_bytes / SHARE_WATERMARK_PART, ALLOWANCE_MIN);
     uint64_t limit_bytes = share->limit_bytes;
 
     return limit_bytes == SHARE_NO_LIMIT ? limit_bytes : MIN(limit_bytes, part);
@@ -147,7 +148,13 @@ static void log_blocked(const struct share *share, uint64_t incoming_bytes)
     uint64_t limit_bytes = share->limit_bytes;
     uint64_t bytes = share->firm_bytes + incoming_bytes;
 
-    if (bytes < limit_bytes && memory_limit(share) < limit_bytes)
+    if (share_output_is_stalled(&share->output))
+        log_warn_rarely("the clients of a vhost with max-bytes leave a quarter of the memory "
+                        "watermark unread, so its publishers and stored messages wait; give its "
+                        "consumers a lower prefetch",
+                        "vhost='%.*s' bytes=%llu", STR_ARG(share->vhost->name),
+                        (unsigned long long)share->output.unread_bytes);
+    else if (bytes < limit_bytes && memory_limit(share) < limit_bytes)
         log_warn_rarely("a vhost with max-bytes holds a quarter of the memory watermark in what "
                         "cannot be paged out, so its publishers are blocked; list_vhost_usage "
                         "shows what holds the bytes",
@@ -166,8 +173,8 @@ static void compare_with_limit(struct share *share)
 {
     while (!shares_of(share->node)->is_stopping) {
         uint64_t incoming_bytes = share->bytes[SHARE_INCOMING];
-        bool is_full = is_full_with(share, 0);
-        bool is_blocked = is_full_with(share, incoming_bytes);
+        bool is_full = is_full_with(share, 0) || share_output_is_stalled(&share->output);
+        bool is_blocked = is_full || is_full_with(share, incoming_bytes);
         bool forbids_undo = share->firm_bytes + share->bytes[SHARE_UNDO] >= share->limit_bytes;
 
         if (forbids_undo != share->forbids_undo) {
@@ -193,6 +200,18 @@ void share_count_peer(struct share *share, bool is_full)
 uint64_t shares_changes(const struct node *node)
 {
     return shares_of(node)->changes;
+}
+
+void share_note_output_change(struct share *share)
+{
+    compare_with_limit(share);
+    shares_of(share->node)->output_changes++;
+    alarm_wake_shards(share->node);
+}
+
+uint64_t shares_output_changes(const struct node *node)
+{
+    return shares_of(node)->output_changes;
 }
 
 uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
@@ -295,13 +314,16 @@ void share_follow_limit(struct node *node, const struct vhost *vhost)
         return;
     share->limit_bytes = limit_bytes;
     count_definitions(share);
+    share_output_review(share);
     compare_with_limit(share);
 }
 
 void shares_follow_watermark(const struct node *node)
 {
-    for (struct share *share = shares_first(node); share; share = share->next)
+    for (struct share *share = shares_first(node); share; share = share->next) {
+        share_output_review(share);
         compare_with_limit(share);
+    }
 }
 
 int share_check_limit(const struct node *node, int64_t limit_bytes, struct refusal *refusal)

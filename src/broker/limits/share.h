@@ -3,11 +3,14 @@
 #ifndef TOKKI_BROKER_SHARE_H
 #define TOKKI_BROKER_SHARE_H
 
+#include "broker/limits/share_output.h"
 #include "broker/state/node.h"
 #include "core/refusal.h"
 
 #define LIMIT_BYTES "max-bytes"
 #define SHARE_NO_LIMIT UINT64_MAX
+/* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
+#define SHARE_WATERMARK_PART 4U
 
 /* Whoever keeps messages for a vhost adds their bytes to its share, and takes them off again; meter.h does that for queues.
  * Nothing is stored: a start counts what it has restored. Two things follow from the sum:
@@ -67,13 +70,14 @@ struct share {
     _Atomic bool forbids_undo;
     _Atomic bool is_full; /* even without SHARE_INCOMING; the other nodes are told of this */
     _Atomic bool is_turn_taken[2]; /* share_buffers.h */
+    struct share_output output;
 
     _Atomic uint64_t overhead_bytes[OVERHEAD_KINDS];
     _Atomic uint32_t kept_queues; /* deleted queues that can be brought back */
 
     /* The link shard's. */
     uint32_t full_peers; /* other nodes on which the vhost is at its limit */
-    bool was_told_full;  /* what the other nodes have heard of this one */
+    uint8_t told_state;  /* what the other nodes have heard of this one */
 };
 
 /* "queues", as the API and the metrics name it. */
@@ -107,6 +111,10 @@ MUST_CHECK int share_check_limit(const struct node *node, int64_t limit_bytes,
 void share_count_peer(struct share *share, bool is_full);
 /* This number rises whenever an alarm of a vhost is set or cleared. */
 uint64_t shares_changes(const struct node *node);
+/* The stall or the pause of share_output.h has changed, which the vhost's alarm and the shards must follow. */
+void share_note_output_change(struct share *share);
+/* This number rises with each call of share_note_output_change. */
+uint64_t shares_output_changes(const struct node *node);
 /* vhost_alarms for a thread that is no shard. */
 uint32_t vhost_alarms_by_name(struct node *node, struct str vhost);
 

@@ -5,15 +5,21 @@
 #include "broker/limits/share.h"
 
 /* A vhost without the limit counts nothing. */
-static void recount(struct share_buffers *buffers, const struct vhost *vhost, enum share_kind kind,
-                    uint64_t *counted_bytes, uint64_t bytes)
+static uint64_t bytes_to_count(struct share_buffers *buffers, const struct vhost *vhost,
+                               uint64_t bytes)
 {
     struct share *share = vhost ? share_if_limited(vhost) : NULL;
 
-    if (share)
-        buffers->share = share;
-    else
-        bytes = 0;
+    if (!share)
+        return 0;
+    buffers->share = share;
+    return bytes;
+}
+
+static void recount(struct share_buffers *buffers, const struct vhost *vhost, enum share_kind kind,
+                    uint64_t *counted_bytes, uint64_t bytes)
+{
+    bytes = bytes_to_count(buffers, vhost, bytes);
     if (bytes != *counted_bytes)
         share_recount_kind(buffers->share, kind, *counted_bytes, bytes);
     *counted_bytes = bytes;
@@ -36,6 +42,15 @@ void share_buffers_count_outgoing(struct share_buffers *buffers, const struct vh
                                   uint64_t bytes)
 {
     recount(buffers, vhost, SHARE_OUTGOING, &buffers->outgoing_bytes, bytes);
+}
+
+void share_buffers_count_unread(struct share_buffers *buffers, const struct vhost *vhost,
+                                uint64_t bytes)
+{
+    bytes = bytes_to_count(buffers, vhost, bytes);
+    if (bytes != buffers->unread_bytes)
+        share_output_recount(buffers->share, buffers->unread_bytes, bytes);
+    buffers->unread_bytes = bytes;
 }
 
 bool share_buffers_may_finish(struct share_buffers *buffers, bool is_transaction)
@@ -61,4 +76,5 @@ void share_buffers_fini(struct share_buffers *buffers)
 {
     share_buffers_count_incoming(buffers, NULL, 0);
     share_buffers_count_outgoing(buffers, NULL, 0);
+    share_buffers_count_unread(buffers, NULL, 0);
 }

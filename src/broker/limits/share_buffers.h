@@ -22,6 +22,7 @@ struct share_buffers {
     struct share *share;
     uint64_t incoming_bytes;
     uint64_t outgoing_bytes;
+    uint64_t unread_bytes;
     uint64_t
         turn_bytes[2]; /* incoming_bytes when the turn began, by is_transaction; 0: it has none */
 };
@@ -32,6 +33,9 @@ void share_buffers_count_incoming(struct share_buffers *buffers, const struct vh
 /* The same for output that its client has not read. */
 void share_buffers_count_outgoing(struct share_buffers *buffers, const struct vhost *vhost,
                                   uint64_t bytes);
+/* The connection now holds `bytes` that are unsent or wait for credit. They count for share_output.h. */
+void share_buffers_count_unread(struct share_buffers *buffers, const struct vhost *vhost,
+                                uint64_t bytes);
 
 /* May the connection be read although its vhost has ALARM_SHARE? This takes the turn if it is free. */
 bool share_buffers_may_finish(struct share_buffers *buffers, bool is_transaction);

@@ -15,7 +15,7 @@
 /* The large messages that are under way when their pause begins must not pause the small ones, too. */
 #define OVERSHOOT_BYTES ((uint64_t)64 << 20)
 
-static uint64_t bytes_if_stopped(struct connection *connection)
+uint64_t unread_output_stopped_bytes(struct connection *connection)
 {
     const struct connection_events *events = connection->events;
     const struct stream *stream = connection->stream;
@@ -34,7 +34,7 @@ struct unread_output unread_output_survey(const struct broker_shard *here)
     struct unread_output found = {0};
 
     LIST_FOR_EACH (link, &here->connections) {
-        uint64_t bytes = bytes_if_stopped(CONTAINER_OF(link, struct connection, link));
+        uint64_t bytes = unread_output_stopped_bytes(CONTAINER_OF(link, struct connection, link));
 
         found.total_bytes += bytes;
         found.largest_bytes = MAX(found.largest_bytes, bytes);
@@ -44,7 +44,7 @@ struct unread_output unread_output_survey(const struct broker_shard *here)
 
 void unread_output_close_if_stopped(struct connection *connection)
 {
-    uint64_t bytes = bytes_if_stopped(connection);
+    uint64_t bytes = unread_output_stopped_bytes(connection);
     char reason[160];
 
     if (bytes == 0)
@@ -94,7 +94,7 @@ void unread_output_relieve(struct broker_shard *here, struct unread_output of_no
     LIST_FOR_EACH_SAFE (link, &here->connections) {
         struct connection *connection = CONTAINER_OF(link, struct connection, link);
 
-        if (bytes_if_stopped(connection) > of_node.largest_bytes / 2)
+        if (unread_output_stopped_bytes(connection) > of_node.largest_bytes / 2)
             unread_output_close_if_stopped(connection);
     }
 }

@@ -28,6 +28,8 @@ enum delivery_pause unread_output_pause(const struct node *node);
 struct unread_output unread_output_survey(const struct broker_shard *here);
 /* Closes the largest of them if `of_node`, the survey of all shards, explains the memory alarm. */
 void unread_output_relieve(struct broker_shard *here, struct unread_output of_node);
+/* Returns the bytes that wait for the connection's client if it has stopped reading, and else 0. Thread: its shard. */
+uint64_t unread_output_stopped_bytes(struct connection *connection);
 /* Closes the connection if its client has stopped reading. Thread: its shard. */
 void unread_output_close_if_stopped(struct connection *connection);
 

@@ -11,26 +11,36 @@
 const uint8_t byte_window_open_gate = 0;
 static const uint8_t closed_gate = GATE_IN_TRANSIT;
 
-/* Returns the size of the consumer's byte window in steps. During a memory alarm on any node it shrinks to one step,
- * which equals the output buffer of a local consumer. */
+/* Returns the size of the consumer's byte window in steps. During a memory alarm on any node, or a pause of the vhost, it
+ * shrinks to one step, which equals the output buffer of a local consumer. */
 static uint32_t steps_allowed(const struct consumer *consumer)
 {
     const struct node *node = broker_of(consumer->queue->host->shard)->node;
 
-    if (node_alarms(node) & (ALARM_MEMORY | ALARM_FAR_MEMORY))
+    if ((node_alarms(node) & (ALARM_MEMORY | ALARM_FAR_MEMORY)) ||
+        gauge_pause(consumer->queue->gauge) != PAUSE_NONE)
         return 1;
     return consumer->owner.shard == node_link_shard(node) ? STEPS_TO_NODE : STEPS_TO_SHARD;
 }
 
+void byte_ping_release(struct byte_ping ping)
+{
+    if (ping.budget)
+        ping.budget->count_transit(ping.budget, -(int64_t)ping.steps * BYTE_WINDOW_STEP);
+}
+
 void byte_window_ping(struct consumer *consumer)
 {
-    uint32_t steps = consumer->step_bytes / BYTE_WINDOW_STEP;
+    const struct gauge *gauge = consumer->queue->gauge;
+    struct byte_ping ping = {consumer->step_bytes / BYTE_WINDOW_STEP, gauge ? gauge->budget : NULL};
 
+    if (ping.budget)
+        ping.budget->count_transit(ping.budget, (int64_t)ping.steps * BYTE_WINDOW_STEP);
     consumer->step_bytes %= BYTE_WINDOW_STEP;
-    consumer->unanswered_steps += steps;
+    consumer->unanswered_steps += ping.steps;
     if (consumer->unanswered_steps >= steps_allowed(consumer))
         consumer->gate = &closed_gate;
-    mail_ping(broker_of(consumer->queue->host->shard), &consumer->owner, steps);
+    mail_ping(broker_of(consumer->queue->host->shard), &consumer->owner, ping);
 }
 
 void byte_window_take_answer(struct consumer *consumer, uint32_t steps)
@@ -57,14 +67,17 @@ void byte_window_answer_waiting(struct subscription *subscription)
     subscription->unanswered_steps = 0;
 }
 
-void byte_window_take_ping(struct subscription *subscription, uint32_t steps)
+void byte_window_take_ping(struct subscription *subscription, struct byte_ping ping)
 {
     const struct session *session = subscription->session;
 
-    if (session->gate & GATE_RELAYING)
-        session->events->pinged(subscription, steps);
-    else if (session->gate & ~(unsigned)GATE_SESSION_LIMIT)
-        subscription->unanswered_steps += steps;
+    if (session->gate & GATE_RELAYING) {
+        session->events->pinged(subscription, ping);
+        return;
+    }
+    byte_ping_release(ping);
+    if (session->gate & ~(unsigned)GATE_SESSION_LIMIT)
+        subscription->unanswered_steps += ping.steps;
     else
-        byte_window_answer(subscription, steps);
+        byte_window_answer(subscription, ping.steps);
 }

@@ -10,6 +10,16 @@
  * the consumer's gate is closed. Only the queue counts bytes, so the two ends cannot disagree about a size. */
 #define BYTE_WINDOW_STEP (1024U * 1024U)
 
+/* A ping follows `steps` steps of deliveries. Until it is released, they count as in transit for `budget`, which is
+ * NULL for a queue without a limit of bytes. */
+struct byte_ping {
+    uint32_t steps;
+    struct delivery_budget *budget;
+};
+
+/* The deliveries before the ping have reached their session, or have left the node. */
+void byte_ping_release(struct byte_ping ping);
+
 /* ---- on the queue's shard ---- */
 
 /* A queue cannot read the back-pressure flags of a session on another thread. Such a consumer's `gate` points at this
@@ -31,7 +41,7 @@ void byte_window_take_answer(struct consumer *consumer, uint32_t steps);
 
 /* ---- on the session's shard ---- */
 
-void byte_window_take_ping(struct subscription *subscription, uint32_t steps);
+void byte_window_take_ping(struct subscription *subscription, struct byte_ping ping);
 /* Answers the pings that came while the session took no deliveries. */
 void byte_window_answer_waiting(struct subscription *subscription);
 /* A session with GATE_RELAYING calls this with the answer of the other node. */

@@ -10,7 +10,6 @@
 #include "broker/state/service.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
-#include "broker/session/byte_window.h"
 
 /* A mark follows so many bytes of publishes to a shard, which sends it back when it has taken them. */
 #define MARK_BYTES ((uint64_t)256 << 10)
@@ -100,6 +99,12 @@ struct places_mail {
     struct mail_header header;
     uint32_t count;
     struct subscription *subscription;
+};
+
+struct ping_mail {
+    struct mail_header header;
+    struct subscription *subscription;
+    struct byte_ping ping;
 };
 
 struct cancelled_mail {
@@ -510,9 +515,11 @@ void mail_activity(struct broker_shard *from, const struct consumer_owner *owner
     mail_places(from, owner, MAIL_ACTIVITY, is_active);
 }
 
-void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, uint32_t steps)
+void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, struct byte_ping ping)
 {
-    mail_places(from, owner, MAIL_PING, steps);
+    struct ping_mail *mail = put(from, owner->shard, MAIL_PING);
+    mail->subscription = owner->context;
+    mail->ping = ping;
 }
 
 void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
@@ -668,8 +675,8 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         return;
     }
     case MAIL_PING: {
-        const struct places_mail *mail = entry;
-        byte_window_take_ping(mail->subscription, mail->count);
+        const struct ping_mail *mail = entry;
+        byte_window_take_ping(mail->subscription, mail->ping);
         return;
     }
     case MAIL_PING_ANSWER:

@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_MAIL_H
 #define TOKKI_BROKER_MAIL_H
 
+#include "broker/session/byte_window.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/far.h"
 #include "broker/session/publish_part.h"
@@ -34,7 +35,8 @@ void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref con
 /* There is no place for an awaited consumer (places.h). */
 void mail_decline(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
 /* A queue sends a ping after each step of delivered bytes, and the session answers it (byte_window.h). */
-void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, uint32_t steps);
+void mail_ping(struct broker_shard *from, const struct consumer_owner *owner,
+               struct byte_ping ping);
 void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
                       uint32_t steps);
 /* It needs a place (places_ask) / answers a recall: it had so many that it does not need (places_returned). */

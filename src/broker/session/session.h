@@ -14,6 +14,7 @@
 #include "core/counters.h"
 #include "core/refusal.h"
 
+struct byte_ping;
 struct session;
 struct session_description;
 struct session_trace;
@@ -63,8 +64,8 @@ struct session_events {
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
-    /* A session with GATE_RELAYING forwards the pings of byte_window.h to the other node. */
-    void (*pinged)(struct subscription *subscription, uint32_t steps);
+    /* A session with GATE_RELAYING forwards the pings of byte_window.h to the other node, and releases them. */
+    void (*pinged)(struct subscription *subscription, struct byte_ping ping);
     /* The protocol has no channels, so the session is in no limit, count, listing or event of channels. */
     bool is_channel_less;
     /* Its messages may have MQTT's private headers in their older form (core/mqtt_names.h). */

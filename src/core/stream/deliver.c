@@ -277,11 +277,13 @@ static bool pauses_at(struct stream_reader *reader, const struct found_chunk *ch
 {
     const struct stream_queue *stream = reader->cursor.stream;
 
-    if (!load_is_paused(stream->queue.host, chunk_bytes(&chunk->header)))
+    if (!load_is_paused(&stream->queue, chunk_bytes(&chunk->header)))
         return false;
     reader->paused_bytes = chunk_bytes(&chunk->header);
     list_push_back(&stream_host_of(stream)->paused_readers, &reader->paused);
-    tape_cursor_close(&reader->cursor);
+    /* A vhost's pause is often brief, so the reader keeps its buffers unless the whole node needs the memory. */
+    if (stream->queue.host->load_budget.pause != PAUSE_NONE)
+        tape_cursor_close(&reader->cursor);
     return true;
 }
 
@@ -290,7 +292,7 @@ void readers_resume(struct stream_host *host)
     LIST_FOR_EACH_SAFE (link, &host->paused_readers) {
         struct stream_reader *reader = CONTAINER_OF(link, struct stream_reader, paused);
 
-        if (load_is_paused(host->queues, reader->paused_bytes))
+        if (load_is_paused(&reader->cursor.stream->queue, reader->paused_bytes))
             continue;
         list_remove(link);
         queue_mark_dirty(&reader->cursor.stream->queue);

@@ -94,6 +94,7 @@ static void free_held(struct amqp10_link *link, const struct held *held)
 {
     link->conn->client.broker->other_bytes -= held->sections.len;
     link->conn->client.flow.held_output_bytes -= held->sections.len;
+    flow_count_output(&link->conn->client.flow);
     str_free(held->sections);
 }
 

@@ -158,7 +158,7 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
     } else if (type == PEER_RETURN) {
         mail_return(links->here, &consumer->owner, note.count);
     } else if (type == PEER_PING) {
-        mail_ping(links->here, &consumer->owner, note.count);
+        mail_ping(links->here, &consumer->owner, (struct byte_ping){.steps = note.count});
     } else if (type == PEER_ACTIVITY) {
         mail_activity(links->here, &consumer->owner, note.count != 0);
     } else if (type == PEER_CANCELLED) {

@@ -54,7 +54,7 @@
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
  *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
- *     FULL_SHARE -> is full:8 incarnation:64 name      of a vhost with max-bytes; since version 9
+ *     FULL_SHARE -> state:8 incarnation:64 name        of a vhost with max-bytes (full_shares.c); since version 9
  *     OVERFLOW  <-  number:64 name      that queue was full; before the CONFIRM with this number; since version 5
  *     REPLICA   <-> kind:8 flags:8 lane:16 epoch:32 feed:32 queue:64 first:64 end:64 value:64 shelving:8 place:16 [message]
  *                   struct replica_note; since version 3. With a message, `flags` and `end` are its flags and time left

@@ -27,7 +27,7 @@ struct peer_links {
     struct list handshakes;    /* of servers whose caller has not greeted yet, oldest first */
     uint64_t reported_place;   /* of the catalog, when all usage was last reported */
     uint64_t nodes_generation; /* of the settings from which `clients` was filled; 0: it was not */
-    uint64_t told_share_changes; /* shares_changes when full shares were last reported */
+    uint64_t told_share_changes; /* The shares had changed so often when they were last reported. */
     bool is_stopping;
 
     /* The client's side: queues of other nodes. */

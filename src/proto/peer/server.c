@@ -120,12 +120,18 @@ static void on_returned(struct subscription *subscription, uint32_t places)
 }
 
 /* An older node cannot answer, so only places limit what it gets. */
-static void on_pinged(struct subscription *subscription, uint32_t steps)
+static void on_pinged(struct subscription *subscription, struct byte_ping ping)
 {
-    if (server_of(subscription->session)->wire.version >= PEER_VERSION_0_12)
-        tell(subscription, PEER_PING, steps);
+    struct peer_server *server = server_of(subscription->session);
+
+    if (server->is_ending)
+        byte_ping_release(ping);
     else
-        byte_window_answer(subscription, steps);
+        transit_add(&server->transit, &server->wire.stream, ping);
+    if (server->wire.version >= PEER_VERSION_0_12)
+        tell(subscription, PEER_PING, ping.steps);
+    else
+        byte_window_answer(subscription, ping.steps);
 }
 
 void server_tell_activity(struct subscription *subscription)
@@ -382,6 +388,7 @@ static void on_lost(struct peer_link *link)
 
     server->is_ending = true;
     count_output(server, 0);
+    transit_clear(&server->transit);
     replication_clear_shelf(server);
     usage_forget(server->node->usage, link);
     full_shares_forget(server);
@@ -480,6 +487,7 @@ static void look_at(struct peer_server *server)
     if (!link_is_open(wire) || !wire->is_greeted)
         return;
     count_output(server, wire->stream.out_bytes);
+    transit_review(&server->transit, &wire->stream);
     state = state_of(server);
     if (state != server->state || room != server->room)
         link_send_note(wire, PEER_STATE, &(struct peer_note){.how = (uint8_t)state, .count = room});

@@ -7,6 +7,7 @@
 #include "base/id_map.h"
 #include "proto/peer/handshake.h"
 #include "proto/peer/links_internal.h"
+#include "proto/peer/transit.h"
 
 /* To the broker the other node is a client with one session: what that consumes and has not settled goes back when the link
  * ends, as it does for all clients. Who may do what was decided by the node that asks.
@@ -36,7 +37,9 @@ struct peer_server {
     char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;
-    struct id_map full_shares; /* struct share, by incarnation: the vhosts that are full there */
+    struct id_map full_shares;    /* struct share, by incarnation: the vhosts that are full there */
+    struct id_map stalled_shares; /* These full vhosts also have too much unread output there. */
+    struct transit transit;
     /* replication.c: */
     uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */
     struct message *shelf;       /* heap, or NULL */

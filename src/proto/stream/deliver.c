@@ -85,6 +85,7 @@ void rsp_drop_chunks(struct rsp_consumer *consumer)
 {
     while (consumer->held.count > 0)
         drop_first(consumer);
+    flow_count_output(&consumer->conn->client.flow);
     finish_withheld(consumer);
     list_remove(&consumer->ready);
     timer_stop(&consumer->conn->client.broker->shard->timers, &consumer->head_start);

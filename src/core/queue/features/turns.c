@@ -4,6 +4,7 @@
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/features/turns_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/paging/load_budget.h"
 
 /* A few milliseconds. */
 #define SCANS_PER_DISPATCH 32768U
@@ -306,6 +307,9 @@ static enum queue_got take_from(struct turns *turns, struct turn_key *key, struc
         return got;
     if ((turns->queue->copy && must_wait_for_copies(next->lane, next->position)) ||
         !(next->message = turns_fetch(turns, positions_lowest(&key->waiting))))
+        return QUEUE_GOT_LATER;
+    /* The scan for keys reads messages even during a pause, so the pause must hold back those in memory, too. */
+    if (load_waits_for_pause(next->lane, next->message->body_bytes))
         return QUEUE_GOT_LATER;
     if (!take_message(next))
         return QUEUE_GOT_NONE;

@@ -3,6 +3,8 @@
 #ifndef TOKKI_CORE_QUEUE_INDEX_GAUGE_H
 #define TOKKI_CORE_QUEUE_INDEX_GAUGE_H
 
+#include "core/queue/index/delivery_budget.h"
+
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,6 +20,7 @@ struct gauge {
     void (*changed)(struct gauge *gauge, uint64_t added_bytes);
     bool (*lets_grow)(const struct gauge *gauge, enum gauge_index index);
     const _Atomic bool *forbids_undo; /* while this is true, purged messages are not kept */
+    struct delivery_budget *budget;
 };
 
 /* `gauge` may be NULL. */
@@ -31,6 +34,12 @@ static inline void gauge_note(struct gauge *gauge, uint64_t added_bytes)
 static inline bool gauge_lets_grow(const struct gauge *gauge, enum gauge_index index)
 {
     return !gauge || gauge->lets_grow(gauge, index);
+}
+
+/* Returns which stored messages of the queue's vhost must wait. `gauge` may be NULL. */
+static inline enum delivery_pause gauge_pause(const struct gauge *gauge)
+{
+    return gauge ? gauge->budget->pause : PAUSE_NONE;
 }
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/ring.h"
 #include "base/slot_table.h"
+#include "core/queue/index/delivery_budget.h"
 #include "core/queue/index/entries.h"
 #include "core/queue/model/shared_numbers.h"
 #include "core/ref.h"
@@ -113,9 +114,6 @@ struct commit_source {
 
 /* Disk reads for deliveries, dead letters and the rest have separate limits, so that none starves another. */
 enum load_purpose { LOAD_FOR_DELIVERY, LOAD_FOR_LETTERS, LOAD_FOR_OTHERS, LOAD_PURPOSES };
-
-/* Unsent output can be so much that stored messages must wait: first the large ones, then all. */
-enum delivery_pause { PAUSE_NONE, PAUSE_LARGE, PAUSE_ALL };
 
 /* The memory that all queues of a shard may take for reading messages back (paging/load_budget.h). */
 struct load_budget {

@@ -201,7 +201,7 @@ static void page_arrived(struct lane *lane, const struct load_request *load)
     }
     page->is_loading = false;
     install_page(lane, load);
-    if (load->number < lane->ahead_to && load_may_read_ahead(lane->host))
+    if (load->number < lane->ahead_to && load_may_read_ahead(lane))
         (void)load_bodies(lane, entries_chunk(&lane->entries, base), LOAD_AHEAD_BYTES);
 }
 

@@ -11,9 +11,10 @@ static bool is_used_up(const struct load_budget *budget, enum load_purpose purpo
     return budget->reading_bytes[purpose] >= MAX(budget->room_bytes, (uint64_t)LOAD_AHEAD_BYTES);
 }
 
-bool load_may_read_ahead(const struct queue_host *host)
+bool load_may_read_ahead(const struct lane *lane)
 {
-    return !load_is_short(host) && !is_used_up(&host->load_budget, LOAD_FOR_DELIVERY);
+    return !load_is_short(lane->host) && gauge_pause(lane->queue->gauge) == PAUSE_NONE &&
+           !is_used_up(&lane->host->load_budget, LOAD_FOR_DELIVERY);
 }
 
 static void begin_wait(struct lane *lane)
@@ -33,10 +34,10 @@ bool load_must_wait(struct lane *lane, enum load_purpose purpose)
     return true;
 }
 
-bool load_delivery_must_wait(struct lane *lane, uint64_t bytes)
+bool load_waits_for_pause(struct lane *lane, uint64_t bytes)
 {
-    if (!load_is_paused(lane->host, bytes))
-        return load_must_wait(lane, LOAD_FOR_DELIVERY);
+    if (!load_is_paused(lane->queue, bytes))
+        return false;
     begin_wait(lane);
     return true;
 }

@@ -17,10 +17,12 @@ static inline bool load_is_short(const struct queue_host *host)
 }
 
 /* Returns true if a stored message or stream chunk of this size must not go to consumers now. */
-static inline bool load_is_paused(const struct queue_host *host, uint64_t bytes)
+static inline bool load_is_paused(const struct queue *queue, uint64_t bytes)
 {
-    return UNLIKELY(host->load_budget.pause != PAUSE_NONE) &&
-           (host->load_budget.pause == PAUSE_ALL || bytes > LOAD_LARGE_BYTES);
+    enum delivery_pause of_vhost = gauge_pause(queue->gauge);
+    enum delivery_pause pause = MAX(queue->host->load_budget.pause, of_vhost);
+
+    return UNLIKELY(pause != PAUSE_NONE) && (pause == PAUSE_ALL || bytes > LOAD_LARGE_BYTES);
 }
 
 /* A queue requests messages until it has this many bytes. */
@@ -29,11 +31,11 @@ static inline uint64_t load_window_bytes(const struct queue_host *host)
     return load_is_short(host) ? LOAD_SHORT_BYTES : LOAD_AHEAD_BYTES;
 }
 
-bool load_may_read_ahead(const struct queue_host *host);
+bool load_may_read_ahead(const struct lane *lane);
 /* True: the lane must request nothing now. Its queue is woken by the next answer that the host gets. */
 MUST_CHECK bool load_must_wait(struct lane *lane, enum load_purpose purpose);
-/* This works the same way for a message that a consumer or a get needs, which a pause can also hold back. */
-MUST_CHECK bool load_delivery_must_wait(struct lane *lane, uint64_t bytes);
+/* Returns true if a pause holds back a message of this size. The end of the pause then wakes the lane's queue. */
+MUST_CHECK bool load_waits_for_pause(struct lane *lane, uint64_t bytes);
 /* True: the lane's ready messages may all leave memory, and are read again only when a consumer can take them. */
 bool load_give_up_read_ahead(struct lane *lane);
 
@@ -41,9 +43,9 @@ bool load_give_up_read_ahead(struct lane *lane);
 void load_wake(struct queue *queue);
 /* Call this before answers are taken, so that the waiting queues come before those that were just served. */
 void load_line_up_waiting(struct queue_host *host);
-/* Call this after answers were taken. */
+/* Call this after answers were taken, and when the pause of a vhost has changed. */
 void load_wake_waiting(struct queue_host *host);
-/* Sets what load_is_paused answers, and wakes the queues that may go on. */
+/* Sets the pause for all queues of the host, and wakes the queues that may go on. */
 void load_pause_deliveries(struct queue_host *host, enum delivery_pause pause);
 
 #endif

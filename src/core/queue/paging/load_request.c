@@ -255,7 +255,7 @@ static void request_ahead(struct lane *lane, uint64_t first)
 }
 
 static struct entry_bits missing_bytes(const struct lane *lane, const struct entry_chunk *chunk,
-                                       uint64_t position)
+                                       uint64_t position, enum load_purpose purpose)
 {
     uint64_t end = MIN(chunk_end(position), lane->entries.tail);
     struct entry_bits missing = {0};
@@ -264,7 +264,8 @@ static struct entry_bits missing_bytes(const struct lane *lane, const struct ent
         const struct message *message = entries_at(&lane->entries, position);
         if (!message || !(message->flags & MESSAGE_OUT))
             continue;
-        if (bytes > 0 && load_is_paused(lane->host, queue_out_bytes(message)))
+        if (bytes > 0 && purpose == LOAD_FOR_DELIVERY &&
+            load_is_paused(lane->queue, queue_out_bytes(message)))
             break;
         bytes += queue_out_bytes(message);
         bits_set(&missing, (uint32_t)(position % ENTRIES_PER_CHUNK));
@@ -285,7 +286,7 @@ static bool request_from(struct lane *lane, uint64_t position, enum load_purpose
         load_page(lane, page, position / ENTRIES_PER_CHUNK, 0);
         return true;
     }
-    missing = missing_bytes(lane, chunk, position);
+    missing = missing_bytes(lane, chunk, position, purpose);
     load_bodies_for(lane, chunk, &missing, purpose);
     return true;
 }
@@ -306,11 +307,12 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
             load_page(lane, page, number, 0);
         return;
     }
-    if (load_delivery_must_wait(lane, message ? queue_out_bytes(message) : 0))
+    if (load_waits_for_pause(lane, message ? queue_out_bytes(message) : 0) ||
+        load_must_wait(lane, LOAD_FOR_DELIVERY))
         return;
     lane->ahead_from = number;
     lane->ahead_to = number + 1;
-    if (load_is_short(lane->host))
+    if (load_is_short(lane->host) || gauge_pause(lane->queue->gauge) != PAUSE_NONE)
         (void)request_from(lane, position, LOAD_FOR_DELIVERY);
     else if (lane->queue->consumer_count > 0)
         request_ahead(lane, number);
@@ -378,7 +380,7 @@ void lane_read_ahead(struct lane *lane)
         lane->ahead_to = 0;
         return;
     }
-    if (!load_may_read_ahead(lane->host))
+    if (!load_may_read_ahead(lane))
         return;
     first = first_chunk(lane);
     if (first < lane->ahead_from ||
