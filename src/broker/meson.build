@@ -69,6 +69,7 @@ sources += files(
   'limits/departed.c',
   'limits/disk_budget.c',
   'limits/entry.c',
+  'limits/in_transit.c',
   'limits/lease.c',
   'limits/rights_watch.c',
   'limits/meter.c',

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # max-bytes holds on each node. A vhost that is full on one node is blocked on all, and its replicas go on.
+import amqp10_client
 from cluster import Node
 from harness import check, eq, main, until
 from tenants import KIB, Tenant, fill, offer, resume
@@ -27,6 +28,23 @@ def publishers_of_other_nodes_are_blocked():
     consumer.consume(queue, no_ack=True)
     consumer.deliveries(confirmed + 1)
     resume(publisher)
+
+
+@check
+def an_amqp10_worker_drains_the_queue_that_fills_another_node():
+    tenant = Tenant(other)
+    publisher, jobs, results = tenant.channel(), tenant.queue(node=home), tenant.queue({"x-queue-type": "quorum"})
+    session = amqp10_client.session_at(other, hostname=f"vhost:{tenant.name}")
+    link = session.sender(f"/queues/{results}")
+    confirmed = fill(publisher, "", jobs)
+    link.wait("flow", credit=0)
+    link.transfer(bytes(100 * KIB), settled=True)
+    link.put(bytes(100 * KIB))
+    receiver = session.receiver(f"/queues/{jobs}", confirmed)
+    for _ in range(confirmed):
+        session.settle(receiver.get())
+    resume(publisher)
+    eq(publisher.count(results), 2)
 
 
 @check

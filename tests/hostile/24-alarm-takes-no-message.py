@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # During an alarm no protocol takes a message: not the first of a connection, nor one from a socket that closes.
-# All of them are taken when the alarm ends.
-# timeout: 120
+# All of them are taken when the alarm ends. Only AMQP 1.0 messages that had credit pass, within an allowance.
+# timeout: 150
+import concurrent.futures
 import contextlib
 import os
 import resource
@@ -16,7 +17,7 @@ import stream_client
 from broker import free_port
 from harness import TOKKI, check, connect, eq, main, skip, until
 from management import Api
-from tenants import Tenant, fill
+from tenants import MIB, Tenant, fill
 
 if not TOKKI:
     skip("starts a TokkiMQ with all protocols")
@@ -82,10 +83,10 @@ def by_stream_protocol(site, body):
 
 
 def by_amqp10(site, body):
-    """It ignores that its credit is taken back, like a sender whose message is on the way already."""
+    """This client sends without credit."""
     session = amqp10_client.session_at(site.broker)
     link = amqp10_client.Sender(session, "/queues/q")
-    return session.peer.sock, lambda: link.transfer(body, settled=True)
+    return session.peer.sock, lambda: link.use_up_credit().transfer(body, settled=True)
 
 
 PROTOCOLS = by_amqp, by_stomp, by_mqtt, by_stream_protocol, by_amqp10
@@ -272,7 +273,7 @@ def only_the_publishes_of_a_client_that_left_wait():
         stomp.send("SEND", destination="/amq/queue/q")
         stomp.send("ACK", id=stomp_job["ack"])
         stomp.send("SEND", destination="/amq/queue/q")
-        link.transfer(b"", settled=True)
+        link.use_up_credit().transfer(b"", settled=True)
         mqtt.write(mqtt.publish_packet("t", b""))
         reader.send_entries([stream_client.entry(b"x")])
         site.await_blocked(5)
@@ -410,16 +411,73 @@ def what_precedes_a_publish_is_handled():
 
 
 @check
-def an_unsettled_amqp10_message_outlasts_a_short_alarm():
+def amqp10_messages_in_transit_pass_and_receivers_go_on():
     """A blocking client learns only after its next send that its credit is gone."""
+    for alarm in ALARMS:
+        with Site(alarm) as site:
+            session = amqp10_client.session_at(site.broker)
+            link, receiver = session.sender("/queues/q"), session.receiver("/queues/q")
+            site.set_alarm()
+            link.wait("flow", credit=0)
+            for body in b"small", bytes(LARGE):
+                link.transfer(body, settled=True)
+                link.put(body)
+                for got in receiver.get(), receiver.get():
+                    eq(got.data, body)
+                    session.settle(got)
+            until(lambda: queue_rows(site)["q"] == (0, 0, 1), "the acknowledgements")
+
+
+def senders_beside_receivers(site, address, **fields):
+    """With a receiver on the connection, a message beyond the allowance is soon rejected."""
+    sessions = [amqp10_client.session_at(site.broker, **fields) for _ in range(4)]
+    for session in sessions:
+        session.receiver(session.queue(), 0)
+    return [session.sender(address) for session in sessions]
+
+
+def bytes_accepted_in_alarm(links):
+    def send_until_rejected(link):
+        link.wait("flow", credit=0)
+        return next(sent for sent in range(0, 10 * MIB, 50_000) if link.outcome(bytes(50_000)).kind == "rejected")
+
+    with concurrent.futures.ThreadPoolExecutor(len(links)) as threads:
+        return list(threads.map(send_until_rejected, links))
+
+
+@check
+def amqp10_senders_share_an_allowance_that_counts_copies_and_is_renewed():
+    with Site("memory") as site:
+        site.on = "0.000001"  # The allowance is then 4 MiB.
+        site.watcher.bind("s", "amq.topic", "#")
+        for address, copies in ("/queues/q", 1), ("/exchanges/amq.topic/t", 2):
+            links = senders_beside_receivers(site, address)
+            site.set_alarm()
+            stored = [copies * each for each in bytes_accepted_in_alarm(links)]
+            assert 2 * MIB < sum(stored) < 4.2 * MIB and max(stored) < 2.1 * MIB, stored
+            site.clear_alarm()
+
+
+@check
+def amqp10_messages_in_transit_exceed_max_bytes_by_one_allowance():
+    with Site() as site:
+        tenant = Tenant(site.broker)
+        links = senders_beside_receivers(site, f"/queues/{tenant.queue()}", hostname=f"vhost:{tenant.name}")
+        tenant.set_limit(0)
+        accepted = sum(bytes_accepted_in_alarm(links))
+        assert 0.9 * MIB < accepted < 1.2 * MIB, accepted
+
+
+@check
+def an_unsettled_amqp10_message_outlasts_a_short_alarm():
     with Site() as site:
         session = amqp10_client.session_at(site.broker)
         session.peer.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * LARGE)
-        link = session.sender("/queues/q")
         for taken, body in enumerate((b"small", bytes(LARGE))):
+            link = session.sender("/queues/q")
             site.set_alarm()
             link.wait("flow", credit=0)
-            number = link.transfer(body)
+            number = link.use_up_credit().transfer(body)
             site.await_blocked(1)
             eq(site.taken(), taken)
             site.clear_alarm()
@@ -435,7 +493,7 @@ def a_waiting_amqp10_message_holds_up_no_request_and_no_settled_message():
         site.set_alarm()
         for link in asking, leaving:
             link.wait("flow", credit=0)
-            link.transfer(b"declined")
+            link.use_up_credit().transfer(b"declined")
         eq(asking.session.count("/queues/q"), 0)
         leaving.transfer(b"settled", settled=True)
         close(leaving.session.peer.sock)
@@ -450,10 +508,10 @@ def an_amqp10_receiver_goes_on_beside_a_rejected_sender():
     with Site() as site:
         session = amqp10_client.session_at(site.broker)
         link = session.sender("/queues/q").put(b"from before")
+        receiver = session.receiver("/queues/q", 0)
         site.set_alarm()
         link.wait("flow", credit=0)
-        number = link.transfer(b"on its way")
-        receiver = session.receiver("/queues/q", 0)
+        number = link.transfer(bytes(3 * MIB))  # This is too large to pass.
         for outcome in session.wait("disposition", first=number).state, link.outcome(bytes(LARGE)):
             eq((outcome.kind, outcome.error.condition), ("rejected", "amqp:resource-limit-exceeded"))
         eq(site.taken(), 1)

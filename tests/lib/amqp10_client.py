@@ -174,6 +174,11 @@ class Sender(Link):
             session.next_out += 1
         return number
 
+    def use_up_credit(self):
+        """Advances the delivery-count. During an alarm, later messages then do not count as being in transit."""
+        self.session.flow(handle=self.handle, count=10**6, credit=0)
+        return self
+
     def outcome(self, payload, **fields):
         return self.session.wait("disposition", role=True, first=self.transfer(payload, **fields), settled=True).state
 

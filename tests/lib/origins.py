@@ -127,8 +127,8 @@ def transaction(cell, exchange, messages):
 # ---- other protocols
 
 
-# An alarm takes its credit, which this client does not mind.
-@origin(CLIENT | {"cc"})
+# An alarm takes its credit, but admits what was sent with that credit.
+@origin((CLIENT | {"cc"}) - {"blocked"})
 def amqp10(cell, exchange, messages):
     peer = cell.closing(amqp10_client.Peer(cell.site.port), lambda peer: peer.sock.close())
     sender = amqp10_client.Session(peer.sasl().open()).sender(None)

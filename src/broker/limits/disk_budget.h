@@ -35,6 +35,9 @@ void disk_need_add_for(struct disk_need *need, const struct node *node,
 MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_need need,
                                               const char *what, struct refusal *refusal);
 
+/* Returns how many bytes the fullest message store of the cluster can still take. Any thread. */
+uint64_t disk_budget_least_room(const struct node *node);
+
 /* Small writes need no grant, but those of hundreds of connections can together fill a small disk before its alarm.
  * So connections count what they publish, and wait while a burst has taken half of the room. A burst ends within two
  * measurements, unless the store is behind. Any thread. */

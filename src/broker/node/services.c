@@ -16,6 +16,7 @@
 #include "broker/limits/alarm.h"
 #include "broker/limits/deadlock.h"
 #include "broker/limits/disk_budget.h"
+#include "broker/limits/in_transit.h"
 #include "broker/limits/lease.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share.h"
@@ -233,6 +234,7 @@ static const struct service services[] = {
     {.init = message_sizes_init},
     {.init = setting_changes_init},
     {.node_init = disk_budget_node_init},
+    {.node_init = in_transit_node_init},
     {.init = transactions_init, .free = transactions_free},
     {.free = queue_names_free},
     {.node_free = node_free_limits},

@@ -79,7 +79,7 @@ struct node_watcher {
 };
 
 /* This leaves room for more services (service.h), so that a new one does not change this header. */
-#define SERVICE_SLOTS 40U
+#define SERVICE_SLOTS 48U
 
 /* A feature adds no field here: it keeps its state in `services` (service.h).
  * Owner: main. Thread: immutable once shards run, but for the atomics and the writer's fields. Freed by: node_free. */

@@ -29,6 +29,7 @@ struct blockade {
     struct timer timer;
     struct alarm_watcher watcher; /* it watches while a sender has credit */
     uint64_t since_ms;            /* since 1970; 0: there is none */
+    uint64_t admitted_bytes;      /* in_transit_admit */
     uint64_t waits_until_ms; /* Unsettled messages are declined from then on; 0: they may wait. */
     bool holds_frame;        /* This is set from incoming_hold to incoming_review_wait. */
     bool has_waited;

@@ -223,6 +223,8 @@ static enum handled publish(struct amqp10_link *link, const struct amqp10_sectio
         return queues == ERR_AGAIN ? AGAIN : refuse_publish(link, &refusal);
     if (!link->in.is_settled)
         incoming_await_confirm(link, queues > 0);
+    if (queues > 1 && UNLIKELY(link->in.admitted_bytes > 0))
+        incoming_count_copies(link, (uint32_t)queues);
     if (queues == 0)
         return link->address.is_queue ? lose_target(link) : settle(link, OUTCOME_RELEASED, NULL);
     return DONE;
@@ -274,6 +276,7 @@ static void count_frame(struct amqp10_link *link, const struct frame *transfer)
         link->credit -= link->credit > 0;
         link->in.is_settled = false;
         link->in.is_declined = false;
+        link->in.admitted_bytes = 0;
     }
     link->in.is_settled |= frame_number(transfer, TRANSFER_SETTLED) != 0;
     link->session->next_incoming++;
@@ -305,23 +308,33 @@ static void take_frame(struct amqp10_link *link, const struct frame *transfer)
         gather(link, transfer->payload);
 }
 
-/* No queue takes a message during an alarm. The client still has an unsettled one, so we decline it if it holds up
- * other frames, which may be what ends the alarm. A settled one has no other copy and must wait. */
-static bool must_wait_for_alarm(struct amqp10_link *link)
+static struct str arrived_so_far(const struct amqp10_link *link, const struct frame *transfer)
+{
+    return link->in.partial.block ? writer_text(&link->in.partial.bytes) : transfer->payload;
+}
+
+/* Beyond the allowance for messages in transit, no queue takes a message during an alarm. The client still has an unsettled
+ * one, so we decline it if it holds up other frames, which may be what ends the alarm. A settled one has no other copy and
+ * must wait. */
+static bool must_wait_for_alarm(struct amqp10_link *link, const struct frame *transfer)
 {
     struct client *client = &link->conn->client;
 
-    if (client->state != CLIENT_OPEN || link->in.is_declined)
+    if (LIKELY(!flow_may_hold(&client->flow)) || client->state != CLIENT_OPEN ||
+        link->in.is_declined)
         return false;
     if (link->node == NODE_MANAGEMENT) /* only requests that pile up wait */
         return link->in.partial.block && client->flow.buffers.incoming_bytes > 0 &&
                flow_holds_publish(&client->flow);
+    if (incoming_passes_alarm(link, arrived_so_far(link, transfer).len))
+        return false;
     if (link->in.is_settled)
         return flow_holds_publish(&client->flow);
-    if (UNLIKELY(flow_alarms(&client->flow) != 0) && flow_alarms_for_rest(&client->flow) != 0) {
+    if (flow_alarms(&client->flow) != 0 && flow_alarms_for_rest(&client->flow) != 0) {
         if (incoming_hold(link->conn))
             return true;
         link->in.is_declined = true;
+        link->in.has_credit_end = false; /* Later messages must not overtake this one. */
         incoming_drop_partial(link);
     }
     return false;
@@ -339,8 +352,7 @@ static enum handled decline(struct amqp10_link *link)
 
 static enum handled take_message(struct amqp10_link *link, const struct frame *last)
 {
-    struct str encoded =
-        link->in.partial.block ? writer_text(&link->in.partial.bytes) : last->payload;
+    struct str encoded = arrived_so_far(link, last);
     struct amqp10_sections sections;
     struct refusal refusal;
 
@@ -365,7 +377,7 @@ enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *
                            "a message has no delivery-id, or its transfers have different ones");
     if (!link->conn->is_repeated)
         take_frame(link, transfer);
-    if (must_wait_for_alarm(link))
+    if (must_wait_for_alarm(link, transfer))
         return AGAIN;
     if (frame_number(transfer, TRANSFER_MORE) && !frame_number(transfer, TRANSFER_ABORTED))
         return DONE;

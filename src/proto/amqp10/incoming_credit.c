@@ -3,6 +3,7 @@
 #include "proto/amqp10/link.h"
 
 #include "base/mem.h"
+#include "broker/limits/in_transit.h"
 
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
@@ -10,6 +11,10 @@
 /* We stop reading a connection that has this many unconfirmed messages on all its links together. */
 #define UNCONFIRMED_MAX 262144U
 #define BLOCKADE_POLL_MS 100U
+/* Larger messages pass no alarm, because a few unfinished ones would use up the allowance of all connections. */
+#define IN_TRANSIT_MESSAGE_MAX (2U << 20)
+/* A queue keeps about so much for a message, besides its sections and its address. */
+#define MESSAGE_OVERHEAD_BYTES 128U
 /* During an alarm we read so far behind an unsettled message. It waits while it holds up nothing but other messages. */
 #define READ_AHEAD_BYTES (32U * 1024U)
 /* Other frames wait only as long as paging needs to end an alarm. */
@@ -30,8 +35,12 @@ static void grant(struct amqp10_link *link, uint32_t credit)
     if (credit == link->credit)
         return;
     link->credit = credit;
-    if (credit > 0 && link->node != NODE_MANAGEMENT)
+    if (credit > 0 && link->node != NODE_MANAGEMENT) {
+        link->in.credit_end = link->delivery_count + credit;
+        link->in.has_credit_end = true;
+        in_transit_renew(link->conn->client.broker->node);
         alarm_watch(link->conn->client.broker, &link->conn->blockade.watcher);
+    }
     amqp10_send_state(link->session, link, NULL);
 }
 
@@ -96,6 +105,35 @@ void incoming_on_alarm(struct alarm_watcher *watcher)
 
     if (conn->client.state == CLIENT_OPEN && !is_blocked(conn))
         alarm_watch(conn->client.broker, watcher);
+}
+
+/* ---- messages that meet an alarm ---- */
+
+static bool was_sent_with_credit(const struct amqp10_link *link)
+{
+    return link->in.has_credit_end && link->in.credit_end - link->delivery_count <= CREDIT;
+}
+
+bool incoming_passes_alarm(struct amqp10_link *link, size_t bytes)
+{
+    struct amqp10_conn *conn = link->conn;
+    size_t total = MAX(bytes + link->address_text.len + MESSAGE_OVERHEAD_BYTES,
+                       (size_t)link->in.admitted_bytes);
+
+    if (!was_sent_with_credit(link) || bytes > IN_TRANSIT_MESSAGE_MAX ||
+        (conn->client.flow.stops & STOP_ALARM) ||
+        !in_transit_admit(conn->client.broker->node, link->session->core.vhost,
+                          &conn->blockade.admitted_bytes, total - link->in.admitted_bytes))
+        return false;
+    link->in.admitted_bytes = (uint32_t)total;
+    return true;
+}
+
+void incoming_count_copies(struct amqp10_link *link, uint32_t queues)
+{
+    in_transit_count(link->conn->client.broker->node, link->session->core.vhost,
+                     &link->conn->blockade.admitted_bytes,
+                     (uint64_t)link->in.admitted_bytes * (queues - 1));
 }
 
 static bool has_receivers(const struct amqp10_conn *conn)
@@ -174,6 +212,7 @@ void incoming_on_blockade_timer(struct timer *timer)
         return;
     }
     conn->blockade.since_ms = 0;
+    conn->blockade.admitted_bytes = 0;
     conn->blockade.waits_until_ms = 0;
     conn->blockade.has_waited = false;
     client_schedule(&conn->client);

@@ -20,8 +20,12 @@ struct incoming {
     bool is_arriving; /* a message has begun, with ... */
     uint32_t id;      /* ... this delivery-id */
     bool is_settled;
-    bool is_declined;       /* it met an alarm while unsettled, so its frames are not kept */
-    struct partial partial; /* its frames so far, if it has several */
+    bool is_declined;        /* it met an alarm while unsettled, so its frames are not kept */
+    struct partial partial;  /* its frames so far, if it has several */
+    uint32_t admitted_bytes; /* So much of the message has passed an alarm. */
+    /* Messages up to this delivery-count may have been sent before an alarm took the credit back. */
+    uint32_t credit_end;
+    bool has_credit_end;
     uint32_t unconfirmed;
     struct share *share; /* where its memory is counted, or NULL */
     uint64_t overhead_bytes;
@@ -162,7 +166,10 @@ bool incoming_is_congested(const struct client *client);
 void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
-/* After the frames of one read. */
+/* A message has met an alarm, and `bytes` of it have arrived. Returns true if it goes on as a message in transit. */
+bool incoming_passes_alarm(struct amqp10_link *link, size_t bytes);
+/* Such a message has reached several queues. */
+void incoming_count_copies(struct amqp10_link *link, uint32_t queues);
 /* An unsettled message has met an alarm. Returns true if its frame is to stay in the input. */
 bool incoming_hold(struct amqp10_conn *conn);
 /* The parser calls this afterwards, with the input that begins at that frame. */
