@@ -282,6 +282,10 @@ void stream_write(struct stream *stream, const void *data, size_t n)
     const uint8_t *from = data;
     while (n > 0) {
         size_t part = MIN(n, (size_t)STREAM_RESERVE_MAX);
+        size_t room = stream->tail ? sizeof stream->tail->data - stream->tail->used : 0;
+
+        if (room > 0) /* Each chunk is filled, or long output would take twice its size. */
+            part = MIN(part, room);
         memcpy(stream_reserve(stream, part), from, part);
         stream_commit(stream, part);
         from += part;

@@ -490,11 +490,24 @@ static void what_a_transport_holds_is_read(void **state)
     pair_close(&pair);
 }
 
+static void a_long_write_fills_its_chunks(void **state)
+{
+    static const uint8_t bytes[10 * STREAM_CHUNK_BYTES];
+    struct pair pair;
+
+    (void)state;
+    pair_open(&pair);
+    stream_write(&pair.stream, bytes, sizeof bytes);
+    assert_int_equal(pair.shard->stream_pools.chunks.in_use, 11);
+    pair_close(&pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_pieces_arrive_whole),
         cmocka_unit_test(an_idle_stream_owns_no_buffer),
+        cmocka_unit_test(a_long_write_fills_its_chunks),
         cmocka_unit_test(records_are_gathered),
         cmocka_unit_test(empty_writes_leave_nothing_behind),
         cmocka_unit_test(many_small_runs_leave_in_one_turn),
