@@ -4,12 +4,15 @@
 
 #include "base/mem.h"
 #include "broker/control/draft.h"
+#include "broker/state/memory_use.h"
 
 /* Without a rest a full queue would keep both brokers busy. */
 #define REST_FIRST_MS 100U
 #define REST_MAX_MS 10000U
 /* Of copies. It limits a link with a round trip of 100 ms to 160 MB/s. */
 #define PENDING_BYTES_MAX (16U * 1024U * 1024U)
+/* This limit holds above half of the memory watermark, because the copies of many links add up and cannot be paged out. */
+#define PENDING_BYTES_SCARCE (1024U * 1024U)
 #define ANSWERED UINT64_MAX
 
 struct transfer {
@@ -143,15 +146,22 @@ static void on_retry(struct timer *timer)
     mover_update_flow(mover);
 }
 
+static bool holds_enough(const struct mover *mover)
+{
+    const struct node *node = mover->source->owner.site->broker->node;
+
+    return mover->pending_bytes + mover->handed_over_bytes > PENDING_BYTES_MAX ||
+           (mover->pending_bytes > PENDING_BYTES_SCARCE && mover->gated == 0 &&
+            node_memory_used(node) > node_limits(node)->memory_bytes / 2);
+}
+
 void mover_update_flow(struct mover *mover)
 {
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
     if (mover->has_source && !mover->is_finishing)
-        end_pause(mover->source,
-                  mover->window == 0 || mover->destination->is_full ||
-                      mover->unsent > mover->gated ||
-                      mover->pending_bytes + mover->handed_over_bytes > PENDING_BYTES_MAX);
+        end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
+                                     mover->unsent > mover->gated || holds_enough(mover));
 }
 
 void mover_discard(struct mover *mover, uint64_t tag)
