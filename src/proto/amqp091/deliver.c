@@ -9,6 +9,7 @@
 #include "core/content.h"
 #include "core/mqtt_names.h"
 #include "core/table.h"
+#include "broker/limits/share.h"
 
 /* Contents up to this size are copied into the output. Measured: at 1 KiB copying is cheaper, at 16
  * KiB sending them from where they are. */
@@ -106,6 +107,7 @@ struct body_run {
     uint16_t channel;
     uint32_t frame_left; /* bytes to come in the body frame that was begun */
     uint64_t body_left;  /* bytes for further frames */
+    bool copies;
 };
 
 static void open_frame(struct body_run *run)
@@ -127,7 +129,7 @@ static void write_run(struct body_run *run, int chunk, const uint8_t *data, size
         if (run->frame_left == 0)
             open_frame(run);
         part = MIN(len, (size_t)run->frame_left);
-        if (part <= COPY_MAX)
+        if (part <= COPY_MAX || run->copies)
             stream_write(stream, data, part);
         else
             stream_write_block(stream,
@@ -160,6 +162,20 @@ static void write_chain(struct body_run *run)
     }
 }
 
+/* Output that is sent in place keeps the whole block of its message, with the messages of other consumers. So a vhost
+ * with max-bytes gets copies, whose memory it can count. So does a connection that is full, if the message came from
+ * another node, because many more can follow it (broker/session/byte_window.h). */
+static bool needs_copy(const struct amqp_conn *conn, const struct message *message)
+{
+    const struct block *block =
+        message->flags & MESSAGE_SHARED ? message->shared->place.block : message->block;
+
+    if (message_image_len(message) >= BLOCK_RECEIVE_BYTES / 2)
+        return false;
+    return share_if_limited(conn->base.vhost) ||
+           (conn->flow.is_output_full && block->shard == node_link_shard(conn->broker->node));
+}
+
 static void write_image_body(struct body_run *run, uint32_t header_len)
 {
     /* The body ends a part wherever a frame of the publisher or of the consumer ends. */
@@ -168,8 +184,10 @@ static void write_image_body(struct body_run *run, uint32_t header_len)
     const uint8_t *content;
     uint32_t len = message_content_len(run->message);
 
-    message_prepare_hold(run->conn->stream.shard, run->message,
-                         fits_frames(run->conn, run->message) ? 1 : parts);
+    run->copies = needs_copy(run->conn, run->message);
+    if (!run->copies)
+        message_prepare_hold(run->conn->stream.shard, run->message,
+                             fits_frames(run->conn, run->message) ? 1 : parts);
     content = message_content(run->message);
 
     for (uint32_t at = header_len; at < len;) {
