@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Consumers that do not read hold up only their own vhost, if that has max-bytes. timeout: 240
+import contextlib
 import socket
 
 from harness import SANITIZED, check, eq, main, skip, until
@@ -16,44 +17,53 @@ tenant, bystander = Tenant(a, 4096 * MIB), Tenant(a, None)
 CROWD = 48
 
 
-def fill(queue, count, size):
+def fill(key, count, size, exchange=""):
     channel = tenant.channel()
     for number in range(count):
-        channel.publish("", queue, bytes(size), PERSISTENT)
+        channel.publish(exchange, key, bytes(size), PERSISTENT)
         channel.confirms(1, number + 1)
     channel.c.end()
 
 
-def consumer(node, queue, arguments=None):
+def narrow_channel(node):
     channel = tenant.channel(None, node)
     channel.c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
-    channel.rpc("basic.qos", prefetch_count=10_000)
+    return channel
+
+
+def consumer(node, queue, arguments=None):
+    (channel := narrow_channel(node)).rpc("basic.qos", prefetch_count=10_000)
     channel.consume(queue, arguments=arguments or {})
     return channel
 
 
-def others_are_served(node):
-    until(lambda: tenant.usage(node)["limit_reached"], "the vhost to stall")
-    channel = bystander.channel(node=node)
-    channel.consume(queue := bystander.queue(), no_ack=True)
-    publisher = bystander.channel(node=node)
-    for _ in range(20):
-        eq(offer(publisher, "", queue, bytes(MIB)), "ack")
-        channel.delivery()
-    eq([each["mem_alarm"] for each in a.api.get("/nodes")], [False, False])
+def unread_mib():
+    return sum(each.get("send_pend", 0) for each in a.api.get("/connections")) // MIB
+
+
+@contextlib.contextmanager
+def stalled(node, sockets):
+    """Waits until the clients have stalled their vhost, checks that another vhost is served, and closes them afterwards."""
+    try:
+        until(lambda: unread_mib() >= 60, "the vhost to stall")
+        (channel := bystander.channel(node=node)).consume(queue := bystander.queue(), no_ack=True)
+        publisher = bystander.channel(node=node)
+        for _ in range(20):
+            eq(offer(publisher, "", queue, bytes(MIB)), "ack")
+            channel.delivery()
+        eq([each["mem_alarm"] for each in a.api.get("/nodes")], [False, False])
+        yield
+    finally:
+        for sock in sockets:
+            sock.close()
 
 
 def crowd_stalls(arguments, count, size, start=None, crowded_nodes=nodes):
     """The queue is on node a. Once the crowd has gone, a consumer that came during the pause gets every message."""
     fill(queue := tenant.queue(arguments), count, size)
     for node in crowded_nodes:
-        crowd = [consumer(node, queue, start) for _ in range(CROWD)]
-        try:
-            others_are_served(node)
+        with stalled(node, [consumer(node, queue, start).c.sock for _ in range(CROWD)]):
             late = consumer(node, queue, start)
-        finally:
-            for channel in crowd:
-                channel.c.sock.close()
         for _ in range(count):
             eq(len(late.delivery().body), size)
         late.c.end()
@@ -68,12 +78,12 @@ def large_messages():
 @check
 def smaller_messages_of_a_quorum_queue():
     """Only the window of remote consumers lets so few of them hold that much."""
-    crowd_stalls({**QUORUM, "x-quorum-initial-group-size": 1}, 2500, 200 * KIB, crowded_nodes=[b])
+    crowd_stalls({**QUORUM, "x-quorum-initial-group-size": 1}, 5000, 100 * KIB, crowded_nodes=[b])
 
 
 @check
 def a_queue_with_message_groups():
-    crowd_stalls({"x-message-group": "group"}, CROWD, 8 * MIB)
+    crowd_stalls({"x-message-group": "group"}, CROWD, 8 * MIB, crowded_nodes=[b])
 
 
 @check
@@ -82,17 +92,41 @@ def a_stream():
 
 
 @check
-def a_stall_ends_with_its_node():
-    fill(queue := tenant.queue(), 20, 12 * MIB)
-    crowd = [consumer(b, queue) for _ in range(20)]
-    others_are_served(b)
-    eq(offer(publisher := tenant.channel(), "", queue, b"last"), "blocked")
-    late = consumer(a, queue)
-    b.crash()
+def one_message_for_many_remote_queues():
+    crowd = []
+    for _ in range(CROWD):
+        crowd.append(channel := consumer(b, queue := tenant.queue()))
+        channel.bind(queue, "amq.fanout", "")
+    fill("", 1, 12 * MIB, "amq.fanout")
+    with stalled(b, [channel.c.sock for channel in crowd[1:]]):
+        pass
+    eq(len(crowd[0].delivery().body), 12 * MIB)
+
+
+@check
+def mqtt_subscribers_block_the_publishers_of_their_vhost():
+    login = f"{tenant.name}:guest", "guest"
+    crowd = [b.client(login=login).subscribe("news", 0) for _ in range(150)]
+    for client in crowd:
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
+        client.file.close()
+    publisher = tenant.channel()
+    assert "blocked" in (offer(publisher, "amq.topic", "news", bytes(100 * KIB)) for _ in range(1000))
+    with stalled(b, [client.socket for client in crowd]):
+        pass
     resume(publisher)
-    eq(len(late.deliveries(21)), 21)
-    for channel in *crowd, late:
-        channel.c.sock.close()
+
+
+@check
+def a_stall_by_unread_gets_ends_with_its_node():
+    fill(queue := tenant.queue(), 32, 12 * MIB)
+    for channel in (crowd := [narrow_channel(b) for _ in range(32)]):
+        channel.send("basic.get", queue=queue)
+    with stalled(b, [channel.c.sock for channel in crowd]):
+        late = consumer(a, queue)
+        b.crash()
+        for _ in range(32):
+            eq(len(late.delivery().body), 12 * MIB)
 
 
 @check

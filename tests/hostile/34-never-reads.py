@@ -11,7 +11,7 @@ from harness import TOKKI, check, eq, main, skip, until
 from management import Api
 from mqtt_brokers import MqttNode
 from stomp_client import Server
-from tenants import MIB, Tenant, offer, resume
+from tenants import MIB, Tenant, offer
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -69,13 +69,12 @@ subscriber = shared.client(login=(f"{tenant.name}:guest", "guest"))
 
 
 @check
-def an_mqtt_client_that_acknowledges_nothing_blocks_its_vhost():
+def an_mqtt_client_of_a_tenant_acknowledges_nothing():
     """Each shared subscription has a prefetch of its own, so most deliveries wait for the client's window."""
     for number in range(12):
         subscriber.subscribe(f"$share/group/topic{number}")
-    sizes = [1] * 10 + [MIB] * 100
-    answers = (offer(publisher, "amq.topic", f"topic{i % 12}", bytes(size)) for i, size in enumerate(sizes))
-    assert "blocked" in answers
+    for i, size in enumerate([1] * 10 + [MIB] * 100):
+        eq(offer(publisher, "amq.topic", f"topic{i % 12}", bytes(size)), "ack")
 
 
 @check
@@ -164,7 +163,6 @@ def they_are_closed_and_the_alarms_end():
 @check
 def the_mqtt_client_is_closed_without_an_alarm():
     until(lambda: CLOSED in shared.log(), "a close", 60)
-    resume(publisher)
     assert b"alarm set" not in shared.log()
 
 

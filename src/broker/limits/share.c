@@ -13,6 +13,8 @@
 /* Open transactions may exceed the limit while together they hold less than this part of it. So a publisher of small
  * transactions is blocked between two of them, and is not refused in the middle of one. */
 #define TRANSACTIONS_PART 8U
+/* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
+#define WATERMARK_PART 4U
 #define ALLOWANCE_MIN ((uint64_t)1 << 20)
 /* Definitions count beyond this size, so that the ordinary ones of an application never meet a small limit. */
 #define DEFINITIONS_FREE_BYTES ((uint64_t)1 << 20)
@@ -124,8 +126,7 @@ static bool change_alarm(struct share *share, enum alarm alarm, bool on)
 
 static uint64_t memory_limit(const struct share *share)
 {
-    uint64_t part =
-        MAX(node_limits(share->node)->memory_bytes / SHARE_WATERMARK_PART, ALLOWANCE_MIN);
+    uint64_t part = MAX(node_limits(share->node)->memory_bytes / WATERMARK_PART, ALLOWANCE_MIN);
     uint64_t limit_bytes = share->limit_bytes;
 
     return limit_bytes == SHARE_NO_LIMIT ? limit_bytes : MIN(limit_bytes, part);
@@ -148,13 +149,8 @@ static void log_blocked(const struct share *share, uint64_t incoming_bytes)
     uint64_t limit_bytes = share->limit_bytes;
     uint64_t bytes = share->firm_bytes + incoming_bytes;
 
-    if (share_output_is_stalled(&share->output))
-        log_warn_rarely("the clients of a vhost with max-bytes leave a quarter of the memory "
-                        "watermark unread, so its publishers and stored messages wait; give its "
-                        "consumers a lower prefetch",
-                        "vhost='%.*s' bytes=%llu", STR_ARG(share->vhost->name),
-                        (unsigned long long)share->output.unread_bytes);
-    else if (bytes < limit_bytes && memory_limit(share) < limit_bytes)
+    if (bytes < limit_bytes &&
+        (memory_limit(share) < limit_bytes || share->output.stall == PAUSE_ALL))
         log_warn_rarely("a vhost with max-bytes holds a quarter of the memory watermark in what "
                         "cannot be paged out, so its publishers are blocked; list_vhost_usage "
                         "shows what holds the bytes",
@@ -173,7 +169,7 @@ static void compare_with_limit(struct share *share)
 {
     while (!shares_of(share->node)->is_stopping) {
         uint64_t incoming_bytes = share->bytes[SHARE_INCOMING];
-        bool is_full = is_full_with(share, 0) || share_output_is_stalled(&share->output);
+        bool is_full = is_full_with(share, 0) || share->output.stall == PAUSE_ALL;
         bool is_blocked = is_full || is_full_with(share, incoming_bytes);
         bool forbids_undo = share->firm_bytes + share->bytes[SHARE_UNDO] >= share->limit_bytes;
 

@@ -9,8 +9,6 @@
 
 #define LIMIT_BYTES "max-bytes"
 #define SHARE_NO_LIMIT UINT64_MAX
-/* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
-#define SHARE_WATERMARK_PART 4U
 
 /* Whoever keeps messages for a vhost adds their bytes to its share, and takes them off again; meter.h does that for queues.
  * Nothing is stored: a start counts what it has restored. Two things follow from the sum:

@@ -3,6 +3,7 @@
 #include "broker/limits/share_output.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "broker/limits/share.h"
 #include "broker/limits/unread_output.h"
 #include "broker/state/broker_shard.h"
@@ -10,28 +11,46 @@
 #include "broker/state/memory_use.h"
 #include "core/queue/paging/load_budget.h"
 
-#define TRANSIT_PART 16U
+/* The thresholds are in sixteenths of the watermark. */
+struct thresholds {
+    uint32_t large;
+    uint32_t all;
+};
+
+static const struct thresholds unread_thresholds = {.large = 4, .all = 6};
+static const struct thresholds transit_thresholds = {.large = 1, .all = 2};
+
 /* Only a stall that has lasted this long closes clients. Shorter ones come and go while consumers make progress. */
 #define STALL_MS 1000U
 
 /* Operators set a watermark below the node's overhead to block publishers. Consumers must then go on at full speed. */
-static uint64_t part_of_watermark(const struct share *share, uint32_t part)
+static enum delivery_pause pause_for(const struct share *share, uint64_t bytes,
+                                     struct thresholds thresholds)
 {
     uint64_t watermark = node_limits(share->node)->memory_bytes;
 
-    if (share->limit_bytes == SHARE_NO_LIMIT || node_message_room(share->node) >= watermark)
-        return SHARE_NO_LIMIT;
-    return watermark / part;
+    if (bytes <= watermark / 16 * thresholds.large || share->limit_bytes == SHARE_NO_LIMIT ||
+        node_overhead_exceeds_watermark(share->node))
+        return PAUSE_NONE;
+    return bytes <= watermark / 16 * thresholds.all ? PAUSE_LARGE : PAUSE_ALL;
 }
 
-static enum delivery_pause needed_pause(const struct share *share)
+static enum delivery_pause needed_pause(const struct share *share, enum delivery_pause stall)
 {
     const struct share_output *output = &share->output;
+    enum delivery_pause for_transit = pause_for(share, output->transit_bytes, transit_thresholds);
+    enum delivery_pause own = MAX(stall, for_transit);
 
-    if (share_output_is_stalled(output) || output->stalled_peers > 0)
+    if (output->stalled_peers[PAUSE_ALL] > 0)
         return PAUSE_ALL;
-    return output->transit_bytes > part_of_watermark(share, TRANSIT_PART) ? PAUSE_LARGE
-                                                                          : PAUSE_NONE;
+    return own == PAUSE_NONE && output->stalled_peers[PAUSE_LARGE] > 0 ? PAUSE_LARGE : own;
+}
+
+static void set_stall(struct share_output *output, enum delivery_pause stall)
+{
+    if (output->stall == PAUSE_NONE)
+        output->stalled_since_ms = clock_mono_ms();
+    output->stall = stall;
 }
 
 /* Several threads may run this at once. Each looks again after its change, so the last one leaves the right state. */
@@ -40,11 +59,11 @@ void share_output_review(struct share *share)
     struct share_output *output = &share->output;
 
     for (;;) {
-        bool is_stalled = output->unread_bytes > part_of_watermark(share, SHARE_WATERMARK_PART);
-        enum delivery_pause pause = needed_pause(share);
+        enum delivery_pause stall = pause_for(share, output->unread_bytes, unread_thresholds);
+        enum delivery_pause pause = needed_pause(share, stall);
 
-        if (is_stalled != share_output_is_stalled(output))
-            output->stalled_since_ms = is_stalled ? clock_mono_ms() : 0;
+        if (stall != output->stall)
+            set_stall(output, stall);
         else if (pause != output->budget.pause)
             output->budget.pause = pause;
         else
@@ -76,34 +95,47 @@ void share_output_recount(struct share *share, uint64_t old_bytes, uint64_t new_
     share_output_review(share);
 }
 
-void share_output_count_peer(struct share *share, bool is_stalled)
+void share_output_count_peer(struct share *share, enum delivery_pause stall, bool is_asked)
 {
-    if (is_stalled)
-        share->output.stalled_peers++;
+    if (is_asked)
+        share->output.stalled_peers[stall]++;
     else
-        share->output.stalled_peers--;
+        share->output.stalled_peers[stall]--;
     share_output_review(share);
 }
 
 /* ---- the watch ---- */
 
+static bool has_lasting_stall(const struct share *share, uint64_t now_ms)
+{
+    return share->output.stall != PAUSE_NONE && now_ms >= share->output.stalled_since_ms + STALL_MS;
+}
+
 /* A client with less than half of the average is spared, because closing it would free little. */
 static bool holds_up_its_vhost(struct connection *connection, uint64_t now_ms)
 {
     const struct share *share = connection->vhost ? connection->vhost->share : NULL;
-    uint64_t since_ms = share ? share->output.stalled_since_ms : 0;
 
-    return since_ms != 0 && now_ms >= since_ms + STALL_MS &&
+    return share && has_lasting_stall(share, now_ms) &&
            2 * unread_output_stopped_bytes(connection) * share->output.unread_connections >=
                share->output.unread_bytes;
 }
 
-static bool is_any_stalled(const struct node *node)
+/* Logs the stalls that last. Returns whether any vhost is stalled. */
+static bool report_stalls(const struct broker_shard *here)
 {
-    for (const struct share *share = shares_first(node); share; share = share->next)
-        if (share_output_is_stalled(&share->output))
-            return true;
-    return false;
+    bool is_any_stalled = false;
+
+    for (const struct share *share = shares_first(here->node); share; share = share->next) {
+        is_any_stalled |= share->output.stall != PAUSE_NONE;
+        if (here->shard->id == CATALOG_SHARD && has_lasting_stall(share, here->shard->now_ms))
+            log_warn_rarely("the clients of a vhost with max-bytes leave a quarter of the memory "
+                            "watermark unread, so its deliveries wait; give its consumers a lower "
+                            "prefetch",
+                            "vhost='%.*s' bytes=%llu", STR_ARG(share->vhost->name),
+                            (unsigned long long)share->output.unread_bytes);
+    }
+    return is_any_stalled;
 }
 
 static void start_timer(struct output_watch *watch)
@@ -117,7 +149,7 @@ static void close_stopped_clients(struct timer *timer)
 {
     struct output_watch *watch = CONTAINER_OF(timer, struct output_watch, timer);
 
-    if (!is_any_stalled(watch->here->node))
+    if (!report_stalls(watch->here))
         return;
     start_timer(watch);
     LIST_FOR_EACH_SAFE (link, &watch->here->connections) {

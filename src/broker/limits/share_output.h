@@ -9,11 +9,14 @@
 struct broker_shard;
 struct share;
 
-/* A vhost is stalled while its clients on this node leave a quarter of the memory watermark unread. Its publishers and
- * its stored messages then wait on all nodes, and its clients that have stopped reading are closed.
+/* Two sums on each node pause the vhost's deliveries when they exceed a part of the memory watermark:
  *
- * A queue can deliver much more before it hears of that. So large messages also wait while a sixteenth of the
- * watermark is in transit, which means in a mailbox or in the output to another node.
+ *                                                   large messages   all messages   where
+ *     unread by clients                             1/4              3/8            on all nodes
+ *     in a mailbox or the output to another node    1/16             1/8            on this node
+ *
+ * A pause for unread bytes is a stall. It closes the vhost's clients that have stopped reading. A stall of all messages
+ * also blocks publishers, because some messages cannot wait. The second sum keeps queues from outrunning a stall.
  *
  * Owner: its share. Thread: any. */
 struct share_output {
@@ -21,22 +24,18 @@ struct share_output {
     _Atomic uint64_t unread_bytes;
     _Atomic uint32_t unread_connections; /* This many connections add to unread_bytes. */
     _Atomic uint64_t transit_bytes;
-    _Atomic uint64_t stalled_since_ms; /* It is 0 while the vhost is not stalled on this node. */
-    _Atomic uint32_t stalled_peers;    /* The vhost is stalled on this many other nodes. */
+    _Atomic enum delivery_pause stall; /* This node's unread bytes ask for this pause. */
+    _Atomic uint64_t stalled_since_ms;
+    _Atomic uint32_t stalled_peers[PAUSE_ALL + 1]; /* This many other nodes ask for each pause. */
 };
 
 void share_output_init(struct share_output *output);
 /* A connection that had `old_bytes` of unread output now has `new_bytes`. */
 void share_output_recount(struct share *share, uint64_t old_bytes, uint64_t new_bytes);
-/* The vhost has stalled on another node, or has ceased to. */
-void share_output_count_peer(struct share *share, bool is_stalled);
+/* Another node now asks for `stall`, or has ceased to. */
+void share_output_count_peer(struct share *share, enum delivery_pause stall, bool is_asked);
 /* Compares the output with its limits. Call this when max-bytes or the watermark has changed. */
 void share_output_review(struct share *share);
-
-static inline bool share_output_is_stalled(const struct share_output *output)
-{
-    return output->stalled_since_ms != 0;
-}
 
 /* The watch wakes a shard's queues after a pause, and closes its stopped clients during a stall.
  * Owner: the shard's meters (meter.c). Thread: that shard. */

@@ -60,7 +60,7 @@ void unread_output_close_if_stopped(struct connection *connection)
 bool unread_output_may_matter(const struct node *node)
 {
     return (node_alarms(node) & ALARM_MEMORY) && !alarm_is_held(node, ALARM_MEMORY) &&
-           node_memory_used(node) < node_bytes_in_use(node) + node_limits(node)->memory_bytes;
+           !node_overhead_exceeds_watermark(node);
 }
 
 enum delivery_pause unread_output_own_pause(const struct node *node)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A gate closes only together with a ping, so an answer is always due that opens it again. */
+/* A gate closes only while a step is unanswered, so an answer is always due that opens it again. */
 #include "broker/session/byte_window.h"
 
 #include "broker/session/mail.h"
@@ -23,19 +23,28 @@ static uint32_t steps_allowed(const struct consumer *consumer)
     return consumer->owner.shard == node_link_shard(node) ? STEPS_TO_NODE : STEPS_TO_SHARD;
 }
 
+void byte_ping_charge(struct byte_ping ping)
+{
+    if (ping.budget)
+        ping.budget->count_transit(ping.budget, ping.bytes);
+}
+
 void byte_ping_release(struct byte_ping ping)
 {
     if (ping.budget)
-        ping.budget->count_transit(ping.budget, -(int64_t)ping.steps * BYTE_WINDOW_STEP);
+        ping.budget->count_transit(ping.budget, -(int64_t)ping.bytes);
 }
 
-void byte_window_ping(struct consumer *consumer)
+void byte_window_ping(struct consumer *consumer, uint32_t pieces)
 {
     const struct gauge *gauge = consumer->queue->gauge;
-    struct byte_ping ping = {consumer->step_bytes / BYTE_WINDOW_STEP, gauge ? gauge->budget : NULL};
+    struct byte_ping ping = {.steps = consumer->step_bytes / BYTE_WINDOW_STEP,
+                             .bytes = pieces * BYTE_WINDOW_PIECE,
+                             .budget = gauge ? gauge->budget : NULL};
 
-    if (ping.budget)
-        ping.budget->count_transit(ping.budget, (int64_t)ping.steps * BYTE_WINDOW_STEP);
+    if (ping.steps == 0 && !ping.budget)
+        return;
+    byte_ping_charge(ping);
     consumer->step_bytes %= BYTE_WINDOW_STEP;
     consumer->unanswered_steps += ping.steps;
     if (consumer->unanswered_steps >= steps_allowed(consumer))
@@ -78,6 +87,6 @@ void byte_window_take_ping(struct subscription *subscription, struct byte_ping p
     byte_ping_release(ping);
     if (session->gate & ~(unsigned)GATE_SESSION_LIMIT)
         subscription->unanswered_steps += ping.steps;
-    else
+    else if (ping.steps > 0)
         byte_window_answer(subscription, ping.steps);
 }

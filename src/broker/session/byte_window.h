@@ -10,13 +10,20 @@
  * the consumer's gate is closed. Only the queue counts bytes, so the two ends cannot disagree about a size. */
 #define BYTE_WINDOW_STEP (1024U * 1024U)
 
-/* A ping follows `steps` steps of deliveries. Until it is released, they count as in transit for `budget`, which is
+/* A queue under a limit of bytes also sends a ping after each such piece, which needs no answer. Many consumers could
+ * otherwise have much in transit before the first step of any is complete. */
+#define BYTE_WINDOW_PIECE (64U * 1024U)
+
+/* A ping completes `steps` steps, maybe none. Until it is released, `bytes` count as in transit for `budget`, which is
  * NULL for a queue without a limit of bytes. */
 struct byte_ping {
     uint32_t steps;
+    uint32_t bytes;
     struct delivery_budget *budget;
 };
 
+/* Begins to count the ping's bytes as in transit. */
+void byte_ping_charge(struct byte_ping ping);
 /* The deliveries before the ping have reached their session, or have left the node. */
 void byte_ping_release(struct byte_ping ping);
 
@@ -27,14 +34,16 @@ void byte_ping_release(struct byte_ping ping);
 extern const uint8_t byte_window_open_gate;
 
 /* This is the slow part of byte_window_count. */
-void byte_window_ping(struct consumer *consumer);
+void byte_window_ping(struct consumer *consumer, uint32_t pieces);
 
 /* Call this after the delivery was sent. */
 static inline void byte_window_count(struct consumer *consumer, const struct message *message)
 {
+    uint32_t old_pieces = consumer->step_bytes / BYTE_WINDOW_PIECE;
+
     consumer->step_bytes += MAX(message_image_len(message), message->body_bytes);
-    if (UNLIKELY(consumer->step_bytes >= BYTE_WINDOW_STEP))
-        byte_window_ping(consumer);
+    if (UNLIKELY(consumer->step_bytes / BYTE_WINDOW_PIECE != old_pieces))
+        byte_window_ping(consumer, consumer->step_bytes / BYTE_WINDOW_PIECE - old_pieces);
 }
 
 void byte_window_take_answer(struct consumer *consumer, uint32_t steps);

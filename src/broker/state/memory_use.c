@@ -71,6 +71,11 @@ uint64_t node_memory_used(const struct node *node)
     return node_bytes_in_use(node) + overhead_of(node);
 }
 
+bool node_overhead_exceeds_watermark(const struct node *node)
+{
+    return overhead_of(node) >= node_limits(node)->memory_bytes;
+}
+
 uint64_t node_message_room(const struct node *node)
 {
     uint64_t watermark = node_limits(node)->memory_bytes;

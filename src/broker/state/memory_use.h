@@ -24,6 +24,9 @@ uint64_t node_message_room(const struct node *node);
 /* Waiting messages above this size are paged out. */
 uint64_t node_paging_budget(const struct node *node);
 
+/* Returns true if the watermark leaves nothing for messages, as when an operator has set it to 0. Any thread. */
+bool node_overhead_exceeds_watermark(const struct node *node);
+
 /* The part of node_memory_used that the shards count: messages, buffers, unfinished contents. Any thread. */
 uint64_t node_bytes_in_use(const struct node *node);
 /* Bytes of messages and entries in memory: what paging keeps within limits. */

@@ -8,14 +8,16 @@
 #include "proto/peer/client.h"
 #include "proto/peer/server.h"
 
-/* These numbers are on the wire. A stalled vhost (broker/limits/share_output.h) also counts as full. */
-enum share_state { STATE_OPEN, STATE_FULL, STATE_STALLED };
+/* The state of a vhost has these bits on the wire. See broker/limits/share_output.h for its stalls. */
+enum state_bit { BIT_FULL, BIT_STALLS_LARGE, BIT_STALLS_ALL };
+static_assert(BIT_STALLS_ALL + 1 == SHARE_STATE_BITS, "a server has one set for each bit");
 
 static uint8_t state_of(const struct share *share)
 {
-    if (share_output_is_stalled(&share->output))
-        return STATE_STALLED;
-    return share->is_full ? STATE_FULL : STATE_OPEN;
+    enum delivery_pause stall = share->output.stall;
+
+    return (uint8_t)(share->is_full << BIT_FULL | (stall == PAUSE_LARGE) << BIT_STALLS_LARGE |
+                     (stall == PAUSE_ALL) << BIT_STALLS_ALL);
 }
 
 static void send_state(struct peer_link *link, const struct share *share)
@@ -48,62 +50,61 @@ void full_shares_send(struct peer_links *links, bool is_timer)
     links->told_share_changes = changes;
     for (struct share *share = shares_first(links->node); share; share = share->next) {
         uint8_t state = state_of(share);
-        if (state == share->told_state && !(state != STATE_OPEN && is_timer))
+        if (state == share->told_state && !(state != 0 && is_timer))
             continue;
         share->told_state = state;
         send_to_all(links, share);
     }
 }
 
-/* Adds the share to `set` or removes it. Returns false if nothing has changed. */
-static bool set_member(struct id_map *set, struct share *share, bool is_member)
+static void count_peer(struct share *share, uint32_t bit, bool is_set)
 {
-    uint64_t incarnation = share->vhost->incarnation;
-
-    if (is_member == (id_map_find(set, incarnation) != NULL))
-        return false;
-    if (is_member)
-        id_map_add(set, incarnation, share);
+    if (bit == BIT_FULL)
+        share_count_peer(share, is_set);
     else
-        (void)id_map_remove(set, incarnation);
-    return true;
+        share_output_count_peer(share, bit == BIT_STALLS_ALL ? PAUSE_ALL : PAUSE_LARGE, is_set);
 }
 
+/* Bits are set before others are cleared, so that a pause has no gap when its level changes. */
 enum link_progress full_shares_take(struct peer_server *server, struct cursor *in)
 {
-    uint8_t state = cursor_u8(in);
+    uint32_t state = cursor_u8(in);
     uint64_t incarnation = cursor_u64(in);
     struct str name = cursor_shortstr(in);
+    struct id_map *sets = server->shares_by_bit;
     const struct vhost *vhost;
-    struct share *share;
 
     if (in->failed)
         return LINK_BROKEN;
-    share = id_map_find(&server->full_shares, incarnation);
     vhost = catalog_find_vhost(server->node->catalog, name);
-    if (!share && state != STATE_OPEN && vhost && vhost->incarnation == incarnation)
-        share = share_of(server->node, vhost);
-    if (share && set_member(&server->full_shares, share, state != STATE_OPEN))
-        share_count_peer(share, state != STATE_OPEN);
-    if (share && set_member(&server->stalled_shares, share, state == STATE_STALLED))
-        share_output_count_peer(share, state == STATE_STALLED);
+    for (uint32_t bit = 0; bit < SHARE_STATE_BITS; bit++) {
+        if ((state >> bit & 1) && vhost && vhost->incarnation == incarnation &&
+            !id_map_find(&sets[bit], incarnation)) {
+            struct share *share = share_of(server->node, vhost);
+
+            id_map_add(&sets[bit], incarnation, share);
+            count_peer(share, bit, true);
+        }
+    }
+    for (uint32_t bit = 0; bit < SHARE_STATE_BITS; bit++)
+        if (!(state >> bit & 1) && id_map_find(&sets[bit], incarnation))
+            count_peer(id_map_remove(&sets[bit], incarnation), bit, false);
     return LINK_TAKEN;
 }
 
-static bool release(void *context, struct id_slot slot)
+static bool release(void *bit, struct id_slot slot)
 {
-    struct peer_server *server = context;
-
-    share_count_peer(slot.value, false);
-    if (set_member(&server->stalled_shares, slot.value, false))
-        share_output_count_peer(slot.value, false);
+    count_peer(slot.value, *(const uint32_t *)bit, false);
     return false;
 }
 
 void full_shares_forget(struct peer_server *server)
 {
-    id_map_filter(&server->full_shares, release, server);
-    mem_free(server->full_shares.slots);
-    mem_free(server->stalled_shares.slots);
-    server->full_shares = server->stalled_shares = (struct id_map){0};
+    for (uint32_t bit = 0; bit < SHARE_STATE_BITS; bit++) {
+        struct id_map *set = &server->shares_by_bit[bit];
+
+        id_map_filter(set, release, &bit);
+        mem_free(set->slots);
+        *set = (struct id_map){0};
+    }
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Nodes tell each other which vhosts have reached their max-bytes (broker/limits/share.h). */
+/* Nodes tell each other which vhosts have reached their max-bytes (broker/limits/share.h), or are stalled. */
 #ifndef TOKKI_PROTO_PEER_FULL_SHARES_H
 #define TOKKI_PROTO_PEER_FULL_SHARES_H
 

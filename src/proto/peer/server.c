@@ -124,10 +124,9 @@ static void on_pinged(struct subscription *subscription, struct byte_ping ping)
 {
     struct peer_server *server = server_of(subscription->session);
 
-    if (server->is_ending)
-        byte_ping_release(ping);
-    else
-        transit_add(&server->transit, &server->wire.stream, ping);
+    transit_add(&server->transit, &server->wire, ping);
+    if (ping.steps == 0)
+        return;
     if (server->wire.version >= PEER_VERSION_0_12)
         tell(subscription, PEER_PING, ping.steps);
     else

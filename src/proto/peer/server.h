@@ -9,6 +9,8 @@
 #include "proto/peer/links_internal.h"
 #include "proto/peer/transit.h"
 
+#define SHARE_STATE_BITS 3U
+
 /* To the broker the other node is a client with one session: what that consumes and has not settled goes back when the link
  * ends, as it does for all clients. Who may do what was decided by the node that asks.
  *
@@ -37,8 +39,8 @@ struct peer_server {
     char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;
-    struct id_map full_shares;    /* struct share, by incarnation: the vhosts that are full there */
-    struct id_map stalled_shares; /* These full vhosts also have too much unread output there. */
+    /* Each set has the shares, by incarnation, whose state on the other node has that bit (full_shares.c). */
+    struct id_map shares_by_bit[SHARE_STATE_BITS];
     struct transit transit;
     /* replication.c: */
     uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */

@@ -9,6 +9,7 @@
 #include "broker/remote/claim_request.h"
 #include "broker/session/places.h"
 #include "proto/peer/server.h"
+#include "broker/limits/share.h"
 
 /* More consumers over one link are none of ours. */
 #define CONSUMERS_MAX (1U << 24)
@@ -160,6 +161,16 @@ static uint64_t note_got(struct session *session, const struct get *get)
     return tag;
 }
 
+static void count_in_transit(struct peer_server *server, const struct get *get)
+{
+    struct share *share = share_if_limited(get->vhost);
+    struct byte_ping ping = {.bytes = get->message.body_bytes,
+                             .budget = share ? &share->output.budget : NULL};
+
+    byte_ping_charge(ping);
+    transit_add(&server->transit, &server->wire, ping);
+}
+
 static void on_got(struct operation *operation, struct broker_shard *here)
 {
     struct get *get = CONTAINER_OF(operation, struct get, operation);
@@ -187,6 +198,7 @@ static void on_got(struct operation *operation, struct broker_shard *here)
     link_send_message(&server->wire, PEER_ANSWER,
                       str_of(head + PEER_FRAME_HEADER, writer_len(&w) - PEER_FRAME_HEADER),
                       &get->message, 0);
+    count_in_transit(server, get);
     message_unref(here->shard, &here->queues.descriptors, &get->message);
     server_question_done(server);
     mem_free(asked);

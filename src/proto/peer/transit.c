@@ -14,9 +14,13 @@ struct mark {
     struct byte_ping ping;
 };
 
-void transit_add(struct transit *transit, const struct stream *stream, struct byte_ping ping)
+void transit_add(struct transit *transit, const struct peer_link *link, struct byte_ping ping)
 {
-    if (ping.budget)
+    const struct stream *stream = &link->stream;
+
+    if (!link_is_open(link))
+        byte_ping_release(ping);
+    else if (ping.budget)
         *RING_PUSH(&transit->marks, struct mark) =
             (struct mark){stream->sent_total + stream->out_bytes, stream->shard->now_ms, ping};
 }

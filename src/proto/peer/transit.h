@@ -4,15 +4,15 @@
 #define TOKKI_PROTO_PEER_TRANSIT_H
 
 #include "broker/session/byte_window.h"
-#include "io/stream.h"
+#include "proto/peer/link.h"
 
 /* Owner: a peer_server, which zeroes it. Thread: the link shard. Freed by: transit_clear. */
 struct transit {
     struct ring marks;
 };
 
-/* The deliveries before `ping` are in the output of `stream`. */
-void transit_add(struct transit *transit, const struct stream *stream, struct byte_ping ping);
+/* The deliveries before `ping` are in the output of `link`, unless that is closed. This takes over the ping. */
+void transit_add(struct transit *transit, const struct peer_link *link, struct byte_ping ping);
 /* Stops counting the deliveries that `stream` has sent. Call this in each turn. */
 void transit_review(struct transit *transit, const struct stream *stream);
 void transit_clear(struct transit *transit);

@@ -11,6 +11,7 @@
 #include "core/queue/lane/dead.h"
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
+#include "core/queue/paging/load_budget.h"
 
 /* ---- hooks ---- */
 
@@ -107,12 +108,19 @@ void lane_end_dispatch(struct lane *lane)
     lane_flush_deliveries(lane);
 }
 
+/* Returns true if the message waits for its replicas, or for the end of its vhost's pause. */
+static inline bool must_wait(struct lane *lane, uint64_t position, const struct message *message)
+{
+    return (lane->queue->copy && must_wait_for_copies(lane, position)) ||
+           (lane->queue->gauge && load_waits_for_vhost(lane, message));
+}
+
 /* Deliver what consumers can take. False when a message is left that the next one must wait for. */
 static HOT bool dispatch_lane(struct lane *lane)
 {
     struct gone_run gone = {.kind = RECORD_SETTLE};
     bool is_empty;
-    bool is_copy = lane->queue->copy != NULL;
+    bool can_wait = lane->queue->copy || lane->queue->gauge;
     uint64_t position;
 
     while (!(is_empty = !first_ready(lane, &position))) {
@@ -127,7 +135,7 @@ static HOT bool dispatch_lane(struct lane *lane)
             note_behind(lane, message);
             break;
         }
-        if (UNLIKELY(is_copy) && must_wait_for_copies(lane, position))
+        if (UNLIKELY(can_wait) && must_wait(lane, position, message))
             break;
         if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
             lane_load_message(lane, position, true);
@@ -153,7 +161,7 @@ static struct consumer *find_taker(struct lane *lane, uint64_t position,
         note_behind(lane, message);
         return NULL;
     }
-    if (lane->queue->copy && must_wait_for_copies(lane, position))
+    if (must_wait(lane, position, message))
         return NULL;
     if (!message || (message->flags & MESSAGE_OUT)) {
         lane_load_message(lane, position, true);
@@ -589,9 +597,9 @@ static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct messa
     expire_head(lane);
     if (lane->queue->settings.effective.is_paused || !first_ready(lane, &first))
         return QUEUE_GOT_NONE;
-    if (UNLIKELY(lane->queue->copy != NULL) && must_wait_for_copies(lane, first))
-        return QUEUE_GOT_LATER;
     entry = entries_at(&lane->entries, first);
+    if (must_wait(lane, first, entry))
+        return QUEUE_GOT_LATER;
     if (UNLIKELY(!entry || (entry->flags & MESSAGE_OUT))) {
         lane_load_message(lane, first, true);
         return QUEUE_GOT_LATER;

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/log.h"
 #include "core/queue/features/stories.h"
+#include "core/queue/paging/load_budget.h"
 
 /* ---- life ---- */
 
@@ -121,6 +122,8 @@ static enum queue_got find_first(struct queue *queue, struct candidate *next)
         if (queue->copy && must_wait_for_copies(next->lane, next->position))
             return QUEUE_GOT_LATER;
         next->message = entries_at(&next->lane->entries, next->position);
+        if (load_waits_for_vhost(next->lane, next->message))
+            return QUEUE_GOT_LATER;
         if (next->message && !(next->message->flags & MESSAGE_OUT))
             return QUEUE_GOT_MESSAGE;
         lane_load_message(next->lane, next->position, true);

@@ -309,7 +309,8 @@ static enum queue_got take_from(struct turns *turns, struct turn_key *key, struc
         !(next->message = turns_fetch(turns, positions_lowest(&key->waiting))))
         return QUEUE_GOT_LATER;
     /* The scan for keys reads messages even during a pause, so the pause must hold back those in memory, too. */
-    if (load_waits_for_pause(next->lane, next->message->body_bytes))
+    if (consumers_may_wait(turns->queue) &&
+        load_waits_for_pause(next->lane, next->message->body_bytes))
         return QUEUE_GOT_LATER;
     if (!take_message(next))
         return QUEUE_GOT_NONE;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A delivery budget holds back the stored messages of a vhost while too many of its deliveries wait in memory. */
+/* A delivery budget holds back the messages of a vhost while too many of its deliveries wait in memory. */
 #ifndef TOKKI_CORE_QUEUE_INDEX_DELIVERY_BUDGET_H
 #define TOKKI_CORE_QUEUE_INDEX_DELIVERY_BUDGET_H
 

@@ -36,7 +36,7 @@ static inline bool gauge_lets_grow(const struct gauge *gauge, enum gauge_index i
     return !gauge || gauge->lets_grow(gauge, index);
 }
 
-/* Returns which stored messages of the queue's vhost must wait. `gauge` may be NULL. */
+/* Returns which messages of the queue's vhost must wait. `gauge` may be NULL. */
 static inline enum delivery_pause gauge_pause(const struct gauge *gauge)
 {
     return gauge ? gauge->budget->pause : PAUSE_NONE;

@@ -79,8 +79,7 @@ bool consumer_takes(struct consumer *consumer)
     return !consumer->is_blocked;
 }
 
-/* Waiting must not cost a message that a consumer of a lower priority would have taken. */
-static bool may_wait(const struct queue *queue)
+bool consumers_may_wait(const struct queue *queue)
 {
     const struct queue_effective *effective = &queue->settings.effective;
     struct queue_counts counts;
@@ -107,7 +106,7 @@ static bool await_place(struct queue *queue, struct consumer *consumer)
 {
     if ((LIKELY(consumer->priority <= queue->lowest_priority) &&
          !waits_for_turn(queue, consumer)) ||
-        !has_room(consumer) || !may_wait(queue))
+        !has_room(consumer) || !consumers_may_wait(queue))
         return false;
     if (!consumer->has_asked) {
         consumer->is_awaited = true;

@@ -140,6 +140,8 @@ static inline bool consumer_is_ready(const struct consumer *consumer)
 /* The consumer that is next in turn. NULL when none can take a message, or when one of a higher priority may only lack a place
  * that its session has lent elsewhere or has yet to lend. The queue is made dirty when the session has answered. */
 struct consumer *consumer_next(struct queue *queue);
+/* Returns false if holding deliveries back would make the queue drop or refuse a message that a consumer could take. */
+bool consumers_may_wait(const struct queue *queue);
 /* A message is there, and it is not ready. It is looked at again when something changes in its favour. */
 void consumer_block(struct consumer *consumer);
 /* Can it take a message out of turn? If not, its queue is made dirty when it can. */

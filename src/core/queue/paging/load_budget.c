@@ -42,6 +42,12 @@ bool load_waits_for_pause(struct lane *lane, uint64_t bytes)
     return true;
 }
 
+bool load_waits_for_vhost(struct lane *lane, const struct message *message)
+{
+    return UNLIKELY(gauge_pause(lane->queue->gauge) != PAUSE_NONE) && message &&
+           consumers_may_wait(lane->queue) && load_waits_for_pause(lane, message->body_bytes);
+}
+
 /* A queue with fair turns reads messages even while no consumer is ready, so it would request them again at once. */
 bool load_give_up_read_ahead(struct lane *lane)
 {

@@ -36,6 +36,9 @@ bool load_may_read_ahead(const struct lane *lane);
 MUST_CHECK bool load_must_wait(struct lane *lane, enum load_purpose purpose);
 /* Returns true if a pause holds back a message of this size. The end of the pause then wakes the lane's queue. */
 MUST_CHECK bool load_waits_for_pause(struct lane *lane, uint64_t bytes);
+/* The pause of a vhost also holds back the messages in memory, because each of many queues can deliver a copy. This
+ * works like load_waits_for_pause. `message` is NULL if its page is not in memory. */
+MUST_CHECK bool load_waits_for_vhost(struct lane *lane, const struct message *message);
 /* True: the lane's ready messages may all leave memory, and are read again only when a consumer can take them. */
 bool load_give_up_read_ahead(struct lane *lane);
 
