@@ -92,6 +92,26 @@ def a_stream():
 
 
 @check
+def a_pause_loses_no_message_of_other_queues():
+    fill(jobs := tenant.queue(), CROWD, 7 * MIB)
+    publisher = tenant.channel()
+    with stalled(a, [consumer(a, jobs).c.sock for _ in range(CROWD)]):
+        cases = ({"x-max-length": 100}, {}), ({"x-message-ttl": 600_000}, {}), ({}, {"expiration": "600000"})
+        for arguments, properties in cases:
+            reader = consumer(a, queue := tenant.queue(arguments))
+            publisher.publish("", queue, bytes(MIB), properties)
+            eq(len(reader.delivery().body), MIB)
+        fill(queue := tenant.queue(), 1, MIB)
+        eq(len(reader.get(queue, no_ack=True).body), MIB)
+        fill(queue := tenant.queue({"x-expires": 3000}), 1, MIB)
+        reader.send("basic.get", queue=queue)
+        unused = tenant.queue({"x-expires": 3500})
+        until(lambda: unused not in a.ctl("list_queues", "-p", tenant.name), "a later queue to expire")
+        assert unread_mib() >= 60, "the stall has ended too early"
+    eq(len(reader.wait("basic.get-ok").body), MIB)
+
+
+@check
 def one_message_for_many_remote_queues():
     crowd = []
     for _ in range(CROWD):

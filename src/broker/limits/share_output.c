@@ -61,11 +61,14 @@ void share_output_review(struct share *share)
     for (;;) {
         enum delivery_pause stall = pause_for(share, output->unread_bytes, unread_thresholds);
         enum delivery_pause pause = needed_pause(share, stall);
+        bool blocks_publishers = stall == PAUSE_ALL || output->stalled_peers[PAUSE_ALL] > 0;
 
         if (stall != output->stall)
             set_stall(output, stall);
         else if (pause != output->budget.pause)
             output->budget.pause = pause;
+        else if (blocks_publishers != output->budget.blocks_publishers)
+            output->budget.blocks_publishers = blocks_publishers;
         else
             return;
         share_note_output_change(share);

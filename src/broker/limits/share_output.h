@@ -17,6 +17,7 @@ struct share;
  *
  * A pause for unread bytes is a stall. It closes the vhost's clients that have stopped reading. A stall of all messages
  * also blocks publishers, because some messages cannot wait. The second sum keeps queues from outrunning a stall.
+ * Queues that could lose messages by waiting ignore the pause (load_can_follow_vhost).
  *
  * Owner: its share. Thread: any. */
 struct share_output {

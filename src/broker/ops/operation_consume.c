@@ -693,6 +693,8 @@ static void get_look(struct operation *operation, struct broker_shard *here)
         operation_send(operation, here, operation->origin, get_finish);
         return;
     }
+    if (get->no_ack) /* Its client may give up during a pause, and nobody would requeue the message. */
+        gauge_exempt(queue->gauge, here->shard->now_ms);
     got = queue_get(queue, get->no_ack, &get->message, &get->position);
     if (got == QUEUE_GOT_LATER && !node_has_failed(here->node)) {
         wait_for_load(operation, queue);

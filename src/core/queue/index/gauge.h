@@ -21,6 +21,7 @@ struct gauge {
     bool (*lets_grow)(const struct gauge *gauge, enum gauge_index index);
     const _Atomic bool *forbids_undo; /* while this is true, purged messages are not kept */
     struct delivery_budget *budget;
+    uint64_t exempt_until_ms; /* Up to this time the queue ignores the budget's pause. */
 };
 
 /* `gauge` may be NULL. */
@@ -40,6 +41,13 @@ static inline bool gauge_lets_grow(const struct gauge *gauge, enum gauge_index i
 static inline enum delivery_pause gauge_pause(const struct gauge *gauge)
 {
     return gauge ? gauge->budget->pause : PAUSE_NONE;
+}
+
+/* A pause up to `until_ms` could lose a message of the queue. `gauge` may be NULL. */
+static inline void gauge_exempt(struct gauge *gauge, uint64_t until_ms)
+{
+    if (gauge && until_ms > gauge->exempt_until_ms)
+        gauge->exempt_until_ms = until_ms;
 }
 
 #endif

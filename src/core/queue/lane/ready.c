@@ -69,6 +69,8 @@ void leave_ready(struct lane *lane, uint64_t from, uint64_t end, uint64_t count)
 
 void start_entry_expiry(struct lane *lane, uint64_t position, uint64_t expires_ms)
 {
+    if (expires_ms < lane->host->shard->now_ms + PAUSE_SAFE_TTL_MS)
+        gauge_exempt(lane->queue->gauge, expires_ms);
     expiry_wake(&lane->host->store, &entries_chunk(&lane->entries, position)->expiry, expires_ms);
 }
 

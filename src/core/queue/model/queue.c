@@ -32,14 +32,16 @@ void queue_tell_idle(struct queue *queue)
         queue->copy->missed_idle = true;
 }
 
-/* As in RabbitMQ, a quorum queue is in use while a client has a message of it to acknowledge. */
+/* As in RabbitMQ, a quorum queue is in use while a client has a message of it to acknowledge. Any queue with
+ * x-expires is in use while a get waits for its message. */
 static void on_idle(struct timer *timer)
 {
     struct queue *queue = CONTAINER_OF(timer, struct queue, idle_timer);
 
     if (queue->state != QUEUE_LIVE || queue->consumer_count > 0)
         return;
-    if (queue->ref.type == QUEUE_QUORUM && queue_count(queue).unacked > 0)
+    if ((queue->ref.type == QUEUE_QUORUM && queue_count(queue).unacked > 0) ||
+        (queue->getters && queue->settings.effective.expires_ms != QUEUE_NO_TTL))
         queue_touch(queue);
     else
         queue_tell_idle(queue);

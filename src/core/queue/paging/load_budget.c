@@ -11,9 +11,22 @@ static bool is_used_up(const struct load_budget *budget, enum load_purpose purpo
     return budget->reading_bytes[purpose] >= MAX(budget->room_bytes, (uint64_t)LOAD_AHEAD_BYTES);
 }
 
+bool load_can_follow_vhost(const struct queue *queue)
+{
+    const struct queue_effective *effective = &queue->settings.effective;
+    bool can_overflow =
+        effective->max_length != QUEUE_NO_LIMIT || effective->max_bytes != QUEUE_NO_LIMIT;
+
+    if (effective->ttl_ms < PAUSE_SAFE_TTL_MS ||
+        queue->host->shard->now_ms <= queue->gauge->exempt_until_ms)
+        return false;
+    return (!can_overflow || queue->gauge->budget->blocks_publishers) &&
+           (queue->ref.type == QUEUE_STREAM || consumers_may_wait(queue));
+}
+
 bool load_may_read_ahead(const struct lane *lane)
 {
-    return !load_is_short(lane->host) && gauge_pause(lane->queue->gauge) == PAUSE_NONE &&
+    return !load_is_short(lane->host) && load_pause_of_vhost(lane->queue) == PAUSE_NONE &&
            !is_used_up(&lane->host->load_budget, LOAD_FOR_DELIVERY);
 }
 
@@ -44,8 +57,8 @@ bool load_waits_for_pause(struct lane *lane, uint64_t bytes)
 
 bool load_waits_for_vhost(struct lane *lane, const struct message *message)
 {
-    return UNLIKELY(gauge_pause(lane->queue->gauge) != PAUSE_NONE) && message &&
-           consumers_may_wait(lane->queue) && load_waits_for_pause(lane, message->body_bytes);
+    return UNLIKELY(load_pause_of_vhost(lane->queue) != PAUSE_NONE) && message &&
+           load_waits_for_pause(lane, message->body_bytes);
 }
 
 /* A queue with fair turns reads messages even while no consumer is ready, so it would request them again at once. */

@@ -16,10 +16,21 @@ static inline bool load_is_short(const struct queue_host *host)
     return host->load_budget.room_bytes == 0 || host->load_budget.pause != PAUSE_NONE;
 }
 
+/* Returns false if its vhost's pause could make the queue lose messages. The queue has a gauge. */
+bool load_can_follow_vhost(const struct queue *queue);
+
+/* Returns the pause of the queue's vhost, unless the queue must ignore it. */
+static inline enum delivery_pause load_pause_of_vhost(const struct queue *queue)
+{
+    enum delivery_pause pause = gauge_pause(queue->gauge);
+
+    return UNLIKELY(pause != PAUSE_NONE) && load_can_follow_vhost(queue) ? pause : PAUSE_NONE;
+}
+
 /* Returns true if a stored message or stream chunk of this size must not go to consumers now. */
 static inline bool load_is_paused(const struct queue *queue, uint64_t bytes)
 {
-    enum delivery_pause of_vhost = gauge_pause(queue->gauge);
+    enum delivery_pause of_vhost = load_pause_of_vhost(queue);
     enum delivery_pause pause = MAX(queue->host->load_budget.pause, of_vhost);
 
     return UNLIKELY(pause != PAUSE_NONE) && (pause == PAUSE_ALL || bytes > LOAD_LARGE_BYTES);

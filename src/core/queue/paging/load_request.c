@@ -312,7 +312,7 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
         return;
     lane->ahead_from = number;
     lane->ahead_to = number + 1;
-    if (load_is_short(lane->host) || gauge_pause(lane->queue->gauge) != PAUSE_NONE)
+    if (load_is_short(lane->host) || load_pause_of_vhost(lane->queue) != PAUSE_NONE)
         (void)request_from(lane, position, LOAD_FOR_DELIVERY);
     else if (lane->queue->consumer_count > 0)
         request_ahead(lane, number);
