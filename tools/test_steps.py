@@ -133,6 +133,9 @@ STEPS = [
     # In this history a batch loses its header, and ends with a reference to a message.
     background("torture-reference", "test-full", "$BUILD/asan/torture --seed 1798730188066003238 --histories 1",
                "build-asan-tests"),
+    # In this history only a message's checksum shows the damage, and transient messages leave gaps in the positions.
+    background("torture-gaps", "test-full", "$BUILD/asan/torture --seed 1798770881468001505 --histories 1",
+               "build-asan-tests"),
     background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
     # In this history a worker publishes its result first, and acknowledges the job in a transaction.
     background("promise-commit", "test-full", "$BUILD/asan/promise --seed 1798575650700004689 --histories 1",

@@ -236,9 +236,8 @@ struct damaged_part salvage_examine(const struct salvage_rules *rules, const uin
     walk = walk_of(rules, at, part.header.bytes);
     survey = survey_of(&walk);
     part.has_records = survey.records > 0;
-    part.is_located = survey.has_other_damage || !part.has_header;
-    if (!part.is_proven && !part.is_located && survey.hits == 0 &&
-        number_may_be_hit(at, &part.header, seed, near))
+    part.is_located = survey.has_other_damage || survey.hits > 0 || !part.has_header;
+    if (!part.is_proven && !part.is_located && number_may_be_hit(at, &part.header, seed, near))
         part.header.number = 0;
     return part;
 }
