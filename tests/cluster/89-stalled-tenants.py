@@ -103,9 +103,9 @@ def a_pause_loses_no_message_of_other_queues():
             eq(len(reader.delivery().body), MIB)
         fill(queue := tenant.queue(), 1, MIB)
         eq(len(reader.get(queue, no_ack=True).body), MIB)
-        fill(queue := tenant.queue({"x-expires": 3000}), 1, MIB)
+        fill(queue := tenant.queue({"x-expires": 5000}), 1, MIB)
         reader.send("basic.get", queue=queue)
-        unused = tenant.queue({"x-expires": 3500})
+        unused = tenant.queue({"x-expires": 5500})
         until(lambda: unused not in a.ctl("list_queues", "-p", tenant.name), "a later queue to expire")
         assert unread_mib() >= 60, "the stall has ended too early"
     eq(len(reader.wait("basic.get-ok").body), MIB)

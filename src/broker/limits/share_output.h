@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The consumers of a vhost with max-bytes cannot fill the node's memory with deliveries that they do not read. */
+/* A vhost with max-bytes is paused before its unread deliveries fill the node's memory. */
 #ifndef TOKKI_BROKER_SHARE_OUTPUT_H
 #define TOKKI_BROKER_SHARE_OUTPUT_H
 
