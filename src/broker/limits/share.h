@@ -109,7 +109,7 @@ MUST_CHECK int share_check_limit(const struct node *node, int64_t limit_bytes,
 void share_count_peer(struct share *share, bool is_full);
 /* This number rises whenever an alarm of a vhost is set or cleared. */
 uint64_t shares_changes(const struct node *node);
-/* The stall or the pause of share_output.h has changed, which the vhost's alarm and the shards must follow. */
+/* Updates the vhost's alarm and wakes all shards. Call this after its delivery pause has changed (share_output.h). */
 void share_note_output_change(struct share *share);
 /* This number rises with each call of share_note_output_change. */
 uint64_t shares_output_changes(const struct node *node);

@@ -31,9 +31,9 @@ struct share_output {
 };
 
 void share_output_init(struct share_output *output);
-/* A connection that had `old_bytes` of unread output now has `new_bytes`. */
+/* Updates the vhost's total after one connection's unread output has changed from `old_bytes` to `new_bytes`. */
 void share_output_recount(struct share *share, uint64_t old_bytes, uint64_t new_bytes);
-/* Another node now asks for `stall`, or has ceased to. */
+/* Records that another node has begun or stopped asking for this pause of the vhost's deliveries. */
 void share_output_count_peer(struct share *share, enum delivery_pause stall, bool is_asked);
 /* Compares the output with its limits. Call this when max-bytes or the watermark has changed. */
 void share_output_review(struct share *share);

@@ -10,7 +10,7 @@
  * the consumer's gate is closed. Only the queue counts bytes, so the two ends cannot disagree about a size. */
 #define BYTE_WINDOW_STEP (1024U * 1024U)
 
-/* A queue under a limit of bytes also sends a ping after each such piece, which needs no answer. Many consumers could
+/* A queue under max-bytes also sends a ping, which needs no answer, for every 64 KiB it delivers. Many consumers could
  * otherwise have much in transit before the first step of any is complete. */
 #define BYTE_WINDOW_PIECE (64U * 1024U)
 
@@ -24,7 +24,7 @@ struct byte_ping {
 
 /* Begins to count the ping's bytes as in transit. */
 void byte_ping_charge(struct byte_ping ping);
-/* The deliveries before the ping have reached their session, or have left the node. */
+/* Stops counting the ping's bytes. Call this when its deliveries have reached their session, or have left the node. */
 void byte_ping_release(struct byte_ping ping);
 
 /* ---- on the queue's shard ---- */

@@ -168,7 +168,7 @@ void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
 /* A message has met an alarm, and `bytes` of it have arrived. Returns true if it goes on as a message in transit. */
 bool incoming_passes_alarm(struct amqp10_link *link, size_t bytes);
-/* Such a message has reached several queues. */
+/* Charges the alarm's allowance for the further copies of an admitted message that reached several queues. */
 void incoming_count_copies(struct amqp10_link *link, uint32_t queues);
 /* An unsettled message has met an alarm. Returns true if its frame is to stay in the input. */
 bool incoming_hold(struct amqp10_conn *conn);

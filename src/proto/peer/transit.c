@@ -9,7 +9,7 @@
 #define SILENT_MS 1000U
 
 struct mark {
-    uint64_t end; /* It is counted like stream.sent_total. */
+    uint64_t end; /* The deliveries are sent when stream.sent_total reaches this. */
     uint64_t added_ms;
     struct byte_ping ping;
 };

@@ -11,7 +11,7 @@ struct transit {
     struct ring marks;
 };
 
-/* The deliveries before `ping` are in the output of `link`, unless that is closed. This takes over the ping. */
+/* Keeps `ping` until `link` has sent the deliveries before it. If the link is closed, the ping is released at once. */
 void transit_add(struct transit *transit, const struct peer_link *link, struct byte_ping ping);
 /* Stops counting the deliveries that `stream` has sent. Call this in each turn. */
 void transit_review(struct transit *transit, const struct stream *stream);

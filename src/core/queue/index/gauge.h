@@ -43,7 +43,7 @@ static inline enum delivery_pause gauge_pause(const struct gauge *gauge)
     return gauge ? gauge->budget->pause : PAUSE_NONE;
 }
 
-/* A pause up to `until_ms` could lose a message of the queue. `gauge` may be NULL. */
+/* Lets the queue ignore its vhost's pause until `until_ms`, because waiting could lose a message. `gauge` may be NULL. */
 static inline void gauge_exempt(struct gauge *gauge, uint64_t until_ms)
 {
     if (gauge && until_ms > gauge->exempt_until_ms)

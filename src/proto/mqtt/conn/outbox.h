@@ -31,7 +31,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn);
 void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struct mqtt_ack *ack);
 /* After CONNACK: repeat the PUBRELs of the last connection. */
 void mqtt_outbox_resume(struct mqtt_conn *conn);
-/* This is client_ops.stalled_bytes. */
+/* Returns the bytes of waiting deliveries if the client's window has been full for `for_ms`, and else 0. */
 uint64_t mqtt_outbox_stalled_bytes(struct client *client, uint64_t for_ms);
 /* Drops what the connection's outbox holds, if it has one. The struct stays. */
 void mqtt_outbox_fini(struct mqtt_conn *conn);
