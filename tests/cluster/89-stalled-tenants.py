@@ -43,7 +43,7 @@ def unread_mib():
 
 @contextlib.contextmanager
 def stalled(node, sockets):
-    """Waits until the clients have stalled their vhost, checks that another vhost is served, and closes them afterwards."""
+    """Waits until the clients have stalled their vhost, checks that another vhost is served, and then closes them."""
     try:
         until(lambda: unread_mib() >= 60, "the vhost to stall")
         (channel := bystander.channel(node=node)).consume(queue := bystander.queue(), no_ack=True)

@@ -33,7 +33,8 @@ static void check_full_share(struct str frame)
     recovery_init(&empty);
     node.catalog = empty.catalog;
     BUG_ON(full_shares_take(&server, &in) == LINK_TAKEN && in.failed, "a cut frame is taken");
-    BUG_ON(server.full_shares.slots, "an unknown vhost counts as full");
+    for (size_t bit = 0; bit < SHARE_STATE_BITS; bit++)
+        BUG_ON(server.shares_by_bit[bit].slots, "an unknown vhost counts as full or stalled");
     recovery_free(&empty);
 }
 
