@@ -43,12 +43,14 @@ class Move:
 
     def __init__(self, command, ours, remote):
         self.command, self.ours, self.remote = command, ours, remote
+        self.port = None  # A relay may stand in for the AMQP port of the remote broker.
         source, target = (remote, ours) if command == "import-from" else (ours, remote)
         self.old = Site(source)
         self.new = Site(target, self.old.vhost)
 
     def run(self, *options, code=0, login="guest:guest"):
-        uri, url = f"amqp://{login}@127.0.0.1:{self.remote.port}", f"http://127.0.0.1:{self.remote.http_port()}"
+        uri = f"amqp://{login}@127.0.0.1:{self.port or self.remote.port}"
+        url = f"http://127.0.0.1:{self.remote.http_port()}"
         return ctl(self.ours, self.command, uri, "--management", url, "-p", self.old.vhost, *options, code=code)
 
     def report(self, **options):

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from forwarding import FORWARDING, OUTBOX, TAP, await_binding, subscribe
 from harness import check, eq, main, until
+from links import Cable
 from moving import Move, named, start_remote, start_with_plugins
 
 ours, remote = start_with_plugins(), start_remote()
@@ -66,6 +67,19 @@ def a_queue_that_only_the_remote_broker_has_unbound_gets_what_is_published_here(
     eq([subscriber.delivery().body, here.ch.delivery().body], [b"both"] * 2)
     move.run("--stop")
     eq(keys_of(there, "work"), [])
+
+
+@check
+def a_command_ends_after_its_shovels_have_cleaned_up():
+    for last_options in ["--stop"], []:
+        move, cable = Move("export-to", ours, remote), Cable(remote.port)
+        move.port = cable.port
+        move.old.fill(move.old.queue("work"), ["moves"])
+        move.run("--follow")
+        until(lambda move=move: keys_of(move.new, "work") == [""], "the shovel's own binding")
+        cable.latency = 0.05
+        move.run(*last_options)
+        eq(keys_of(move.new, "work"), [])
 
 
 @check

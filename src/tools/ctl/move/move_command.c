@@ -252,8 +252,10 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
     if (code == EXIT_SUCCESS) {
         code = move_offsets(move, &account);
-        if (!follows)
+        if (!follows) {
+            shovels_await_end(move);
             code = first_error(code, dropped_end(move));
+        }
     }
     if (!follows && forwarding == EXIT_SUCCESS &&
         !(move->options.retained_file && move->options.with_definitions))
@@ -319,6 +321,8 @@ static int stop(struct move *move, struct invocation *invocation)
     move->survey.shovels = shovels_find(move, move->options.command);
     code = first_error(code, shovels_delete_others(move, NULL, &deleted));
     printf("%zu shovels deleted\n", deleted);
+    if (code == EXIT_SUCCESS)
+        shovels_await_end(move);
     dropped_stop(move);
     return code == EXIT_SUCCESS ? account_name_unproven(move) : code;
 }

@@ -2,16 +2,20 @@
 /* A shovel is named after the command and its queue, so a later run finds it again. */
 #include "tools/ctl/move/shovels.h"
 
+#include "base/clock.h"
 #include "broker/state/moved_queue.h"
 #include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/forwarding.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #define FOLLOWED "followed-queue"
 #define FILTER_PROPERTIES "filter-properties"
 #define MIXED_PROTOCOLS "mixed-protocols"
+#define END_POLL_US 50000U
+#define END_PATIENCE_MS 10000U
 
 static bool is_of_command(const json_t *parameter, const char *command)
 {
@@ -207,6 +211,21 @@ bool shovels_read_queues(struct move *move, const char *vhost)
     json_decref(statuses);
     json_decref(parameters);
     return has_any;
+}
+
+void shovels_await_end(struct move *move)
+{
+    uint64_t deadline_ms = clock_mono_ms() + END_PATIENCE_MS;
+
+    while (shovels_read_queues(move, move->options.vhost)) {
+        if (clock_mono_ms() > deadline_ms) {
+            (void)fputs("Warning: some shovels have not ended yet. Keep both brokers running until "
+                        "shovel_status no longer lists them\n",
+                        stderr);
+            return;
+        }
+        usleep(END_POLL_US);
+    }
 }
 
 /* ---- forwarding ---- */

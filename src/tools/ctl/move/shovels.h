@@ -21,6 +21,9 @@ MUST_CHECK int shovels_delete(struct move *move, const json_t *queue);
 MUST_CHECK int shovels_delete_others(struct move *move, const json_t *kept, size_t *deleted);
 /* Returns true while a shovel of this command may hold messages of a queue. Streams do not count. */
 bool shovels_read_queues(struct move *move, const char *vhost);
+/* A deleted shovel still settles its last messages, and removes its exchange at the remote broker. This waits some seconds
+ * for that, because the operator may stop a broker as soon as the command has ended. */
+void shovels_await_end(struct move *move);
 
 /* These two start and end the forwarding for subscribers and replies, in each vhost of the move. */
 MUST_CHECK int shovels_start_forwarding(struct move *move, struct invocation *invocation);
