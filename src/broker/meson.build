@@ -71,6 +71,7 @@ sources += files(
   'limits/entry.c',
   'limits/in_transit.c',
   'limits/lease.c',
+  'limits/link_memory.c',
   'limits/rights_watch.c',
   'limits/meter.c',
   'limits/room.c',

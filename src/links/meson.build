@@ -47,6 +47,7 @@ sources += files(
   'run/host.c',
   'run/listed_limits.c',
   'run/migrated_message.c',
+  'run/memory_survey.c',
   'run/mover.c',
   'run/own_policies.c',
   'run/plans.c',

@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_FLOW_H
 #define TOKKI_PROTO_FLOW_H
 
+#include "broker/limits/link_memory.h"
 #include "broker/limits/share_buffers.h"
 #include "broker/session/session.h"
 #include "broker/state/description.h"
@@ -93,6 +94,8 @@ static inline uint32_t flow_alarms(const struct flow *flow)
 {
     uint32_t alarms = vhost_alarms(flow_broker(flow)->node, flow->connection->vhost);
 
+    if (UNLIKELY(alarms != 0) && flow->connection->is_link)
+        alarms = link_memory_alarms(flow_broker(flow)->node, alarms);
     return flow->outlasts_memory_alarm ? alarms & ~(uint32_t)ALARM_MEMORY : alarms;
 }
 

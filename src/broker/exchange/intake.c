@@ -237,6 +237,8 @@ void intake_note_client_name(struct connection *connection, struct str name)
     connection->is_forwarder = str_starts_with(name, STR("Shovel ")) ||
                                str_starts_with(name, STR("Federation link of queue ")) ||
                                str_starts_with(name, STR("TokkiMQ migration"));
+    connection->is_link =
+        connection->is_forwarder || str_starts_with(name, STR("Federation link "));
 }
 
 static inline bool forwards_an_id(const struct session *session, const struct intake *intake)

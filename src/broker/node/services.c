@@ -17,6 +17,7 @@
 #include "broker/limits/deadlock.h"
 #include "broker/limits/disk_budget.h"
 #include "broker/limits/in_transit.h"
+#include "broker/limits/link_memory.h"
 #include "broker/limits/lease.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share.h"
@@ -235,6 +236,7 @@ static const struct service services[] = {
     {.init = setting_changes_init},
     {.node_init = disk_budget_node_init},
     {.node_init = in_transit_node_init},
+    {.node_init = link_memory_node_init},
     {.init = transactions_init, .free = transactions_free},
     {.free = queue_names_free},
     {.node_free = node_free_limits},

@@ -73,6 +73,7 @@ struct connection {
     bool is_broadcasting; /* its input waits for its last publish (session/broadcast.h) */
     bool had_auto_delete; /* one of its exclusive queues may have ended by itself */
     bool is_forwarder;    /* it brings messages from other queues (exchange/intake.h) */
+    bool is_link;         /* A shovel or federation link has opened it (limits/link_memory.h). */
     uint32_t session_count;
     uint32_t channel_count; /* the sessions that users see as channels */
     uint32_t

@@ -69,6 +69,15 @@ void amqp10_sender_send(struct amqp10_sender *sender, struct block *block, uint3
     write_transfers(sender);
 }
 
+uint64_t amqp10_sender_unsent_bytes(const struct amqp10_sender *sender)
+{
+    uint64_t bytes = sender->stream->out_bytes;
+
+    for (uint32_t i = 0; i < sender->unsent.count; i++)
+        bytes += RING_AT(&sender->unsent, struct unsent_message, i)->len;
+    return bytes - sender->sent_bytes;
+}
+
 /* A server whose counter is ahead of ours has nothing in flight, and must not stall the link. */
 static uint32_t left_of(const struct frame *flow, unsigned granted_field, unsigned seen_field,
                         uint32_t count)

@@ -31,6 +31,7 @@ struct amqp10_sender {
 
 /* The block begins with the `len` > 0 bytes of a message's sections. This takes its reference. */
 void amqp10_sender_send(struct amqp10_sender *sender, struct block *block, uint32_t len);
+uint64_t amqp10_sender_unsent_bytes(const struct amqp10_sender *sender);
 /* Call this for each frame that has passed the screen. */
 void amqp10_sender_take_frame(struct amqp10_sender *sender, const struct frame *frame);
 void amqp10_sender_fini(struct amqp10_sender *sender);

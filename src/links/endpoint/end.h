@@ -87,6 +87,8 @@ struct end_ops {
     /* It is a destination from here on, so it must say when it is full. May be NULL. */
     void (*begin_publishing)(struct end *end);
     void (*publish)(struct end *end, const struct parcel *parcel);
+    /* Returns the size of a remote end's unsent output, or of the deliveries that wait in a local one. May be NULL. */
+    uint64_t (*buffered_bytes)(struct end *end);
     void (*settle)(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
     /* Asks for something that the server answers only after it has read all acks. May be NULL. */
     void (*flush_acks)(struct end *end);
@@ -106,6 +108,7 @@ struct end_site {
     struct list local_connections;  /* those that further ends may share */
     struct list remote_connections; /* the same, to other brokers */
     struct list stream_connections; /* the same, to their stream ports */
+    uint64_t next_turn_ms;          /* During a memory alarm, the next source may resume then. */
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };
 
@@ -217,6 +220,11 @@ static inline void end_confirm(struct end *end, uint64_t number, bool multiple,
 {
     if (!end->is_closed && end->owner.events->confirmed)
         end->owner.events->confirmed(end->owner.context, number, multiple, how);
+}
+
+static inline uint64_t end_buffered_bytes(struct end *end)
+{
+    return !end->is_closed && end->ops->buffered_bytes ? end->ops->buffered_bytes(end) : 0;
 }
 
 #endif

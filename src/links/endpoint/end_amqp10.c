@@ -121,6 +121,11 @@ static void request(struct end *end, uint32_t method, const union amqp_args *arg
     end_answer(end, &(struct end_reply){0});
 }
 
+static uint64_t unsent_bytes(struct end *end)
+{
+    return amqp10_sender_unsent_bytes(&amqp10_end_of(end)->client.sender);
+}
+
 static void flush_acks(struct end *end)
 {
     end_ask(end, AMQP_BASIC_CANCEL, &(struct amqp_basic_cancel){.consumer_tag = STR("")}, NULL);
@@ -165,6 +170,7 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
     static const struct end_ops ops = {
         .request = request,
         .publish = amqp10_end_publish,
+        .buffered_bytes = unsent_bytes,
         .settle = amqp10_end_settle,
         .flush_acks = flush_acks,
         .drain = amqp10_end_drain,

@@ -8,6 +8,7 @@
 #include "broker/events/event.h"
 #include "broker/exchange/intake.h"
 #include "broker/limits/entry.h"
+#include "broker/limits/link_memory.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/connection_name.h"
 #include "broker/state/description.h"
@@ -135,6 +136,11 @@ static void take_arrived(struct local_end *self)
     session_set_gate(&self->session, GATE_OUTPUT_FULL, self->end.is_paused || self->end.is_closed);
 }
 
+static uint64_t local_waiting_bytes(struct end *end)
+{
+    return local_end_of(end)->arrived_bytes;
+}
+
 static void local_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
 {
     struct local_end *self = local_end_of(end);
@@ -170,7 +176,8 @@ static void update_flow(struct local_end *self)
 
     if (self->end.is_closed)
         return;
-    self->end.is_blocked = vhost_alarms(broker->node, connection->vhost) != 0;
+    self->end.is_blocked =
+        link_memory_alarms(broker->node, vhost_alarms(broker->node, connection->vhost)) != 0;
     end_set_full(&self->end, self->end.is_blocked || session_is_congested(&self->session) ||
                                  throttle_is_paused(&self->session));
     if (self->end.is_full)
@@ -529,6 +536,7 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
         .request = local_end_request,
         .begin_publishing = local_begin_publishing,
         .publish = local_publish,
+        .buffered_bytes = local_waiting_bytes,
         .settle = local_settle,
         .pause = local_pause,
         .close = local_close,

@@ -320,6 +320,11 @@ static void remote_publish(struct end *end, const struct parcel *parcel)
     remote_channel_update_flow(channel);
 }
 
+static uint64_t remote_unsent_bytes(struct end *end)
+{
+    return remote_channel_unsent_bytes(channel_of(end));
+}
+
 static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
 {
     struct remote_channel *channel = channel_of(end);
@@ -358,6 +363,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
     static const struct end_ops ops = {
         .request = remote_request,
         .publish = remote_publish,
+        .buffered_bytes = remote_unsent_bytes,
         .settle = remote_settle,
         .flush_acks = remote_flush_acks,
         .pause = remote_pause,

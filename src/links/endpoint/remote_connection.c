@@ -129,6 +129,11 @@ void remote_channel_update_flow(struct remote_channel *channel)
     on_sent(channel->client);
 }
 
+uint64_t remote_channel_unsent_bytes(const struct remote_channel *channel)
+{
+    return channel->client->socket.stream.out_bytes / channel->connection->open_ends;
+}
+
 static void set_reading(struct remote_connection *self, bool reads)
 {
     if (self->client.state != CLIENT_OPEN)

@@ -44,5 +44,7 @@ void remote_channel_leave(struct remote_channel *channel);
 void remote_channel_update_pause(struct remote_channel *channel);
 /* Call this after a publish. */
 void remote_channel_update_flow(struct remote_channel *channel);
+/* Returns an equal part of the connection's output for each of its ends. The end must not have left. */
+uint64_t remote_channel_unsent_bytes(const struct remote_channel *channel);
 
 #endif

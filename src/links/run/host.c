@@ -77,6 +77,7 @@ static void on_scan(struct timer *timer)
 
     /* An atomic exchange, so that the scan sees the changes of every thread that found the flag already set. */
     (void)atomic_exchange(&host->is_woken, false);
+    memory_survey_start(host);
     if (!is_importing(broker->node) && host->storing_last == 0) {
         host->scan++;
         host->started = 0;
@@ -116,6 +117,7 @@ void host_wake(struct bridge_host *host)
 void host_stop(struct bridge_host *host)
 {
     host->is_stopping = true;
+    memory_survey_stop(host);
     timer_stop(&host->site.broker->shard->timers, &host->timer);
     host->scan++;
     stop_unwanted(host, BRIDGE_LEAVES);
@@ -134,5 +136,6 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     for (size_t i = 0; i < ARRAY_LEN(host->seal_key); i++)
         host->seal_key[i] = token_generate();
     timer_init(&host->timer, on_scan);
+    memory_survey_init(host);
     atomic_init(&host->is_woken, true);
 }

@@ -4,6 +4,7 @@
 #define TOKKI_LINKS_HOST_H
 
 #include "links/run/bridge.h"
+#include "links/run/memory_survey.h"
 
 #define HOST_BUCKETS 256U
 
@@ -19,6 +20,7 @@ struct bridge_host {
     uint64_t scan;
     uint64_t next_scan_ms; /* not before */
     struct timer timer;
+    struct memory_survey survey;
     struct call wake;
     _Atomic bool is_woken; /* a scan is due, or none is wanted: nobody need start `wake` */
     bool is_stopping;

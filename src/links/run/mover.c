@@ -13,6 +13,8 @@
 #define PENDING_BYTES_MAX (16U * 1024U * 1024U)
 /* This limit holds above half of the memory watermark, because the copies of many links add up and cannot be paged out. */
 #define PENDING_BYTES_SCARCE (1024U * 1024U)
+/* During a memory alarm, the paused sources of a node resume with so many bytes in a millisecond. */
+#define RESUMED_BYTES_PER_MS (128U * 1024U)
 #define ANSWERED UINT64_MAX
 
 struct transfer {
@@ -155,13 +157,39 @@ static bool holds_enough(const struct mover *mover)
             node_memory_used(node) > node_limits(node)->memory_bytes / 2);
 }
 
+/* A message is copied twice on its way. If many links resumed at once with large ones, those copies could exhaust the memory
+ * before the first is confirmed. So during a memory alarm they resume in turn. */
+static bool awaits_turn(struct mover *mover)
+{
+    struct end_site *site = mover->source->owner.site;
+    const struct shard *shard = site->broker->shard;
+    bool is_paced = mover->source->is_paused && (node_alarms(site->broker->node) & ALARM_MEMORY);
+
+    if (is_paced && mover->turn_ms == 0) {
+        uint64_t bytes = MAX(mover->last_body_bytes, end_buffered_bytes(mover->source));
+
+        if (bytes < RESUMED_BYTES_PER_MS)
+            return false;
+        mover->turn_ms = MAX(site->next_turn_ms, shard->now_ms);
+        site->next_turn_ms = mover->turn_ms + bytes * shard->count / RESUMED_BYTES_PER_MS;
+    }
+    if (mover->turn_ms <= shard->now_ms) {
+        mover->turn_ms = 0;
+        return false;
+    }
+    if (!timer_is_running(&mover->retry))
+        retry_in(mover, (uint32_t)(mover->turn_ms - shard->now_ms));
+    return true;
+}
+
 void mover_update_flow(struct mover *mover)
 {
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
     if (mover->has_source && !mover->is_finishing)
         end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
-                                     mover->unsent > mover->gated || holds_enough(mover));
+                                     mover->unsent > mover->gated || holds_enough(mover) ||
+                                     awaits_turn(mover));
 }
 
 void mover_discard(struct mover *mover, uint64_t tag)
@@ -183,6 +211,7 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
 {
     uint64_t number;
 
+    mover->last_body_bytes = parcel->message.body.len;
     if (mover->mode != ACK_ON_CONFIRM) {
         forward_unconfirmed(mover, parcel, tag);
         return;
@@ -375,6 +404,7 @@ void mover_set_source(struct mover *mover, struct end *source)
 {
     mover->source = source;
     mover->has_source = true;
+    mover->turn_ms = 0;
 }
 
 void mover_set_destination(struct mover *mover, struct end *destination)

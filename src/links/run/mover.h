@@ -49,6 +49,8 @@ struct mover {
     uint32_t holds;    /* Nothing is published until whoever raised this has lowered it. */
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
+    uint64_t turn_ms; /* Unless this is 0, the source stays paused until then. */
+    uint64_t last_body_bytes;
 
     /* If this is set, it gets each answer first, and returns true to take the message over: the mover then neither
      * settles nor retries it. It must take all but confirmed deliveries, and must not call the mover. */

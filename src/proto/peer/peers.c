@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/disk_budget.h"
+#include "broker/limits/link_memory.h"
 #include "broker/state/names.h"
 #include "cluster/net/authority.h"
 #include "io/tls.h"
@@ -62,6 +63,7 @@ void links_look_at_output(struct peer_links *links)
     bool was_full = atomic_load(&links->node->has_full_link);
     bool has_full = false;
     bool must_wait = false;
+    bool exempt_links = true;
     bool had_alarm;
     uint32_t state = 0;
     uint32_t room = 0;
@@ -71,11 +73,13 @@ void links_look_at_output(struct peer_links *links)
         has_full |= is_full(client, was_full);
         must_wait |= has_full || (client->is_up && (client->state & PEER_IS_BEHIND));
         state |= client->state;
+        exempt_links &= (client->state & (PEER_LOW_MEMORY | PEER_EXEMPTS_LINKS)) != PEER_LOW_MEMORY;
         if (client->room != 0 && (room == 0 || client->room < room))
             room = client->room;
     }
     disk_budget_set_remote(links->node, room);
     memory_use_set_peer_excess(links->node, state & PEER_EXCESS_OUTPUT);
+    link_memory_set_peers_exempt(links->node, exempt_links);
     had_alarm = node_alarms(links->node) != 0;
     if (must_wait && !was_behind)
         atomic_fetch_or(&links->node->shards_behind, bit);

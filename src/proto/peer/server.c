@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/limits/disk_budget.h"
+#include "broker/limits/link_memory.h"
 #include "broker/ops/transaction.h"
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/exchange_memory.h"
@@ -471,10 +472,12 @@ static uint32_t state_of(const struct peer_server *server)
         dead_letters_are_behind(&server->session) || memories_are_behind(&server->session);
     bool has_excess = server->wire.version >= PEER_VERSION_0_12 &&
                       unread_output_own_pause(server->node) != PAUSE_NONE;
+    bool exempts_links = (alarms & ALARM_MEMORY) && server->wire.version >= PEER_VERSION_0_12 &&
+                         link_memory_alarms(server->node, ALARM_MEMORY) == 0;
 
     return (alarms & ALARM_MEMORY ? PEER_LOW_MEMORY : 0U) |
            (alarms & ALARMS_OF_DISK ? PEER_LOW_DISK : 0U) | (is_behind ? PEER_IS_BEHIND : 0U) |
-           (has_excess ? PEER_EXCESS_OUTPUT : 0U);
+           (has_excess ? PEER_EXCESS_OUTPUT : 0U) | (exempts_links ? PEER_EXEMPTS_LINKS : 0U);
 }
 
 static void look_at(struct peer_server *server)
