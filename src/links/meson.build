@@ -30,6 +30,7 @@ sources += files(
   'endpoint/rewrite.c',
   'endpoint/snappy.c',
   'endpoint/stream_batch.c',
+  'run/admission.c',
   'run/binding_mirror.c',
   'run/bridge.c',
   'run/bridges.c',

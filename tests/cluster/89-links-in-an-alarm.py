@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Shovels end a memory alarm that their own messages in transit have raised. timeout: 300
+from broker import rss_kib
 from harness import SANITIZED, check, eq, main, skip, until
 from links import Site, start_ours
 from mqtt_brokers import MqttNode
@@ -27,7 +28,7 @@ def moves_all(here, source, target, **definition):
     for number in range(SHOVELS):
         here.delete_shovel(str(number))
     eq((source.ch.count("from"), target.ch.rpc("queue.delete", queue="to").message_count), (0, MESSAGES))
-    assert b"has failed" not in a.log() + b.log()
+    assert b"has failed" not in here.broker.log() + target.broker.log()
 
 
 @check
@@ -53,9 +54,14 @@ def over_amqp10():
 
 @check
 def from_another_broker():
-    with start_ours() as remote:
-        here, there = Site(a), Site(remote)
-        moves_all(here, there, here, src_uri=there.uri, src_queue="from", dest_uri=here.local, dest_queue="to")
+    """The shovels take turns, so the node never holds a message for each of them."""
+    with start_ours() as remote, MqttNode(SETTINGS, "c") as node:
+        for source in {"src_queue": "from"}, {"src_protocol": "amqp10", "src_address": "/queues/from"}:
+            here, there = Site(node), Site(remote)
+            moves_all(here, there, here, src_uri=there.uri, dest_uri=here.uri, dest_queue="to", **source)
+            peak_mib = rss_kib(node.pid, "VmHWM") >> 10
+            print(f"The peak is {peak_mib} MiB.")
+            assert peak_mib < SHOVELS * len(BODY) >> 20
 
 
 @check

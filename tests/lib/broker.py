@@ -86,10 +86,10 @@ def has_sanitizer(binary):
     return b"__asan_init" in program or b"__tsan_init" in program
 
 
-def rss_kib(pid):
-    """Resident memory of a process."""
+def rss_kib(pid, field="VmRSS"):
+    """Resident memory of a process. The field VmHWM has its peak."""
     with open(f"/proc/{pid}/status") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("VmRSS:"))
+        return next(int(line.split()[1]) for line in status if line.startswith(f"{field}:"))
 
 
 def cpu_ns(pid):

@@ -74,6 +74,8 @@ struct end_events {
     void (*stuck)(void *context, const char *reason);
     /* No queue has taken this message; its confirm follows. Only an end with `reports_returns` calls this. */
     void (*returned)(void *context, const struct message_draft *message);
+    /* The next delivery has at least this size, and the owner may pause the end before it. May be NULL. */
+    void (*large_message)(void *context, uint64_t body_bytes);
     /* A local destination asks during a memory alarm how much its link holds for it (broker/limits/deadlock.h). */
     uint64_t (*held_bytes)(void *context);
     /* Those bytes keep the alarm on, so the link must give its messages back to the source. */
@@ -108,7 +110,8 @@ struct end_site {
     struct list local_connections;  /* those that further ends may share */
     struct list remote_connections; /* the same, to other brokers */
     struct list stream_connections; /* the same, to their stream ports */
-    uint64_t next_turn_ms;          /* During a memory alarm, the next source may resume then. */
+    struct list waiting_links;      /* These two belong to run/admission.h. */
+    uint64_t admitted_bytes;
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };
 
@@ -220,6 +223,14 @@ static inline void end_confirm(struct end *end, uint64_t number, bool multiple,
 {
     if (!end->is_closed && end->owner.events->confirmed)
         end->owner.events->confirmed(end->owner.context, number, multiple, how);
+}
+
+/* A source calls this as soon as it knows that its next delivery has at least this size. */
+static inline void end_announce(struct end *end, uint64_t body_bytes)
+{
+    if (UNLIKELY(body_bytes > END_BUFFER_BYTES) && !end->is_closed &&
+        end->owner.events->large_message)
+        end->owner.events->large_message(end->owner.context, body_bytes);
 }
 
 static inline uint64_t end_buffered_bytes(struct end *end)

@@ -23,6 +23,7 @@ struct amqp10_end {
     uint32_t prefetch;
     char *partial; /* This heap buffer has the end.partial_bytes of a message of several frames. */
     size_t partial_room;
+    uint64_t last_large_bytes;
 
     /* A destination. */
     struct amqp10_additions additions;

@@ -7,6 +7,7 @@
 
 /* RabbitMQ 3.13 does not subtract the messages in flight from new credit, so it may send a prefetch too many. */
 #define EXCESS_MAX UINT16_MAX
+#define FIRST_GUESS_BYTES ((uint64_t)8 << 20)
 
 static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
 {
@@ -45,8 +46,19 @@ static struct str add_to_partial(struct amqp10_end *self, struct str payload)
     return str_of(self->partial, len);
 }
 
+/* AMQP 1.0 does not tell a message's size in advance, so that of the last large one stands in. */
+static void announce_if_large(struct amqp10_end *self)
+{
+    uint64_t guess = self->last_large_bytes != 0 ? self->last_large_bytes : FIRST_GUESS_BYTES;
+
+    if (self->end.partial_bytes > END_BUFFER_BYTES)
+        end_announce(&self->end, MAX(self->end.partial_bytes, guess));
+}
+
 static void drop_partial(struct amqp10_end *self)
 {
+    if (self->end.partial_bytes > END_BUFFER_BYTES)
+        self->last_large_bytes = self->end.partial_bytes;
     mem_free(self->partial);
     self->partial = NULL;
     self->end.partial_bytes = self->partial_room = 0;
@@ -65,6 +77,7 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
         pn_delivery_settle(delivery);
     } else if (pn_delivery_partial(delivery)) {
         add_to_partial(self, payload);
+        announce_if_large(self);
         return;
     } else {
         take_whole(self, delivery, self->partial ? add_to_partial(self, payload) : payload);

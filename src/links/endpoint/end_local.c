@@ -125,6 +125,9 @@ static void take_arrived(struct local_end *self)
 {
     while (self->arrived.count > 0 && (!self->end.is_paused || self->end.is_closed)) {
         struct arrived first = *RING_AT(&self->arrived, struct arrived, 0);
+        end_announce(&self->end, first.message.body_bytes);
+        if (self->end.is_paused && !self->end.is_closed)
+            break;
         ring_pop(&self->arrived);
         self->arrived_bytes -= bytes_of(&first.message);
         if (!self->end.is_closed)

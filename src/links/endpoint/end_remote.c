@@ -91,6 +91,7 @@ static bool take_header(struct remote_end *self, struct str payload)
         return false;
     if (!end_admits(&self->end, header.body_size))
         return true;
+    end_announce(&self->end, header.body_size);
     if (payload.len > arrival->properties_room) {
         arrival->properties_room = payload.len;
         arrival->properties = mem_resize(arrival->properties, payload.len);

@@ -314,6 +314,17 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
     else if (bridge->state != BRIDGE_DRAINING || bridge->mover.mode == ACK_NEVER ||
              wind_down_is_busy(bridge))
         bridge->plan.kind->forward(bridge, parcel, tag);
+    if (UNLIKELY(bridge->mover.admission.next_bytes > 0))
+        mover_end_expectation(&bridge->mover);
+}
+
+/* The links of a migration share connections, which one of them cannot pause. */
+static void on_large_message(void *context, uint64_t body_bytes)
+{
+    struct bridge *bridge = context;
+
+    if (bridge->state == BRIDGE_RUNNING && !bridge->plan.kind->shared_title)
+        mover_expect(&bridge->mover, body_bytes);
 }
 
 static void on_confirmed(void *context, uint64_t number, bool multiple, enum queue_settle_how how)
@@ -455,8 +466,11 @@ static struct end *open_address(const struct bridge *bridge, const struct end_ow
 
 static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_ERROR_MAX])
 {
-    static const struct end_events of_source = {
-        .delivered = on_delivered, .stuck = on_stuck, .flow = on_flow, .failed = on_failed};
+    static const struct end_events of_source = {.delivered = on_delivered,
+                                                .large_message = on_large_message,
+                                                .stuck = on_stuck,
+                                                .flow = on_flow,
+                                                .failed = on_failed};
     static const struct end_events of_destination = {.confirmed = on_confirmed,
                                                      .returned = on_returned,
                                                      .stuck = on_unreadable_return,

@@ -13,8 +13,6 @@
 #define PENDING_BYTES_MAX (16U * 1024U * 1024U)
 /* This limit holds above half of the memory watermark, because the copies of many links add up and cannot be paged out. */
 #define PENDING_BYTES_SCARCE (1024U * 1024U)
-/* During a memory alarm, the paused sources of a node resume with so many bytes in a millisecond. */
-#define RESUMED_BYTES_PER_MS (128U * 1024U)
 #define ANSWERED UINT64_MAX
 
 struct transfer {
@@ -157,39 +155,44 @@ static bool holds_enough(const struct mover *mover)
             node_memory_used(node) > node_limits(node)->memory_bytes / 2);
 }
 
-/* A message is copied twice on its way. If many links resumed at once with large ones, those copies could exhaust the memory
- * before the first is confirmed. So during a memory alarm they resume in turn. */
-static bool awaits_turn(struct mover *mover)
+static uint64_t bytes_in_transit(const struct mover *mover)
 {
-    struct end_site *site = mover->source->owner.site;
-    const struct shard *shard = site->broker->shard;
-    bool is_paced = mover->source->is_paused && (node_alarms(site->broker->node) & ALARM_MEMORY);
-
-    if (is_paced && mover->turn_ms == 0) {
-        uint64_t bytes = MAX(mover->last_body_bytes, end_buffered_bytes(mover->source));
-
-        if (bytes < RESUMED_BYTES_PER_MS)
-            return false;
-        mover->turn_ms = MAX(site->next_turn_ms, shard->now_ms);
-        site->next_turn_ms = mover->turn_ms + bytes * shard->count / RESUMED_BYTES_PER_MS;
-    }
-    if (mover->turn_ms <= shard->now_ms) {
-        mover->turn_ms = 0;
-        return false;
-    }
-    if (!timer_is_running(&mover->retry))
-        retry_in(mover, (uint32_t)(mover->turn_ms - shard->now_ms));
-    return true;
+    if (mover->mode == ACK_ON_CONFIRM)
+        return mover->pending_bytes;
+    return mover->has_destination && mover->destination->is_full ? mover->admission.counted_bytes
+                                                                 : 0;
 }
 
 void mover_update_flow(struct mover *mover)
 {
+    if (UNLIKELY(mover->admission.counted_bytes > 0))
+        admission_release(&mover->admission, bytes_in_transit(mover));
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
     if (mover->has_source && !mover->is_finishing)
         end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
                                      mover->unsent > mover->gated || holds_enough(mover) ||
-                                     awaits_turn(mover));
+                                     admission_waits(&mover->admission));
+}
+
+void mover_expect(struct mover *mover, uint64_t body_bytes)
+{
+    admission_request(&mover->admission, body_bytes);
+    mover_update_flow(mover);
+}
+
+static void on_admitted(struct admission *admission)
+{
+    struct mover *mover = CONTAINER_OF(admission, struct mover, admission);
+
+    if (mover->window > 0) /* Otherwise mover_start resumes the source. */
+        mover_update_flow(mover);
+}
+
+void mover_end_expectation(struct mover *mover)
+{
+    admission_note_arrival(&mover->admission);
+    mover_update_flow(mover);
 }
 
 void mover_discard(struct mover *mover, uint64_t tag)
@@ -211,7 +214,6 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
 {
     uint64_t number;
 
-    mover->last_body_bytes = parcel->message.body.len;
     if (mover->mode != ACK_ON_CONFIRM) {
         forward_unconfirmed(mover, parcel, tag);
         return;
@@ -404,7 +406,7 @@ void mover_set_source(struct mover *mover, struct end *source)
 {
     mover->source = source;
     mover->has_source = true;
-    mover->turn_ms = 0;
+    admission_init(&mover->admission, source->owner.site, on_admitted);
 }
 
 void mover_set_destination(struct mover *mover, struct end *destination)
@@ -449,8 +451,10 @@ void mover_close_destination(struct mover *mover)
 void mover_close_ends(struct mover *mover)
 {
     mover_release_acks(mover);
-    if (mover->has_source)
+    if (mover->has_source) {
         end_close(mover->source);
+        admission_fini(&mover->admission);
+    }
     mover->has_source = false;
     mover->handed_over = mover->handed_over_bytes = 0;
     mover_close_destination(mover);

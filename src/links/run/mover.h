@@ -4,6 +4,7 @@
 #define TOKKI_LINKS_MOVER_H
 
 #include "links/endpoint/end.h"
+#include "links/run/admission.h"
 
 /* The tag of a message that has no delivery of its own to settle. */
 #define MOVER_NO_TAG 0U
@@ -28,6 +29,7 @@ struct mover {
     bool awaits_credit; /* Its owner has asked the destination. */
     enum ack_mode mode;
     uint64_t forwarded; /* over all connections */
+    struct admission admission;
 
     bool withholds_acks;   /* Its owner sets this to let the source run out of prefetch. */
     uint64_t withheld;     /* confirmed deliveries that wait for mover_release_acks */
@@ -49,8 +51,6 @@ struct mover {
     uint32_t holds;    /* Nothing is published until whoever raised this has lowered it. */
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
-    uint64_t turn_ms; /* Unless this is 0, the source stays paused until then. */
-    uint64_t last_body_bytes;
 
     /* If this is set, it gets each answer first, and returns true to take the message over: the mover then neither
      * settles nor retries it. It must take all but confirmed deliveries, and must not call the mover. */
@@ -74,6 +74,10 @@ void mover_close(struct mover *mover);
 void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
+/* A large message begins to arrive. The source is paused until there is room for it (admission.h). */
+void mover_expect(struct mover *mover, uint64_t body_bytes);
+/* That message has arrived, and was forwarded or ignored. */
+void mover_end_expectation(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
 /* Publishes the messages that wait for this parcel.gate, or for a lower one. */
 void mover_open_gate(struct mover *mover, uint64_t gate);
