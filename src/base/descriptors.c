@@ -48,6 +48,11 @@ static int share_of(int limit)
     return MIN(share, limit / SHARES_IN_TINY_LIMIT);
 }
 
+uint32_t descriptor_limit(void)
+{
+    return (uint32_t)current_limit();
+}
+
 uint32_t descriptor_share(void)
 {
     return (uint32_t)share_of(current_limit());

@@ -28,6 +28,8 @@ enum descriptor_user {
 
 /* All functions may be called on any thread, and follow the limit as it is at that moment. */
 
+uint32_t descriptor_limit(void);
+
 /* Returns the size of one share of the reserve. */
 uint32_t descriptor_share(void);
 

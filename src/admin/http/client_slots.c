@@ -52,6 +52,17 @@ bool client_slot_take(struct client_slots *slots, struct client_slot *slot,
     return slot->is_taken;
 }
 
+unsigned client_slots_count(struct client_slots *slots)
+{
+    unsigned count = 0;
+
+    pthread_mutex_lock(&slots->mutex);
+    LIST_FOR_EACH (link, &slots->taken)
+        count++;
+    pthread_mutex_unlock(&slots->mutex);
+    return count;
+}
+
 unsigned client_slots_share(const struct client_slots *slots)
 {
     return MAX(slots->max / 4, SHARE_MIN);

@@ -36,6 +36,8 @@ bool client_slot_take(struct client_slots *slots, struct client_slot *slot,
  * when the remaining slots, of the port or of this address, are those that are kept for administrators and
  * for users who have fewer. */
 bool client_slot_assign(struct client_slots *slots, struct client_slot *slot, struct str user);
+/* Returns how many slots are taken. */
+unsigned client_slots_count(struct client_slots *slots);
 /* How many slots one such user may have. */
 unsigned client_slots_share(const struct client_slots *slots);
 /* It does nothing to a slot that is not taken. */

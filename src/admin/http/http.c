@@ -17,6 +17,7 @@
 #include "admin/request/operations.h"
 #include "base/array.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -32,7 +33,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TOOLS_MAX 64U
+/* The port for tools also serves the other nodes, which open a connection for each concurrent request of their own clients.
+ * It may use this part of the limit of open files. */
+#define TOOLS_PART 16U
+#define TOOLS_MIN 64U
+/* Other nodes keep their connections for reuse. Above this number they may not, so idle ones never fill the port. */
+#define TOOLS_KEPT_MAX 32U
 #define CLIENTS_MAX 1000U
 /* So many connections above the limit are still accepted, to be told why they are refused. */
 #define REFUSED_CLIENTS_MAX 64U
@@ -267,7 +273,13 @@ static void log_access(const struct http_port *port, const struct arrival *arriv
     http_forget(password);
 }
 
-static enum MHD_Result send_answer(const struct http_port *port, struct arrival *arrival,
+static bool ends_connection(struct http_port *port, const struct http_connection *state)
+{
+    return keep_alive_ends(state->keep_alive, state->requests) ||
+           (port->role == HTTP_TOOLS && client_slots_count(&port->connections) > TOOLS_KEPT_MAX);
+}
+
+static enum MHD_Result send_answer(struct http_port *port, struct arrival *arrival,
                                    const char *method, const char *version)
 {
     struct request *request = &arrival->request;
@@ -284,7 +296,7 @@ static enum MHD_Result send_answer(const struct http_port *port, struct arrival 
     if (!response)
         return MHD_NO;
     add_headers(request, port, response);
-    if (keep_alive_ends(state->keep_alive, state->requests) && !has_header(request, "Connection"))
+    if (ends_connection(port, state) && !has_header(request, "Connection"))
         MHD_add_response_header(response, "Connection", "close");
     if (port->access_log)
         log_access(port, arrival,
@@ -685,6 +697,7 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
 static struct http_port *make_port(const struct http_events *events, enum http_role role)
 {
     struct http_port *self = mem_alloc_zero(sizeof *self);
+    unsigned tools_max = MIN(MAX(descriptor_limit() / TOOLS_PART, TOOLS_MIN), CLIENTS_MAX);
 
     self->events = events;
     self->role = role;
@@ -692,7 +705,7 @@ static struct http_port *make_port(const struct http_events *events, enum http_r
     self->bodies.context = self->answers.context = events->context;
     /* With half of the slots, one address cannot keep health checks out. */
     if (role == HTTP_TOOLS)
-        client_slots_init(&self->connections, TOOLS_MAX, TOOLS_MAX);
+        client_slots_init(&self->connections, tools_max, tools_max);
     else
         client_slots_init(&self->connections, CLIENTS_MAX, CLIENTS_MAX / 2);
     client_slots_init(&self->scrapes, SCRAPES_MAX, SCRAPES_MAX / 2);

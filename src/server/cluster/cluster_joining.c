@@ -90,7 +90,7 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
     *out = (struct roll){0};
     neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
     who = json_string_value(json_object_get(reply.body, "node"));
-    if (reply.status == 0)
+    if (!neighbour_has_done(&reply))
         rc = tell_unreachable(errand, name, reply.error);
     else if (!who || strcmp(who, name) != 0)
         rc = tell_unreachable(errand, name, "another node answers there");

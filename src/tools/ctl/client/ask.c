@@ -2,6 +2,7 @@
 /* One node is asked, by its socket. */
 #include "tools/ctl/client/ask.h"
 
+#include "admin/json/json.h"
 #include "admin/json/json_print.h"
 #include "base/config/node_place.h"
 #include "base/escape.h"
@@ -110,6 +111,8 @@ static char *ask_state(struct invocation *invocation, struct answer *answer)
                  "unable to perform an operation on node '%s': the node here is '%s'", meant, name);
     else if (state)
         copy = strdup(state);
+    else if (!answer->error[0])
+        snprintf(answer->error, sizeof answer->error, "%s", json_string_in(answer->body, "reason"));
     json_decref(answer->body);
     answer->body = NULL;
     return copy;
