@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from forwarding import FORWARDING, OUTBOX, TAP, await_binding, subscribe
 from harness import check, eq, main, until
-from links import Cable
+from links import Cable, ctl
 from moving import Move, named, start_remote, start_with_plugins
 
 ours, remote = start_with_plugins(), start_remote()
@@ -80,6 +80,25 @@ def a_command_ends_after_its_shovels_have_cleaned_up():
         cable.latency = 0.05
         move.run(*last_options)
         eq(keys_of(move.new, "work"), [])
+
+
+@check
+def no_vhost_waits_for_the_end_of_another():
+    def roles():
+        return [row["value"]["migration"] for row in move.old.api.get("/parameters/shovel")]
+
+    with start_with_plugins() as broker, ThreadPoolExecutor() as pool:
+        cable = Cable(remote.port)
+        for _ in range(2):
+            move = Move("export-to", broker, remote)
+            move.port = cable.port
+            move.run("--follow")
+        cable.flows.clear()
+        stop = pool.submit(ctl, broker, "export-to", f"amqp://127.0.0.1:{cable.port}", "--stop")
+        until(lambda: roles() == ["forwarding-end"] * 2, "both forwardings begin to end")
+        cable.flows.set()
+        stop.result()
+        eq(roles(), [])
 
 
 @check

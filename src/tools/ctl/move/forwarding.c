@@ -122,11 +122,11 @@ static bool has_ended(struct watch *watch)
     return watch->status == 404;
 }
 
-static bool await(struct watch *watch, bool (*is_done)(struct watch *))
+static bool await_since(struct watch *watch, bool (*is_done)(struct watch *), uint64_t since_ms)
 {
-    uint64_t deadline_ms = clock_mono_ms() + PATIENCE_MS;
+    uint64_t deadline_ms = since_ms + PATIENCE_MS;
 
-    while (clock_mono_ms() < deadline_ms) {
+    do {
         uint64_t before = watch->requests + watch->forwarded;
         usleep(POLL_US);
         read_status(watch);
@@ -134,8 +134,13 @@ static bool await(struct watch *watch, bool (*is_done)(struct watch *))
             return true;
         if (watch->requests + watch->forwarded > before && !watch->reason[0])
             deadline_ms = clock_mono_ms() + PATIENCE_MS;
-    }
+    } while (clock_mono_ms() < deadline_ms);
     return false;
+}
+
+static bool await(struct watch *watch, bool (*is_done)(struct watch *))
+{
+    return await_since(watch, is_done, clock_mono_ms());
 }
 
 static bool complain(const struct watch *watch, const char *action, const char *advice)
@@ -218,7 +223,7 @@ static bool discard(struct watch *watch)
     return true;
 }
 
-bool forwarding_end(struct invocation *invocation, const char *vhost)
+bool forwarding_request_end(struct invocation *invocation, const char *vhost)
 {
     struct watch watch;
     json_t *parameter;
@@ -233,7 +238,16 @@ bool forwarding_end(struct invocation *invocation, const char *vhost)
         json_decref(parameter);
         return discard(&watch);
     }
-    return (put_parameter(&watch, parameter, "forwarding-end") && await(&watch, has_ended)) ||
+    return put_parameter(&watch, parameter, "forwarding-end") ||
+           complain(&watch, "end", "Run the command again");
+}
+
+bool forwarding_await_end(struct invocation *invocation, const char *vhost, uint64_t requested_ms)
+{
+    struct watch watch;
+
+    watch_init(&watch, invocation, vhost);
+    return await_since(&watch, has_ended, requested_ms) ||
            complain(&watch, "end",
                     "It takes no new messages, and ends by itself when the other broker "
                     "has taken those in queue '" OUTBOX_QUEUE "'");

@@ -6,6 +6,8 @@
 #include "base/attr.h"
 #include "tools/ctl/cli/invocation.h"
 
+#include <stdint.h>
+
 /* The other broker, as our nodes reach it. */
 struct forwarding_peer {
     const char *uri;        /* with the vhost */
@@ -13,13 +15,16 @@ struct forwarding_peer {
     bool trusts_user_id;
 };
 
-/* Both may be repeated, and serve either direction. If they return false, stderr says why. */
+/* All may be repeated, and serve either direction. If they return false, stderr says why. */
 
 /* Waits until both brokers have each other's bindings. */
 MUST_CHECK bool forwarding_start(struct invocation *invocation, const char *vhost,
                                  const struct forwarding_peer *peer);
-/* Waits until the last message is forwarded, and the forwarding's queues are deleted. */
-MUST_CHECK bool forwarding_end(struct invocation *invocation, const char *vhost);
+MUST_CHECK bool forwarding_request_end(struct invocation *invocation, const char *vhost);
+/* Waits until the last message is forwarded, and the forwarding's queues are deleted. The timeout counts from
+ * `requested_ms`, so that an absent broker does not cost one for each vhost. */
+MUST_CHECK bool forwarding_await_end(struct invocation *invocation, const char *vhost,
+                                     uint64_t requested_ms);
 
 /* Returns true for a queue, exchange, consumer or shovel that a migration has made for itself. */
 bool forwarding_owns(const char *name);

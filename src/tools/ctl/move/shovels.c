@@ -251,13 +251,25 @@ int shovels_start_forwarding(struct move *move, struct invocation *invocation)
 int shovels_end_forwarding(struct move *move, struct invocation *invocation)
 {
     json_t *all = side_get(move_own_side(move), "parameters/shovel", move->options.vhost, NULL);
+    json_t *ending;
+    uint64_t requested_ms;
     bool works = true;
 
     if (!all)
         return side_complain(move_own_side(move), "read the shovels of");
-    FOR_EACH_OBJECT (parameter, all)
-        if (forwarding_owns(json_string_in(parameter, "name")))
-            works &= forwarding_end(invocation, json_string_in(parameter, "vhost"));
+    ending = json_array();
+    FOR_EACH_OBJECT (parameter, all) {
+        if (!forwarding_owns(json_string_in(parameter, "name")))
+            continue;
+        if (forwarding_request_end(invocation, json_string_in(parameter, "vhost")))
+            json_array_append(ending, parameter);
+        else
+            works = false;
+    }
+    requested_ms = clock_mono_ms();
+    FOR_EACH_OBJECT (parameter, ending)
+        works &= forwarding_await_end(invocation, json_string_in(parameter, "vhost"), requested_ms);
+    json_decref(ending);
     json_decref(all);
     return works ? EXIT_SUCCESS : EXIT_UNAVAILABLE;
 }
