@@ -110,7 +110,8 @@ struct end_site {
     struct list local_connections;  /* those that further ends may share */
     struct list remote_connections; /* the same, to other brokers */
     struct list stream_connections; /* the same, to their stream ports */
-    struct list waiting_links;      /* These two belong to run/admission.h. */
+    struct list waiting_links;      /* These three belong to run/admission.h. */
+    struct list turns;
     uint64_t admitted_bytes;
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };

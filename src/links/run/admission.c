@@ -1,17 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard without admitted bytes admits a message of any size, and all admitted bytes expire. So each wait ends. */
+/* Links wait only while another one of their vhost has the turn, and a turn expires. So each wait ends. */
 #include "links/run/admission.h"
 
-/* The admitted messages of all shards take at most this part of the watermark, before they are copied. */
-#define WATERMARK_PART 12U
+#include "broker/state/memory_use.h"
+
+/* So many copies of an admitted message may not be in the used memory yet. */
+#define COPIES 2U
 #define EXPIRY_MS 2000U
 
+/* The other shards are assumed to have admitted as much as this one. */
 static bool has_room(const struct end_site *site, uint64_t bytes)
 {
-    uint64_t of_node = node_limits(site->broker->node)->memory_bytes / WATERMARK_PART;
+    const struct node *node = site->broker->node;
+    uint64_t of_node = site->admitted_bytes * site->broker->shard->count + bytes;
 
-    return site->admitted_bytes == 0 ||
-           site->admitted_bytes + bytes <= of_node / site->broker->shard->count;
+    return node_memory_used(node) + COPIES * of_node <= node_limits(node)->memory_bytes;
+}
+
+static bool take_turn(struct admission *self)
+{
+    LIST_FOR_EACH (link, &self->site->turns)
+        if (CONTAINER_OF(link, struct admission, turn)->vhost == self->vhost)
+            return false;
+    list_push_back(&self->site->turns, &self->turn);
+    return true;
 }
 
 static void count(struct admission *self, uint64_t bytes)
@@ -24,28 +36,36 @@ static void count(struct admission *self, uint64_t bytes)
         timer_start(&shard->timers, &self->expiry, shard->now_ms + EXPIRY_MS);
 }
 
+static bool admit(struct admission *self)
+{
+    if (!has_room(self->site, self->next_bytes) && !take_turn(self))
+        return false;
+    count(self, self->next_bytes);
+    return true;
+}
+
 static void admit_waiting(struct end_site *site)
 {
     struct shard *shard = site->broker->shard;
 
-    while (!list_is_empty(&site->waiting_links)) {
-        struct admission *first = CONTAINER_OF(site->waiting_links.next, struct admission, link);
+    LIST_FOR_EACH_SAFE (link, &site->waiting_links) {
+        struct admission *each = CONTAINER_OF(link, struct admission, link);
 
-        if (!has_room(site, first->next_bytes))
-            return;
-        list_remove(&first->link);
-        count(first, first->next_bytes);
-        timer_start(&shard->timers, &first->wake, shard->now_ms);
+        if (!admit(each))
+            continue;
+        list_remove(link);
+        timer_start(&shard->timers, &each->wake, shard->now_ms);
     }
 }
 
 static void count_at_most(struct admission *self, uint64_t bytes)
 {
-    if (bytes < self->counted_bytes) {
-        self->site->admitted_bytes -= self->counted_bytes - bytes;
-        self->counted_bytes = bytes;
-    }
-    if (self->counted_bytes == 0)
+    if (bytes >= self->counted_bytes)
+        return;
+    self->site->admitted_bytes -= self->counted_bytes - bytes;
+    self->counted_bytes = bytes;
+    list_remove(&self->turn);
+    if (bytes == 0)
         timer_stop(&self->site->broker->shard->timers, &self->expiry);
     admit_waiting(self->site);
 }
@@ -67,6 +87,7 @@ void admission_init(struct admission *admission, struct end_site *site,
 {
     *admission = (struct admission){.site = site, .admitted = admitted};
     list_init(&admission->link);
+    list_init(&admission->turn);
     timer_init(&admission->wake, on_wake);
     timer_init(&admission->expiry, on_expiry);
 }
@@ -78,17 +99,17 @@ void admission_fini(struct admission *admission)
     timer_stop(&admission->site->broker->shard->timers, &admission->wake);
 }
 
-void admission_request(struct admission *admission, uint64_t bytes)
+void admission_request(struct admission *admission, const struct vhost *vhost, uint64_t bytes)
 {
-    struct end_site *site = admission->site;
     uint64_t known_bytes = admission->next_bytes;
 
     if (bytes <= known_bytes)
         return;
+    admission->vhost = vhost;
     admission->next_bytes = bytes;
-    if (known_bytes == 0 && (!list_is_empty(&site->waiting_links) || !has_room(site, bytes)))
-        list_push_back(&site->waiting_links, &admission->link);
-    else if (known_bytes == 0 || (!admission_waits(admission) && admission->counted_bytes > 0))
+    if (known_bytes == 0 && !admit(admission))
+        list_push_back(&admission->site->waiting_links, &admission->link);
+    else if (known_bytes > 0 && !admission_waits(admission) && admission->counted_bytes > 0)
         count(admission, bytes - known_bytes);
 }
 

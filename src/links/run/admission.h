@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Admission limits how many large messages the links of a shard move at once.
  *
- * A link holds up to three copies of a message, and none can be paged out. So it pauses its source at the beginning of a
- * large message, until that fits into the shard's part of the memory. Links are admitted in the order of their requests.
- * A message counts only for some seconds, so that a stalled link holds up no other for long. */
+ * A link holds up to three copies of a message, and none can be paged out. If those may not fit below the watermark, it
+ * pauses its source at the beginning of a large message. The waiting links of a vhost then take turns, so no link waits for
+ * those of another vhost. A message counts only for some seconds, because its link may be stalled. */
 #ifndef TOKKI_LINKS_RUN_ADMISSION_H
 #define TOKKI_LINKS_RUN_ADMISSION_H
 
@@ -13,9 +13,11 @@
 struct admission {
     struct end_site *site;
     void (*admitted)(struct admission *admission);
-    struct list link;       /* It is on end_site.waiting_links until it is admitted. */
-    uint64_t next_bytes;    /* This is the size of the large message that is arriving, or 0. */
-    uint64_t counted_bytes; /* This is its part of end_site.admitted_bytes. */
+    struct list link;          /* It is on end_site.waiting_links until it is admitted. */
+    struct list turn;          /* It is on end_site.turns while it has its vhost's turn. */
+    const struct vhost *vhost; /* It is NULL for a static shovel. */
+    uint64_t next_bytes;       /* This is the size of the large message that is arriving, or 0. */
+    uint64_t counted_bytes;    /* This is its part of end_site.admitted_bytes. */
     struct timer wake;
     struct timer expiry;
 };
@@ -26,7 +28,7 @@ void admission_init(struct admission *admission, struct end_site *site,
 void admission_fini(struct admission *admission);
 
 /* The next message has at least this size. It is safe to call this again for the same message. */
-void admission_request(struct admission *admission, uint64_t bytes);
+void admission_request(struct admission *admission, const struct vhost *vhost, uint64_t bytes);
 /* The next message has arrived. It may have done so without admission, if it was already read. */
 void admission_note_arrival(struct admission *admission);
 /* Of the messages that have arrived, the link now holds only so much. */

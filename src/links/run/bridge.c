@@ -318,13 +318,20 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
         mover_end_expectation(&bridge->mover);
 }
 
-/* The links of a migration share connections, which one of them cannot pause. */
+/* The links of a migration share connections, which one of them cannot pause. Other links could lose messages by a pause:
+ * a stop drops what waits without acks, and the link of an exchange must read the replies to its new bindings. */
+static bool may_await_admission(const struct bridge *bridge)
+{
+    return !bridge->plan.kind->shared_title && bridge->mover.mode != ACK_NEVER &&
+           bridge->plan.kind != &exchange_link_kind;
+}
+
 static void on_large_message(void *context, uint64_t body_bytes)
 {
     struct bridge *bridge = context;
 
-    if (bridge->state == BRIDGE_RUNNING && !bridge->plan.kind->shared_title)
-        mover_expect(&bridge->mover, body_bytes);
+    if (bridge->state == BRIDGE_RUNNING && may_await_admission(bridge))
+        mover_expect(&bridge->mover, bridge->plan.vhost, body_bytes);
 }
 
 static void on_confirmed(void *context, uint64_t number, bool multiple, enum queue_settle_how how)

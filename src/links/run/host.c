@@ -129,6 +129,7 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     host->site.broker = broker;
     host->site.settings = settings;
     list_init(&host->site.waiting_links);
+    list_init(&host->site.turns);
     list_init(&host->site.local_connections);
     list_init(&host->site.remote_connections);
     list_init(&host->site.stream_connections);

@@ -175,9 +175,9 @@ void mover_update_flow(struct mover *mover)
                                      admission_waits(&mover->admission));
 }
 
-void mover_expect(struct mover *mover, uint64_t body_bytes)
+void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes)
 {
-    admission_request(&mover->admission, body_bytes);
+    admission_request(&mover->admission, vhost, body_bytes);
     mover_update_flow(mover);
 }
 

@@ -75,7 +75,7 @@ void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
 /* A large message begins to arrive. The source is paused until there is room for it (admission.h). */
-void mover_expect(struct mover *mover, uint64_t body_bytes);
+void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes);
 /* That message has arrived, and was forwarded or ignored. */
 void mover_end_expectation(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
