@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #define ROTATE_WAIT_S 30
 #define STOP_WAIT_S 5
@@ -289,15 +290,15 @@ int logger_rotate(void)
 
 void logger_stop(void)
 {
-    struct timespec until;
+    uint64_t until_ms;
 
     if (!logger.is_running)
         return;
     (void)audit_write_counts(UINT64_MAX);
     log_queue_close();
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += STOP_WAIT_S;
+    until_ms = clock_mono_ms() + STOP_WAIT_S * 1000ULL;
     /* A write that hangs must not keep the process: it ends with the thread in it. */
-    (void)pthread_timedjoin_np(logger.thread, NULL, &until);
+    while (pthread_tryjoin_np(logger.thread, NULL) != 0 && clock_mono_ms() < until_ms)
+        usleep(1000);
     logger.is_running = false;
 }
