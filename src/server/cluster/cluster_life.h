@@ -22,13 +22,14 @@ enum seeking { SEEKING_NOT = 0, SEEKING_AS_NODE = 1, SEEKING_AS_WITNESS = 2 };
 struct cluster_life {
     struct configuration *configuration;
     const struct cookie *cookie;
-    struct door *door;                   /* NULL: closed, so it can be in no cluster */
-    struct neighbours *neighbours;       /* likewise */
-    struct membership *membership;       /* NULL: not started, or etcd is external */
-    char keys[AGREEMENT_PREFIX_MAX + 1]; /* prefix of the agreement's keys in an external etcd */
-    struct registration *registration;   /* NULL: none */
-    struct stamper *stamper;             /* cluster_stamp.h; NULL: none */
-    uint64_t first_incarnation;          /* the catalog's last one when this node started */
+    /* The next two are atomic, because the node answers tools before they are set. */
+    struct door *_Atomic door;             /* NULL: closed, so it can be in no cluster */
+    struct neighbours *_Atomic neighbours; /* likewise */
+    struct membership *membership;         /* NULL: not started, or etcd is external */
+    char keys[AGREEMENT_PREFIX_MAX + 1];   /* prefix of the agreement's keys in an external etcd */
+    struct registration *registration;     /* NULL: none */
+    struct stamper *stamper;               /* cluster_stamp.h; NULL: none */
+    uint64_t first_incarnation;            /* the catalog's last one when this node started */
     _Atomic enum seeking seeking;
     _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
     _Atomic bool serves;         /* The node has finished its start, and has not stopped. */
