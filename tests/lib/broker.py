@@ -261,8 +261,8 @@ class TokkiMQ:
         if code != 0:
             complaints.append(f"ended with exit code {code}")
         log = self.log()
-        if SANITIZER.search(log):
-            complaints.append("a sanitizer reported:\n" + log[-12000:].decode(errors="replace"))
+        if report := SANITIZER.search(log):
+            complaints.append("a sanitizer reported:\n" + log[max(report.start() - 200, 0):][:12000].decode(errors="replace"))
         elif complaints:
             complaints.append("its log ends with:\n" + log[-3000:].decode(errors="replace"))
         return complaints
