@@ -37,7 +37,7 @@
  * It may use this part of the limit of open files. */
 #define TOOLS_PART 16U
 #define TOOLS_MIN 64U
-/* Other nodes keep their connections for reuse. Above this number they may not, so idle ones never fill the port. */
+/* Above this many connections the port turns keep-alive off, so that the idle connections of other nodes never fill it. */
 #define TOOLS_KEPT_MAX 32U
 #define CLIENTS_MAX 1000U
 /* So many connections above the limit are still accepted, to be told why they are refused. */

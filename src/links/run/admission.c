@@ -4,7 +4,7 @@
 
 #include "broker/state/memory_use.h"
 
-/* So many copies of an admitted message may not be in the used memory yet. */
+/* A link makes this many further copies of an admitted message, which the measured memory does not include yet. */
 #define COPIES 2U
 #define EXPIRY_MS 2000U
 

@@ -9,7 +9,8 @@
 
 #include "links/endpoint/end.h"
 
-/* Owner: a mover, while it has a source. Thread: its shard. */
+/* This is the memory that one shovel or federation link has reserved for large messages, and its place in the waiting line.
+ * Owner: the link's struct mover, from the opening of its source to the closing. Thread: the link's shard. */
 struct admission {
     struct end_site *site;
     void (*admitted)(struct admission *admission);
@@ -27,11 +28,12 @@ void admission_init(struct admission *admission, struct end_site *site,
                     void (*admitted)(struct admission *admission));
 void admission_fini(struct admission *admission);
 
-/* The next message has at least this size. It is safe to call this again for the same message. */
+/* Reserves `bytes` for the next message, or makes the link wait. A further call for the same message may raise the size. */
 void admission_request(struct admission *admission, const struct vhost *vhost, uint64_t bytes);
 /* The next message has arrived. It may have done so without admission, if it was already read. */
 void admission_note_arrival(struct admission *admission);
-/* Of the messages that have arrived, the link now holds only so much. */
+/* Shrinks the link's reservation to `held_bytes`, the size of its messages that the destination has not taken yet, plus
+ * an admitted message that is still arriving. Waiting links may get the freed room. */
 void admission_release(struct admission *admission, uint64_t held_bytes);
 
 static inline bool admission_waits(const struct admission *admission)

@@ -318,8 +318,8 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
         mover_end_expectation(&bridge->mover);
 }
 
-/* The links of a migration share connections, which one of them cannot pause. Other links could lose messages by a pause:
- * a stop drops what waits without acks, and the link of an exchange must read the replies to its new bindings. */
+/* Three kinds of links never wait. A migration's shovel cannot pause the connection that it shares with others. A no-ack
+ * link would lose its waiting deliveries at a stop. A federated exchange must read each bind-ok to send its next binding. */
 static bool may_await_admission(const struct bridge *bridge)
 {
     return !bridge->plan.kind->shared_title && bridge->mover.mode != ACK_NEVER &&

@@ -74,9 +74,10 @@ void mover_close(struct mover *mover);
 void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
-/* A large message begins to arrive. The source is paused until there is room for it (admission.h). */
+/* Call this before the body of a large delivery is read. Near the memory watermark, it pauses the source until memory is
+ * free or it is this link's turn (admission.h). */
 void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes);
-/* That message has arrived, and was forwarded or ignored. */
+/* Call this when the delivery that mover_expect announced has been forwarded or ignored. */
 void mover_end_expectation(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
 /* Publishes the messages that wait for this parcel.gate, or for a lower one. */

@@ -15,11 +15,13 @@ struct forwarding_peer {
     bool trusts_user_id;
 };
 
-/* All may be repeated, and serve either direction. If they return false, stderr says why. */
+/* The next three functions are idempotent, and serve both import-from and export-to. On failure they print the reason
+ * to stderr and return false. */
 
 /* Waits until both brokers have each other's bindings. */
 MUST_CHECK bool forwarding_start(struct invocation *invocation, const char *vhost,
                                  const struct forwarding_peer *peer);
+/* Tells the forwarding to drain and end. One that has never started is deleted instead. */
 MUST_CHECK bool forwarding_request_end(struct invocation *invocation, const char *vhost);
 /* Waits until the last message is forwarded, and the forwarding's queues are deleted. The timeout counts from
  * `requested_ms`, so that an absent broker does not cost one for each vhost. */
