@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # Federated exchanges and queues, with the other broker as the upstream and as the downstream.
+import os
 from urllib.parse import quote
 
 from harness import *
@@ -104,6 +105,61 @@ def what_changed_during_a_cut_is_caught_up():
     assert "publish_details" in running["local_channel"]["message_stats"]
     assert running["local_connection"] in ctl(ours, "federation_status", "--formatter", "json")
     down.api.delete(f"/federation-links/vhost/{down.vhost}/{link['id']}/{link['node']}/restart")
+
+
+def refusing_link(broker, bodies, **upstream):
+    """Returns both sites and the cable of a link that is paused, because a full queue refuses the first of `bodies`."""
+    up, down, cable = Site(other), listen(Site(broker), "old"), Cable(other.port)
+    full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
+    down.api.put(f"/policies/{down.vhost}/full", full)
+    down.set("federation-upstream", "up", uri=up.uri_at(cable.port), **upstream)
+    down.federate("^x$")
+    up.fill("old", bodies, "x")
+    until(lambda: down.links(1)[0]["blocked_status"] == "flow")
+    return up, down, cable
+
+
+def bind_and_send(up, down):
+    for key in "abcd":
+        down.ch.bind(down.queue("new"), "x", key)
+    down.ch.rpc("queue.unbind", queue="new", exchange="x", routing_key="d")
+    up.await_bindings("x", ["a", "b", "c", "old"])
+    for key in "abc":
+        up.fill(key, [key], "x")
+
+
+@check
+def a_paused_link_passes_bindings_on():
+    with open(f"{ours.directory}/often.conf", "w") as file:
+        file.write("federation.internal_exchange_check_interval = 100\n")
+    with start_ours(options=["--config", file.name]) as broker:
+        for mode, size in ("multiple", 1), ("single", 1), ("multiple", 8 << 20), ("single", 8 << 20):
+            up, down, _ = refusing_link(broker, [bytes(size)] * 4, channel_use_mode=mode)
+            bind_and_send(up, down)
+            down.api.delete(f"/policies/{down.vhost}/full")
+            eq((down.bodies("new", 3), down.ch.count("out")), (list("abc"), 4))
+            down.api.delete(f"/vhosts/{down.vhost}")
+        assert b"will reconnect: source" not in broker.log()
+
+
+@check
+def a_paused_link_reconnects_for_its_bindings_but_takes_no_deliveries():
+    waits = os.environ.get("TOKKI_LONG_WAITS")
+    up, down, cable = refusing_link(ours, numbers(3), expires=15000 if waits else 600000)
+    (queue,) = until(lambda: up.names("queues"))
+    cable.cut()
+    bind_and_send(up, down)
+    eq(down.links(1)[0]["error"], "the destination has not confirmed the oldest message yet")
+    until(lambda: up.consumers(queue) == 0)
+    if waits:
+        up.queue("clock", x_expires=17000)
+        until(lambda: "clock" in up.names("queues"))
+        until(lambda: "clock" not in up.names("queues"), "more time than the link's queue may be unused", 17 + SLOW)
+    down.api.delete(f"/policies/{down.vhost}/full")
+    eq((down.bodies("new", 3), down.bodies("out", 4)), (list("abc"), ["0", *numbers(3)]))
+    until(lambda: down.links(1)[0]["forwarded"] == 6)
+    assert "error" not in down.links(1)[0]
+    down.api.delete(f"/policies/{down.vhost}/federate")
 
 
 @check

@@ -301,7 +301,8 @@ static void remote_request(struct end *end, uint32_t method, const union amqp_ar
     /* With this one exception the id of a reply is that of its request plus 1. */
     self->awaited = method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
     amqp_client_send(self->channel.client, self->asked_channel, method, args);
-    if ((method == AMQP_EXCHANGE_BIND && args->exchange_bind.nowait) ||
+    if ((method == AMQP_EXCHANGE_DECLARE && args->exchange_declare.nowait) ||
+        (method == AMQP_EXCHANGE_BIND && args->exchange_bind.nowait) ||
         (method == AMQP_EXCHANGE_UNBIND && args->exchange_unbind.nowait))
         end_answer(end, &(struct end_reply){0});
 }

@@ -109,7 +109,8 @@ static struct amqp_exchange_bind bind_request(const struct federation_link *link
     return (struct amqp_exchange_bind){
         .source = link->upstream_name,
         .destination = collector,
-        .nowait = definition_flag(link->bridge.plan.definition, "bind-nowait")};
+        .nowait = link->bridge.state != BRIDGE_STARTING ||
+                  definition_flag(link->bridge.plan.definition, "bind-nowait")};
 }
 
 void binding_mirror_update(struct binding_mirror *mirror, struct federation_link *link,

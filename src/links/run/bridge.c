@@ -309,7 +309,7 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
 {
     struct bridge *bridge = context;
 
-    if (bridge->state == BRIDGE_STARTING)
+    if (bridge->state == BRIDGE_STARTING || bridge->mover.is_source_idle)
         fail(bridge, true, "a message came before the consumer had started");
     else if (bridge->state != BRIDGE_DRAINING || bridge->mover.mode == ACK_NEVER ||
              wind_down_is_busy(bridge))
@@ -539,7 +539,7 @@ static void on_destination_ready(void *context, const struct end_reply *reply)
 
     if (bridge->mover.has_source) {
         bridge_run(bridge, reply);
-    } else if (bridge->mover.pending > 0) {
+    } else if (bridge->mover.pending > 0 && !bridge->plan.kind->runs_while_probing) {
         set_state(bridge, BRIDGE_PROBING);
         mover_start(&bridge->mover);
     } else {
@@ -654,7 +654,8 @@ const char *bridge_trouble(const struct bridge *bridge)
 {
     if (bridge->mover.has_destination && bridge->mover.destination->trouble)
         return bridge->mover.destination->trouble;
-    if (bridge->state == BRIDGE_PROBING)
+    if (bridge->state == BRIDGE_PROBING ||
+        (bridge->state == BRIDGE_RUNNING && bridge->mover.is_source_idle))
         return "the destination has not confirmed the oldest message yet";
     return bridge->error[0] ? bridge->error : NULL;
 }

@@ -28,6 +28,8 @@ struct bridge_kind {
     const char *shared_title;    /* If set, its ends share connections of this name. */
     bool isolates_source;        /* Its source shares no connection with other kinds. */
     bool starts_reversed;
+    /* The bridge skips PROBING, and runs with an idle source. The kind consumes when the probe is confirmed. */
+    bool runs_while_probing;
     bool
         drains_patiently; /* It stops as a matter of routine, so a slow broker must cause no duplicate. */
     bool

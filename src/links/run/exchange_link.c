@@ -8,7 +8,10 @@
  * message is missed or doubled. Names and arguments are RabbitMQ's.
  *
  * Two nodes that both believe to have the link could delete each other's collectors, so an exclusive queue (" L") is held
- * as a lock meanwhile. */
+ * as a lock meanwhile.
+ *
+ * A binding that reaches the upstream late misses messages, so bindings never wait for the destination. A paused source
+ * reads no replies, and therefore every request behind basic.consume has `nowait`. */
 #include "core/routing/hops.h"
 #include "links/run/binding_mirror.h"
 #include "links/run/component.h"
@@ -19,6 +22,7 @@
 /* Leaves room for the suffix of a collector. */
 #define QUEUE_NAME_MAX 253
 #define CHECK_MS 30000U
+#define CHECK_MIN_MS 100U
 
 struct exchange_link {
     struct federation_link link;
@@ -26,6 +30,7 @@ struct exchange_link {
     struct hop_target here;
     char cluster_name[CLUSTER_NAME_MAX + 1]; /* of `here` */
     bool uses_fanout;                        /* the upstream lacks the type x-federation-upstream */
+    bool awaits_probe;                       /* The link has not asked for a consumer yet. */
     char queue[QUEUE_NAME_MAX + 1];
     char collector[256];
     char old_collector[256];
@@ -73,6 +78,32 @@ static void mirror_bindings(struct bridge *bridge)
         binding_mirror_update(&self->mirror, &self->link, exchange, str_from_c(self->collector));
 }
 
+static void consume(struct bridge *bridge, end_replied *then)
+{
+    const struct amqp_basic_consume request = {.queue = str_from_c(exchange_link_of(bridge)->queue),
+                                               .no_ack = bridge->mover.mode == ACK_NEVER};
+
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
+}
+
+static void on_consuming(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    (void)reply;
+    mover_activate_source(&bridge->mover);
+}
+
+static void consume_after_probe(struct bridge *bridge)
+{
+    struct exchange_link *self = exchange_link_of(bridge);
+
+    if (!self->awaits_probe || bridge->mover.pending > 0)
+        return;
+    self->awaits_probe = false;
+    consume(bridge, on_consuming);
+}
+
 /* ---- setting up, last step first ---- */
 
 static void delete_collector(struct end *upstream, const char *name)
@@ -88,8 +119,6 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
     struct end *upstream = bridge->mover.source;
     const struct amqp_queue_bind bind = {.queue = str_from_c(self->queue),
                                          .exchange = str_from_c(self->collector)};
-    const struct amqp_basic_consume consume = {.queue = bind.queue,
-                                               .no_ack = bridge->mover.mode == ACK_NEVER};
 
     (void)reply;
     end_ask(upstream, AMQP_QUEUE_BIND, &bind, NULL);
@@ -98,7 +127,11 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
     end_ask(upstream, AMQP_QUEUE_DELETE,
             &(struct amqp_queue_delete){.queue = str_from_c(self->lock)}, NULL);
     bridge_set_prefetch(bridge, self->link.prefetch, NULL);
-    end_ask(upstream, AMQP_BASIC_CONSUME, &consume, bridge_run);
+    self->awaits_probe = bridge->mover.is_source_idle;
+    if (self->awaits_probe)
+        end_then(upstream, bridge_run);
+    else
+        consume(bridge, bridge_run);
 }
 
 static void declare_collector(void *context, const struct end_reply *probe)
@@ -215,16 +248,32 @@ static void prepare(struct bridge *bridge)
 
 /* ---- watching and leaving ---- */
 
+static uint32_t check_interval_ms(const struct exchange_link *self)
+{
+    const struct bridge *bridge = &self->link.bridge;
+    uint32_t configured_ms = bridge->host->site.settings->exchange_check_ms;
+    int64_t expires_ms = definition_number(bridge->plan.definition, "expires", 0);
+    int64_t ms = configured_ms != 0 ? configured_ms : CHECK_MS;
+
+    if (self->awaits_probe && expires_ms > 0)
+        ms = MIN(ms, MAX(expires_ms / 3, (int64_t)CHECK_MIN_MS));
+    return (uint32_t)ms;
+}
+
 /* Nothing tells a consumer that its queue gets no messages any more. A missing exchange fails the link, which then
  * builds everything anew. One that was declared again since the last check only lacks its bindings. */
 static void tick(struct bridge *bridge)
 {
     struct exchange_link *self = exchange_link_of(bridge);
-    struct amqp_exchange_declare check = {
-        .exchange = self->link.upstream_name, .type = STR("fanout"), .passive = true};
-    uint32_t check_ms = bridge->host->site.settings->exchange_check_ms;
+    struct amqp_exchange_declare check = {.exchange = self->link.upstream_name,
+                                          .type = STR("fanout"),
+                                          .passive = true,
+                                          .nowait = true};
 
-    bridge_tick_in(bridge, check_ms != 0 ? check_ms : CHECK_MS);
+    bridge_tick_in(bridge, check_interval_ms(self));
+    /* The upstream's queue may expire while it has no consumer, unless it is declared again. */
+    if (self->awaits_probe)
+        end_count(bridge->mover.source, str_from_c(self->queue), NULL);
     mirror_bindings(bridge); /* those that came while it was starting */
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     check.exchange = str_from_c(self->collector);
@@ -256,10 +305,12 @@ const struct bridge_kind exchange_link_kind = {
     .log = LOG_FEDERATION,
     .size = sizeof(struct exchange_link),
     .source_key = "uri",
+    .runs_while_probing = true,
     .check = upstream_check,
     .prepare = prepare,
     .forward = forward,
     .describe = describe,
+    .confirmed = consume_after_probe,
     .tick = tick,
     .catalog_changed = mirror_bindings,
     .clean_up = clean_up,

@@ -27,6 +27,11 @@ static struct transfer *transfer_at(const struct mover *mover, uint64_t number)
     return RING_AT(&mover->transfers, struct transfer, number - mover->finished);
 }
 
+static bool has_active_source(const struct mover *mover)
+{
+    return mover->has_source && !mover->is_source_idle;
+}
+
 /* ---- copies ---- */
 
 static size_t copy_bytes(const struct parcel *parcel)
@@ -169,7 +174,7 @@ void mover_update_flow(struct mover *mover)
         admission_release(&mover->admission, bytes_in_transit(mover));
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
-    if (mover->has_source && !mover->is_finishing)
+    if (has_active_source(mover) && !mover->is_finishing)
         end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
                                      mover->unsent > mover->gated || holds_enough(mover) ||
                                      admission_waits(&mover->admission));
@@ -289,9 +294,10 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     drop_copy(mover, transfer);
     mover->window++;
     mover->rest_ms = 0;
-    /* Without a source, it is the probe. */
-    mover->forwarded += mover->has_source && how == QUEUE_SETTLE_ACK;
-    if (mover->has_source && transfer->tag != MOVER_PART_TAG && !pass_tag_back(mover, number)) {
+    /* Without an active source, the transfer is the probe. */
+    mover->forwarded += has_active_source(mover) && how == QUEUE_SETTLE_ACK;
+    if (has_active_source(mover) && transfer->tag != MOVER_PART_TAG &&
+        !pass_tag_back(mover, number)) {
         if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0 &&
             !mover->acks_singly) {
             *last_ack = transfer->tag;
@@ -406,7 +412,14 @@ void mover_set_source(struct mover *mover, struct end *source)
 {
     mover->source = source;
     mover->has_source = true;
+    mover->is_source_idle = mover->pending > 0;
     admission_init(&mover->admission, source->owner.site, on_admitted);
+}
+
+void mover_activate_source(struct mover *mover)
+{
+    mover->is_source_idle = false;
+    mover_update_flow(mover);
 }
 
 void mover_set_destination(struct mover *mover, struct end *destination)

@@ -24,7 +24,8 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
-    bool acks_singly; /* Its owner leaves some deliveries unsettled. */
+    bool is_source_idle; /* The source was opened beside a probe, and has no consumer yet. */
+    bool acks_singly;    /* Its owner leaves some deliveries unsettled. */
     bool needs_credit;
     bool awaits_credit; /* Its owner has asked the destination. */
     enum ack_mode mode;
@@ -74,6 +75,8 @@ void mover_close(struct mover *mover);
 void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
+/* An idle source has got its consumer, so it is paused like any other from now on. */
+void mover_activate_source(struct mover *mover);
 /* Call this before the body of a large delivery is read. Near the memory watermark, it pauses the source until memory is
  * free or it is this link's turn (admission.h). */
 void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes);
