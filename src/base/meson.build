@@ -33,6 +33,7 @@ sources += files(
   'spelling.c',
   'str.c',
   'thread.c',
+  'timed_lock.c',
   'url_secrets.c',
 )
 
@@ -59,4 +60,5 @@ unit_tests += {
   'base-spelling': files('spelling_test.c'),
   'base-str': files('str_test.c'),
   'base-thread': files('thread_test.c'),
+  'base-timed-lock': files('timed_lock_test.c'),
 }

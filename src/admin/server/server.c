@@ -25,13 +25,12 @@
 #include "backup/repository/status.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/timed_lock.h"
 #include "broker/state/peers.h"
 
-#include <pthread.h>
 #include <stdio.h>
-#include <time.h>
 
-#define CHANGE_WAIT_SECONDS 10
+#define CHANGE_WAIT_MS 10000U
 #define PERMISSIONS_MAX 8
 
 struct admin_server {
@@ -45,8 +44,8 @@ struct admin_server {
     struct http_events events;
     struct open_ports ports;
     struct shared_answers *answers;
-    char *metrics_path;      /* heap, or NULL */
-    pthread_mutex_t changes; /* held by the one request that may change a setting */
+    char *metrics_path;        /* heap, or NULL */
+    struct timed_lock changes; /* held by the one request that may change a setting */
 };
 
 /* The node that has answered does not know which columns were chosen here (statistics_switch.h). */
@@ -164,11 +163,8 @@ static void run_change(struct admin_server *server, const struct admin_operation
                        struct request *request)
 {
     uint64_t since_ns = clock_mono_ns();
-    struct timespec until;
 
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += CHANGE_WAIT_SECONDS;
-    if (pthread_mutex_timedlock(&server->changes, &until) != 0) {
+    if (!timed_lock_acquire(&server->changes, CHANGE_WAIT_MS)) {
         request_refuse(request, REQUEST_UNAVAILABLE, "Another change is still in progress");
         return;
     }
@@ -176,16 +172,16 @@ static void run_change(struct admin_server *server, const struct admin_operation
         request_refuse(request, REQUEST_UNAVAILABLE, "The client has disconnected");
     else
         run(server, operation, request);
-    pthread_mutex_unlock(&server->changes);
+    timed_lock_release(&server->changes);
 }
 
 void admin_server_try_change(struct admin_server *server, void (*change)(void *context),
                              void *context)
 {
-    if (pthread_mutex_trylock(&server->changes) != 0)
+    if (!timed_lock_acquire(&server->changes, 0))
         return;
     change(context);
-    pthread_mutex_unlock(&server->changes);
+    timed_lock_release(&server->changes);
 }
 
 /* ---- from http.c ---- */
@@ -314,7 +310,7 @@ int admin_server_start(const struct program_access *program, const char *data_di
     jobs_init(&server->jobs);
     server->backups = backups_new(&server->program, data_dir);
     traces_init(&server->traces, program->traces_dir, data_dir);
-    pthread_mutex_init(&server->changes, NULL);
+    timed_lock_init(&server->changes);
     open_ports_init(&server->ports);
     server->findings = findings_new(&server->program, &server->ports);
     rc = open_ports_open_tools(&server->ports, &server->events, data_dir, ADMIN_SOCKET);
@@ -411,7 +407,7 @@ void admin_server_stop(struct admin_server *server)
     traces_close(&server->traces);
     node_gate_set(&server->gate, NULL, NODE_IS_STOPPED); /* nobody waits for a start any more */
     open_ports_fini(&server->ports);
-    pthread_mutex_destroy(&server->changes);
+    timed_lock_fini(&server->changes);
     mem_free(server->metrics_path);
     node_gate_fini(&server->gate);
     lookups_end(server->host_names);

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timed_lock.h"
 #include "base/url_secrets.h"
 
 #include <pthread.h>
@@ -17,7 +18,7 @@
 /* Tokens with invented names of keys do not make us ask more often. */
 #define REST_MS 5000U
 /* For the issuer's answer to who has asked already. */
-#define PATIENCE_S 1
+#define PATIENCE_MS 1000U
 
 struct named_key {
     struct named_key *next;
@@ -31,7 +32,7 @@ struct key_ring {
     struct http_client *client; /* NULL: nobody is asked */
     struct named_key *own;      /* from the configuration */
     _Atomic bool has_secret;    /* among those, or the added ones */
-    pthread_mutex_t asking;     /* held while the issuer is asked; taken before the other */
+    struct timed_lock asking;   /* held while the issuer is asked; taken before the other */
     pthread_mutex_t mutex;      /* of what follows */
     struct named_key *added;    /* the newest first; it hides all others of its name */
     struct named_key *published;
@@ -184,19 +185,16 @@ static EVP_PKEY *look(struct key_ring *ring, struct str name, bool *may_ask)
  * nobody could log in whose key is known. */
 static bool begin_asking(struct key_ring *ring)
 {
-    struct timespec until;
     bool is_silent;
 
-    if (pthread_mutex_trylock(&ring->asking) == 0)
+    if (timed_lock_acquire(&ring->asking, 0))
         return true;
     pthread_mutex_lock(&ring->mutex);
     is_silent = ring->is_silent;
     pthread_mutex_unlock(&ring->mutex);
     if (is_silent)
         return false;
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += PATIENCE_S;
-    if (pthread_mutex_timedlock(&ring->asking, &until) == 0)
+    if (timed_lock_acquire(&ring->asking, PATIENCE_MS))
         return true;
     pthread_mutex_lock(&ring->mutex);
     ring->is_silent = true;
@@ -227,7 +225,7 @@ EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, char error[HTTP_
         ask_issuer(ring, error);
         key = look(ring, name, &may_ask);
     }
-    pthread_mutex_unlock(&ring->asking);
+    timed_lock_release(&ring->asking);
     return key;
 }
 
@@ -286,7 +284,7 @@ int key_ring_new(const struct key_ring_settings *settings, struct key_ring **out
     int rc = 0;
 
     ring->settings = *settings;
-    pthread_mutex_init(&ring->asking, NULL);
+    timed_lock_init(&ring->asking);
     pthread_mutex_init(&ring->mutex, NULL);
     for (size_t i = 0; i < settings->configured_count && rc == 0; i++)
         rc = read_key(ring, &settings->configured[i], &ring->own, error);
@@ -306,7 +304,7 @@ void key_ring_free(struct key_ring *ring)
     drop_all(ring->added);
     drop_all(ring->published);
     http_client_free(ring->client);
-    pthread_mutex_destroy(&ring->asking);
+    timed_lock_fini(&ring->asking);
     pthread_mutex_destroy(&ring->mutex);
     mem_free(ring);
 }
