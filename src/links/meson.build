@@ -75,6 +75,7 @@ sources += files(
 
 unit_tests += {
   'links-address': files('client/address_test.c'),
+  'links-admission': files('run/admission_test.c'),
   'links-protocol-choice': files('run/protocol_choice_test.c'),
   'links-rewrite': files('endpoint/rewrite_test.c'),
 }

@@ -63,6 +63,20 @@ def from_another_broker():
 
 
 @check
+def federated_exchanges_take_turns():
+    with start_ours() as remote, MqttNode(SETTINGS, "d") as node:
+        here, there = Site(node), Site(remote)
+        for number in range(SHOVELS):
+            here.ch.bind(here.queue("to"), here.ch.exchange(f"x{number}", "fanout", durable=True), "")
+        here.set("federation-upstream", "up", uri=there.uri, exchange="amq.fanout")
+        here.federate("^x", SHOVELS)
+        there.fill("", [BODY], "amq.fanout")
+        until(lambda: here.ch.count("to") == SHOVELS, "a message from each link", 3 * SLOW)
+        peak_mib = rss_kib(node.pid, "VmHWM") >> 10
+        assert peak_mib < 340, peak_mib
+
+
+@check
 def to_another_node():
     b.join(a)
     here = Site(a)

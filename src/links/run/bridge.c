@@ -318,12 +318,11 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
         mover_end_expectation(&bridge->mover);
 }
 
-/* Three kinds of links never wait. A migration's shovel cannot pause the connection that it shares with others. A no-ack
- * link would lose its waiting deliveries at a stop. A federated exchange must read each bind-ok to send its next binding. */
+/* Two kinds of links never wait. A migration's shovel cannot pause the connection that it shares with others. A no-ack
+ * link would lose its waiting deliveries at a stop. */
 static bool may_await_admission(const struct bridge *bridge)
 {
-    return !bridge->plan.kind->shared_title && bridge->mover.mode != ACK_NEVER &&
-           bridge->plan.kind != &exchange_link_kind;
+    return !bridge->plan.kind->shared_title && bridge->mover.mode != ACK_NEVER;
 }
 
 static void on_large_message(void *context, uint64_t body_bytes)
