@@ -6,7 +6,10 @@ from harness import Tagged, check, eq, unique, until
 from mqtt_brokers import MqttNode, run
 from mqtt_wire import AS_PUBLISHED, NO_LOCAL, PUBLISH, PUBREC
 
-b = MqttNode()
+b = MqttNode(starts=False)
+with open(b.plugins, "w") as file:
+    file.write("[rabbitmq_management,rabbitmq_mqtt,rabbitmq_event_exchange].")
+b.start()
 
 
 def new_vhost():
@@ -180,7 +183,6 @@ def annotations_become_user_properties():
 
 @check
 def the_events_of_a_connection_name_the_device():
-    b.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins", RABBITMQ_ENABLED_PLUGINS_FILE=b.plugins)
     ch, (vhost, login) = b.connect().channel(), new_vhost()
     ch.bind(queue := ch.queue(), "amq.rabbitmq.event", "connection.*")
     ch.consume(queue)
