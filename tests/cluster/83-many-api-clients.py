@@ -2,6 +2,8 @@
 # The nodes ask each other at the port for tools, and leave room there for each other and for tools. timeout: 180
 import contextlib
 import http.client
+import os
+import signal
 import socket
 
 from cluster import Node
@@ -48,6 +50,21 @@ def idle_connections_leave_room():
 def the_limit_grows_with_that_of_open_files():
     with connections(many_files, 200, asks=False):
         many_files.ctl("status")
+
+
+@check
+def a_burst_above_the_limit_does_not_lock_the_port():
+    """The connections of a burst are all accepted before the HTTP library has counted the first."""
+    for _ in range(10):
+        with connections(few_files, 120, asks=False):
+            os.kill(few_files.pid, signal.SIGSTOP)
+            with contextlib.ExitStack() as stack:
+                for _ in range(60):
+                    (client := stack.enter_context(socket.socket(socket.AF_UNIX))).setblocking(False)
+                    client.connect_ex(f"{few_files.data}/admin.sock")
+                os.kill(few_files.pid, signal.SIGCONT)
+                few_files.tool("ping", "--timeout", "5")
+        until(lambda: few_files.tool("ping", "--timeout", "5")[0] == 0, "room at the port")
 
 
 main()

@@ -26,6 +26,7 @@
 #include "io/tls.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <microhttpd.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -61,6 +62,8 @@ struct http_port {
     struct accept_thread *acceptor; /* NULL: there is no plain port */
     struct local_socket *socket;    /* the tools' */
     struct tls_door *door;          /* to the same server over TLS; NULL: there is none */
+    _Atomic unsigned
+        sockets; /* The library has this many, including those that it has not started yet. */
     struct client_slots connections;
     struct client_slots scrapes;
     struct body_budget bodies;
@@ -682,6 +685,7 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
         stop_watching(port, state);
         client_slot_release(&port->connections, &state->slot);
         mem_free(state);
+        port->sockets--;
     }
 }
 
@@ -691,8 +695,7 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
 #define DAEMON_OPTIONS(self)                                                                       \
     MHD_OPTION_CONNECTION_TIMEOUT, longest_silence(self), MHD_OPTION_NOTIFY_COMPLETED, on_end,     \
         self, MHD_OPTION_URI_LOG_CALLBACK, on_address, self, MHD_OPTION_NOTIFY_CONNECTION,         \
-        on_connection, self, MHD_OPTION_CONNECTION_LIMIT,                                          \
-        (self)->connections.max + REFUSED_CLIENTS_MAX
+        on_connection, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX
 
 static struct http_port *make_port(const struct http_events *events, enum http_role role)
 {
@@ -713,14 +716,23 @@ static struct http_port *make_port(const struct http_events *events, enum http_r
     return self;
 }
 
+/* The port enforces its limit itself. libmicrohttpd 0.9.75 stops serving for good if a burst exceeds the library's own. */
+static void add_connection(struct http_port *self, int fd, const void *peer, socklen_t peer_len)
+{
+    if (self->sockets++ >= self->connections.max + REFUSED_CLIENTS_MAX) {
+        close(fd);
+        self->sockets--;
+    } else if (MHD_add_connection(self->daemon, fd, peer, peer_len) != MHD_YES) {
+        self->sockets--; /* The library has closed the socket. */
+    }
+}
+
 /* An address is asked for, though nobody looks at it. */
 static void take_connection(void *context, int fd)
 {
-    const struct http_port *self = context;
     const struct sockaddr_un address = {.sun_family = AF_UNIX};
 
-    /* Refused ones (there are too many) are closed by the library. */
-    (void)MHD_add_connection(self->daemon, fd, (const struct sockaddr *)&address, sizeof address);
+    add_connection(context, fd, &address, sizeof address);
 }
 
 int http_port_open_tools(const struct http_events *events, const char *data_dir, const char *name,
@@ -761,11 +773,10 @@ static int start_daemon(struct http_port *self, uint64_t clients_max)
 
 static void take_plain(void *context, int fd, const struct sockaddr_storage *peer)
 {
-    const struct http_port *self = context;
     socklen_t len =
         peer->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
 
-    (void)MHD_add_connection(self->daemon, fd, (const struct sockaddr *)peer, len);
+    add_connection(context, fd, peer, len);
 }
 
 void http_port_open_far_tools(struct http_port *self, uint16_t port, struct tls_context *tls)
