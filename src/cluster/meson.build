@@ -41,6 +41,7 @@ sources += files(
   'net/neighbour.c',
   'net/passage.c',
   'net/port_mapper.c',
+  'net/read_gate.c',
   'util/child.c',
   'util/json_file.c',
 )
@@ -48,6 +49,7 @@ sources += files(
 unit_tests += {
   'cluster-agreement_etcd': files('metadata/agreement_etcd_test.c'),
   'cluster-authority': files('net/authority_test.c'),
+  'cluster-read-gate': files('net/read_gate_test.c'),
   'cluster-door': files('net/door_test.c'),
   'cluster-histories': files('metadata/histories_test.c'),
   'cluster-next-step': files('discovery/next_step_test.c'),

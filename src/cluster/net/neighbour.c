@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/net/neighbour.h"
 
-#include "base/clock.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -9,6 +8,7 @@
 #include "cluster/net/authority.h"
 #include "cluster/net/door.h"
 #include "cluster/net/port_mapper.h"
+#include "cluster/net/read_gate.h"
 #include "io/http_client.h"
 
 #include <fcntl.h>
@@ -25,15 +25,21 @@
 /* Lists of all queues can be long. */
 #define ANSWER_MAX (256U << 20)
 #define URL_MAX 5000U
-/* A node that has shown no sign of life for PROBE_AFTER_MS gets a probe, and hangs if it is still silent at HUNG_MS. */
-#define PROBE_AFTER_MS 150U
-#define PROBE_MIN_MS 700U
-#define HUNG_MS 1800U
+
+/* Reads from one node have a client of their own, so each of them finds an open connection to that node. */
+struct reader {
+    struct reader *next;
+    struct str name;
+    struct http_client
+        *http; /* It is under the mutex of struct neighbours, and NULL until the first request. */
+    struct read_gate gate;
+};
 
 struct neighbours {
     const struct cookie *cookie;
     pthread_mutex_t mutex;
     struct http_client *http; /* under the mutex; NULL until the first request */
+    struct reader *readers;   /* The list is under the mutex, and only grows. */
 };
 
 enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_AT_DOOR };
@@ -91,7 +97,8 @@ static bool equip(void *context, struct ssl_ctx_st *ssl)
 }
 
 /* Loading libcurl takes a quarter of a start, and a single node never needs it for this. Returns NULL if it is missing. */
-static struct http_client *client_of(struct neighbours *neighbours, char error[NEIGHBOUR_ERROR_MAX])
+static struct http_client *client_of(struct neighbours *neighbours, struct http_client **slot,
+                                     char error[NEIGHBOUR_ERROR_MAX])
 {
     const struct http_client_settings settings = {
         .connect_ms = CONNECT_MS,
@@ -102,10 +109,27 @@ static struct http_client *client_of(struct neighbours *neighbours, char error[N
     struct http_client *client = NULL;
 
     pthread_mutex_lock(&neighbours->mutex);
-    if (neighbours->http || http_client_new(&settings, &neighbours->http, error) == 0)
-        client = neighbours->http;
+    if (*slot || http_client_new(&settings, slot, error) == 0)
+        client = *slot;
     pthread_mutex_unlock(&neighbours->mutex);
     return client;
+}
+
+static struct reader *reader_of(struct neighbours *neighbours, struct str name)
+{
+    struct reader *reader;
+
+    pthread_mutex_lock(&neighbours->mutex);
+    for (reader = neighbours->readers; reader && !str_equals(reader->name, name);)
+        reader = reader->next;
+    if (!reader) {
+        reader = mem_alloc(sizeof *reader);
+        *reader = (struct reader){.next = neighbours->readers, .name = str_dup(name)};
+        read_gate_init(&reader->gate);
+        neighbours->readers = reader;
+    }
+    pthread_mutex_unlock(&neighbours->mutex);
+    return reader;
 }
 
 struct neighbours *neighbours_new(const struct cookie *cookie)
@@ -121,6 +145,15 @@ void neighbours_free(struct neighbours *neighbours)
 {
     if (!neighbours)
         return;
+    while (neighbours->readers) {
+        struct reader *reader = neighbours->readers;
+
+        neighbours->readers = reader->next;
+        http_client_free(reader->http);
+        read_gate_fini(&reader->gate);
+        str_free(reader->name);
+        mem_free(reader);
+    }
     http_client_free(neighbours->http);
     pthread_mutex_destroy(&neighbours->mutex);
     mem_free(neighbours);
@@ -140,43 +173,47 @@ static void read_reply(const struct http_reply *got, struct neighbour_reply *rep
     snprintf(reply->error, sizeof reply->error, "%s", reason ? reason : "it answers with an error");
 }
 
+/* This is a read that is under way. */
 struct liveness {
     struct neighbours *neighbours;
     const struct neighbour *neighbour;
-    uint64_t alive_ms;
-    bool hangs;
+    struct reader *reader;
+    struct gated_read read;
 };
 
 /* A second request, which costs the node nothing, tells a node that hangs from one that is busy with the first. */
+static bool probe_node(void *context, uint32_t timeout_ms)
+{
+    const struct liveness *node = context;
+    const struct neighbour_request probe = {
+        .method = "GET", .path = "/api/version", .timeout_ms = timeout_ms};
+    struct neighbour_reply reply;
+
+    neighbour_ask(node->neighbours, node->neighbour, &probe, &reply);
+    json_decref(reply.body);
+    return reply.status != 0;
+}
+
 static bool is_alive(void *context)
 {
     struct liveness *node = context;
-    uint64_t silent_ms = clock_mono_ms() - node->alive_ms;
-    struct neighbour_request probe = {.method = "GET", .path = "/api/version"};
-    struct neighbour_reply reply;
 
-    if (node->hangs || silent_ms < PROBE_AFTER_MS)
-        return !node->hangs;
-    probe.timeout_ms = HUNG_MS - (uint32_t)MIN(silent_ms, (uint64_t)HUNG_MS - PROBE_MIN_MS);
-    neighbour_ask(node->neighbours, node->neighbour, &probe, &reply);
-    json_decref(reply.body);
-    node->alive_ms = clock_mono_ms();
-    node->hangs = reply.status == 0;
-    return !node->hangs;
+    return read_gate_is_node_alive(&node->read, probe_node, node);
 }
 
+/* `liveness` is NULL unless the manner is ASK_UNLESS_HUNG. */
 static void send_request(struct neighbours *neighbours, const struct neighbour *neighbour,
                          const struct neighbour_request *request, enum manner manner,
-                         struct neighbour_reply *reply)
+                         struct liveness *liveness, struct neighbour_reply *reply)
 {
     struct http_reply got = {.most = ANSWER_MAX};
     char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
-    struct liveness liveness = {neighbours, neighbour, clock_mono_ms(), false};
     struct place place = {.directory = -1};
     struct http_client *client;
 
     *reply = (struct neighbour_reply){0};
-    client = client_of(neighbours, reply->error);
+    client =
+        client_of(neighbours, liveness ? &liveness->reader->http : &neighbours->http, reply->error);
     if (client &&
         find_place(neighbour, request->path, manner != ASK_AT_DOOR, &place, reply->error) == 0) {
         const struct http_request http = {
@@ -185,8 +222,8 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
             .method = request->method,
             .post = str_from_c(body),
             .total_ms = request->timeout_ms,
-            .goes_on = manner == ASK_UNLESS_HUNG ? is_alive : NULL,
-            .context = &liveness,
+            .goes_on = liveness ? is_alive : NULL,
+            .context = liveness,
         };
         if (http_client_send(client, &http, &got) == 0)
             read_reply(&got, reply);
@@ -200,16 +237,31 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
     free(body);
 }
 
+static void send_read(struct neighbours *neighbours, const struct neighbour *neighbour,
+                      const struct neighbour_request *request, struct neighbour_reply *reply)
+{
+    struct liveness liveness = {.neighbours = neighbours,
+                                .neighbour = neighbour,
+                                .reader = reader_of(neighbours, str_from_c(neighbour->name))};
+
+    if (!read_gate_enter(&liveness.reader->gate, &liveness.read)) {
+        *reply = (struct neighbour_reply){.error = "the node does not answer"};
+        return;
+    }
+    send_request(neighbours, neighbour, request, ASK_UNLESS_HUNG, &liveness, reply);
+    read_gate_leave(&liveness.read, reply->status != 0);
+}
+
 void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighbour,
                    const struct neighbour_request *request, struct neighbour_reply *reply)
 {
-    send_request(neighbours, neighbour, request, ASK_PATIENTLY, reply);
+    send_request(neighbours, neighbour, request, ASK_PATIENTLY, NULL, reply);
 }
 
 void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour *neighbour,
                            const struct neighbour_request *request, struct neighbour_reply *reply)
 {
-    send_request(neighbours, neighbour, request, ASK_AT_DOOR, reply);
+    send_request(neighbours, neighbour, request, ASK_AT_DOOR, NULL, reply);
 }
 
 /* ---- many ---- */
@@ -228,8 +280,11 @@ static void *ask(void *arg)
 {
     const struct question *question = arg;
 
-    send_request(question->neighbours, question->neighbour, question->request, question->manner,
-                 question->reply);
+    if (question->manner == ASK_UNLESS_HUNG)
+        send_read(question->neighbours, question->neighbour, question->request, question->reply);
+    else
+        neighbour_ask(question->neighbours, question->neighbour, question->request,
+                      question->reply);
     return NULL;
 }
 
