@@ -124,6 +124,20 @@ def one_message_for_many_remote_queues():
 
 
 @check
+def the_next_messages_of_many_paused_queues_leave_memory():
+    for arguments in {}, {"x-fair-by": "group"}:
+        queues = [tenant.queue(arguments) for _ in range(CROWD)]
+        crowd = [consumer(a, queue) for queue in queues]
+        for queue in queues:
+            fill(queue, 1, 8 * MIB)
+        with stalled(a, [channel.c.sock for channel in crowd[:-1]]):
+            pass
+        eq(len(crowd[-1].delivery().body), 8 * MIB)
+        for queue in queues:
+            a.api.delete(f"/queues/{tenant.name}/{queue}")
+
+
+@check
 def mqtt_subscribers_block_the_publishers_of_their_vhost():
     login = f"{tenant.name}:guest", "guest"
     crowd = [b.client(login=login).subscribe("news", 0) for _ in range(150)]

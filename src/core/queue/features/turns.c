@@ -306,6 +306,7 @@ static enum queue_got take_from(struct turns *turns, struct turn_key *key, struc
     if (is_group(turns, key) && (got = choose_owner(turns, key, next)) != QUEUE_GOT_MESSAGE)
         return got;
     if ((turns->queue->copy && must_wait_for_copies(next->lane, next->position)) ||
+        load_waits_for_vhost(next->lane, entries_at(&next->lane->entries, next->position)) ||
         !(next->message = turns_fetch(turns, positions_lowest(&key->waiting))))
         return QUEUE_GOT_LATER;
     /* The scan for keys reads messages even during a pause, so the pause must hold back those in memory, too. */

@@ -81,10 +81,19 @@ struct needed {
     bool transient; /* all that the log lacks, because they are about to be stored */
 };
 
-static bool is_needed(const struct needed *needed, const struct message *message, uint32_t i)
+/* The consumers of a paused vhost look ready, but cannot get the message. Each of their queues would keep one. */
+static bool waits_for_vhost(const struct queue *queue, const struct message *message)
 {
-    return message->state == MESSAGE_READY ? needed->ready
-                                           : message->state == MESSAGE_UNACKED && i >= needed->dead;
+    return load_pause_of_vhost(queue) != PAUSE_NONE && load_is_paused(queue, message->body_bytes);
+}
+
+static bool is_needed(const struct needed *needed, const struct entry_chunk *chunk, uint32_t i)
+{
+    const struct message *message = chunk_message(chunk, i);
+
+    if (message->state == MESSAGE_READY)
+        return needed->ready && !waits_for_vhost(lane_of(chunk->owner)->queue, message);
+    return message->state == MESSAGE_UNACKED && i >= needed->dead;
 }
 
 /* Free the bytes of the chunk's messages that are not needed. Returns the number of bytes. */
@@ -101,7 +110,7 @@ static uint64_t drop_bytes(struct queue_host *host, struct entry_chunk *chunk,
         uint32_t span;
         if (needed->transient && !(message->flags & MESSAGE_PERSISTENT))
             continue;
-        if (kept[is_ready] < LOAD_AHEAD_BYTES && is_needed(needed, message, i)) {
+        if (kept[is_ready] < LOAD_AHEAD_BYTES && is_needed(needed, chunk, i)) {
             kept[is_ready] += queue_out_bytes(message);
             continue;
         }
