@@ -55,6 +55,7 @@ sources += files(
   'run/queue_link.c',
   'run/protocol_choice.c',
   'run/queue_move.c',
+  'run/redelivery.c',
   'run/regular_deaths.c',
   'run/retry_targets.c',
   'run/seal.c',

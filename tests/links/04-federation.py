@@ -163,6 +163,18 @@ def a_paused_link_reconnects_for_its_bindings_but_takes_no_deliveries():
 
 
 @check
+def a_refused_link_notices_that_its_upstream_queue_is_gone():
+    up, down, _ = refusing_link(ours, numbers(3))
+    (queue,) = until(lambda: up.names("queues"))
+    until(lambda: down.links(1)[0]["pending"] == 3)
+    up.ch.rpc("queue.delete", queue=queue)
+    bind_and_send(up, down)
+    down.api.delete(f"/policies/{down.vhost}/full")
+    eq((down.bodies("new", 3), down.bodies("out", 1)), (list("abc"), ["0"]))
+    down.api.delete(f"/policies/{down.vhost}/federate")
+
+
+@check
 def sets_patterns_and_a_local_upstream():
     up, down = Site(ours), listen(Site(ours))
     for name in ("east-1", "east-2", "west"):

@@ -121,6 +121,7 @@ static void finish_stop(struct bridge *bridge)
         why == BRIDGE_IS_DELETED && bridge->amqp10_definition.len > 0 && !bridge->host->is_stopping;
 
     wind_down_end(bridge);
+    redelivery_end_wait(bridge);
     if (bridge->plan.kind->stopping)
         bridge->plan.kind->stopping(bridge);
     mover_close(&bridge->mover);
@@ -278,12 +279,16 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
         bridge->failures = 0;
     pause_ms = retry_pause_ms(bridge);
     set_error(bridge, at_source, reason, pause_ms > 0);
+    if (at_source)
+        redelivery_note_failure(bridge);
     if (pause_ms == 0 || bridge->plan.kind->drops_copies)
         mover_close(&bridge->mover);
     else if (!at_source && source_outlives_destination(bridge))
         mover_close_destination(&bridge->mover);
     else
         mover_close_ends(&bridge->mover);
+    if (!bridge->mover.has_source)
+        redelivery_end_wait(bridge);
     bridge->turns[at_source]++;
     bridge->failures++;
     set_state(bridge, BRIDGE_WAITING);
@@ -316,6 +321,7 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
         bridge->plan.kind->forward(bridge, parcel, tag);
     if (UNLIKELY(bridge->mover.admission.next_bytes > 0))
         mover_end_expectation(&bridge->mover);
+    redelivery_note_delivery(bridge, parcel->is_redelivered || parcel->failed_deliveries > 0);
 }
 
 /* Two kinds of links never wait. A migration's shovel cannot pause the connection that it shares with others. A no-ack
@@ -363,7 +369,8 @@ static void on_flow(void *context)
 {
     struct bridge *bridge = context;
 
-    if (bridge->state != BRIDGE_STARTING) /* a paused source would not read its replies */
+    /* A paused source would not read its replies. An idle one is never paused. */
+    if (bridge->state != BRIDGE_STARTING || bridge->mover.is_source_idle)
         mover_update_flow(&bridge->mover);
 }
 
@@ -528,7 +535,8 @@ static void open_source(struct bridge *bridge)
         fail(bridge, true, why);
         return;
     }
-    mover_set_source(&bridge->mover, source);
+    mover_set_source(&bridge->mover, source,
+                     bridge->mover.pending > 0 || bridge->redelivery.was_stalled);
     bridge->plan.kind->prepare(bridge);
 }
 
@@ -538,7 +546,8 @@ static void on_destination_ready(void *context, const struct end_reply *reply)
 
     if (bridge->mover.has_source) {
         bridge_run(bridge, reply);
-    } else if (bridge->mover.pending > 0 && !bridge->plan.kind->runs_while_probing) {
+    } else if (bridge->mover.pending > 0 && !bridge->plan.kind->runs_while_probing &&
+               !bridge->redelivery.was_stalled) {
         set_state(bridge, BRIDGE_PROBING);
         mover_start(&bridge->mover);
     } else {
@@ -580,7 +589,9 @@ static void check_progress(struct bridge *bridge, struct end *end)
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then)
 {
     end_ask(bridge->mover.source, AMQP_BASIC_QOS,
-            &(struct amqp_basic_qos){.prefetch_count = prefetch}, then);
+            &(struct amqp_basic_qos){.prefetch_count =
+                                         bridge->redelivery.fetches_singly ? 1 : prefetch},
+            then);
 }
 
 void bridge_run(void *context, const struct end_reply *reply)
@@ -597,6 +608,17 @@ void bridge_run(void *context, const struct end_reply *reply)
         bridge_stop(bridge, bridge->stop);
     else if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
+}
+
+void bridge_activate(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    bridge->mover.is_source_idle = false;
+    if (bridge->state == BRIDGE_STARTING)
+        bridge_run(bridge, reply);
+    else
+        mover_update_flow(&bridge->mover);
 }
 
 static void on_timer(struct timer *timer)
@@ -653,8 +675,9 @@ const char *bridge_trouble(const struct bridge *bridge)
 {
     if (bridge->mover.has_destination && bridge->mover.destination->trouble)
         return bridge->mover.destination->trouble;
-    if (bridge->state == BRIDGE_PROBING ||
-        (bridge->state == BRIDGE_RUNNING && bridge->mover.is_source_idle))
+    if (redelivery_is_waiting(bridge) && bridge->mover.pending == 0)
+        return "the destination accepts no messages at the moment";
+    if (bridge->state == BRIDGE_PROBING || redelivery_is_waiting(bridge))
         return "the destination has not confirmed the oldest message yet";
     return bridge->error[0] ? bridge->error : NULL;
 }

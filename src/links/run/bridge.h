@@ -8,6 +8,7 @@
 #include "links/endpoint/definition.h"
 #include "links/endpoint/rewrite.h"
 #include "links/run/mover.h"
+#include "links/run/redelivery.h"
 #include "links/run/wind_down.h"
 
 #define BRIDGE_PREFETCH 1000
@@ -28,7 +29,7 @@ struct bridge_kind {
     const char *shared_title;    /* If set, its ends share connections of this name. */
     bool isolates_source;        /* Its source shares no connection with other kinds. */
     bool starts_reversed;
-    /* The bridge skips PROBING, and runs with an idle source. The kind consumes when the probe is confirmed. */
+    /* The bridge skips PROBING, and runs with an idle source (redelivery.h). */
     bool runs_while_probing;
     bool
         drains_patiently; /* It stops as a matter of routine, so a slow broker must cause no duplicate. */
@@ -76,7 +77,7 @@ struct bridge_plan {
  *
  * A failure leads to WAITING; when the destination of a running bridge fails, the source stays. Mostly there is no probe
  * (mover.h). DRAINING ends when the confirms are in, or by a timeout. A bridge that has given up or finished is WAITING
- * without a timer. */
+ * without a timer. After a stall, the probe is sent while STARTING (redelivery.h). */
 enum bridge_state {
     BRIDGE_WAITING,
     BRIDGE_OPENING,
@@ -110,6 +111,7 @@ struct bridge {
     enum bridge_stop stop;
     struct mover mover;
     struct wind_down wind_down;
+    struct redelivery redelivery;
     struct rewrite rewrite;
     struct timer timer; /* the next attempt, the kind's tick, or a timeout */
     struct deferred end;
@@ -151,6 +153,8 @@ bool bridge_has_remote_crashed(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);
 /* An end_replied: all is set up. */
 void bridge_run(void *bridge, const struct end_reply *reply);
+/* This is the end_replied of the request that lets a source deliver. It calls bridge_run if that is still due. */
+void bridge_activate(void *bridge, const struct end_reply *reply);
 /* While it runs, have `tick` called within `ms`. Bridges with the same period wake the shard together. */
 void bridge_tick_in(struct bridge *bridge, uint32_t ms);
 /* The kind has settled a delivery, for which a stop may have waited. */

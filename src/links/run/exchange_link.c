@@ -22,7 +22,6 @@
 /* Leaves room for the suffix of a collector. */
 #define QUEUE_NAME_MAX 253
 #define CHECK_MS 30000U
-#define CHECK_MIN_MS 100U
 
 struct exchange_link {
     struct federation_link link;
@@ -30,7 +29,6 @@ struct exchange_link {
     struct hop_target here;
     char cluster_name[CLUSTER_NAME_MAX + 1]; /* of `here` */
     bool uses_fanout;                        /* the upstream lacks the type x-federation-upstream */
-    bool awaits_probe;                       /* The link has not asked for a consumer yet. */
     char queue[QUEUE_NAME_MAX + 1];
     char collector[256];
     char old_collector[256];
@@ -78,33 +76,25 @@ static void mirror_bindings(struct bridge *bridge)
         binding_mirror_update(&self->mirror, &self->link, exchange, str_from_c(self->collector));
 }
 
-static void consume(struct bridge *bridge, end_replied *then)
+static void consume(struct bridge *bridge)
 {
     const struct amqp_basic_consume request = {.queue = str_from_c(exchange_link_of(bridge)->queue),
                                                .no_ack = bridge->mover.mode == ACK_NEVER};
 
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
-}
-
-static void on_consuming(void *context, const struct end_reply *reply)
-{
-    struct bridge *bridge = context;
-
-    (void)reply;
-    mover_activate_source(&bridge->mover);
-}
-
-static void consume_after_probe(struct bridge *bridge)
-{
-    struct exchange_link *self = exchange_link_of(bridge);
-
-    if (!self->awaits_probe || bridge->mover.pending > 0)
-        return;
-    self->awaits_probe = false;
-    consume(bridge, on_consuming);
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_activate);
 }
 
 /* ---- setting up, last step first ---- */
+
+static void on_bound(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    bool is_idle = bridge->mover.is_source_idle;
+
+    redelivery_await_destination(bridge, str_from_c(exchange_link_of(bridge)->queue), consume);
+    if (is_idle)
+        bridge_run(bridge, reply);
+}
 
 static void delete_collector(struct end *upstream, const char *name)
 {
@@ -126,12 +116,7 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
     delete_collector(upstream, self->old_collector);
     end_ask(upstream, AMQP_QUEUE_DELETE,
             &(struct amqp_queue_delete){.queue = str_from_c(self->lock)}, NULL);
-    bridge_set_prefetch(bridge, self->link.prefetch, NULL);
-    self->awaits_probe = bridge->mover.is_source_idle;
-    if (self->awaits_probe)
-        end_then(upstream, bridge_run);
-    else
-        consume(bridge, bridge_run);
+    bridge_set_prefetch(bridge, self->link.prefetch, on_bound);
 }
 
 static void declare_collector(void *context, const struct end_reply *probe)
@@ -230,6 +215,7 @@ static void prepare(struct bridge *bridge)
     struct end *here = bridge->mover.destination;
 
     federation_prepare(&self->link, "exchange");
+    bridge->mover.reads_ahead = true;
     binding_mirror_clear(&self->mirror);
     memcpy(self->cluster_name, here->cluster_name, sizeof self->cluster_name);
     self->here = (struct hop_target){str_from_c(self->cluster_name), bridge->plan.vhost->name,
@@ -248,18 +234,6 @@ static void prepare(struct bridge *bridge)
 
 /* ---- watching and leaving ---- */
 
-static uint32_t check_interval_ms(const struct exchange_link *self)
-{
-    const struct bridge *bridge = &self->link.bridge;
-    uint32_t configured_ms = bridge->host->site.settings->exchange_check_ms;
-    int64_t expires_ms = definition_number(bridge->plan.definition, "expires", 0);
-    int64_t ms = configured_ms != 0 ? configured_ms : CHECK_MS;
-
-    if (self->awaits_probe && expires_ms > 0)
-        ms = MIN(ms, MAX(expires_ms / 3, (int64_t)CHECK_MIN_MS));
-    return (uint32_t)ms;
-}
-
 /* Nothing tells a consumer that its queue gets no messages any more. A missing exchange fails the link, which then
  * builds everything anew. One that was declared again since the last check only lacks its bindings. */
 static void tick(struct bridge *bridge)
@@ -269,11 +243,9 @@ static void tick(struct bridge *bridge)
                                           .type = STR("fanout"),
                                           .passive = true,
                                           .nowait = true};
+    uint32_t check_ms = bridge->host->site.settings->exchange_check_ms;
 
-    bridge_tick_in(bridge, check_interval_ms(self));
-    /* The upstream's queue may expire while it has no consumer, unless it is declared again. */
-    if (self->awaits_probe)
-        end_count(bridge->mover.source, str_from_c(self->queue), NULL);
+    bridge_tick_in(bridge, check_ms != 0 ? check_ms : CHECK_MS);
     mirror_bindings(bridge); /* those that came while it was starting */
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     check.exchange = str_from_c(self->collector);
@@ -310,7 +282,6 @@ const struct bridge_kind exchange_link_kind = {
     .prepare = prepare,
     .forward = forward,
     .describe = describe,
-    .confirmed = consume_after_probe,
     .tick = tick,
     .catalog_changed = mirror_bindings,
     .clean_up = clean_up,

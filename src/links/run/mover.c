@@ -27,11 +27,6 @@ static struct transfer *transfer_at(const struct mover *mover, uint64_t number)
     return RING_AT(&mover->transfers, struct transfer, number - mover->finished);
 }
 
-static bool has_active_source(const struct mover *mover)
-{
-    return mover->has_source && !mover->is_source_idle;
-}
-
 /* ---- copies ---- */
 
 static size_t copy_bytes(const struct parcel *parcel)
@@ -151,13 +146,28 @@ static void on_retry(struct timer *timer)
     mover_update_flow(mover);
 }
 
-static bool holds_enough(const struct mover *mover)
+static bool is_memory_scarce(const struct mover *mover)
 {
     const struct node *node = mover->source->owner.site->broker->node;
 
+    return node_memory_used(node) > node_limits(node)->memory_bytes / 2;
+}
+
+static bool holds_enough(const struct mover *mover)
+{
     return mover->pending_bytes + mover->handed_over_bytes > PENDING_BYTES_MAX ||
            (mover->pending_bytes > PENDING_BYTES_SCARCE && mover->gated == 0 &&
-            node_memory_used(node) > node_limits(node)->memory_bytes / 2);
+            is_memory_scarce(mover));
+}
+
+/* Deliveries that are read ahead wait as unsent copies, within the limit of holds_enough. */
+static bool waits_for_destination(const struct mover *mover)
+{
+    bool has_unsent = mover->unsent > mover->gated;
+
+    if (!mover->destination->is_blocked && !has_unsent)
+        return mover->destination->is_full;
+    return !mover->reads_ahead || mover->mode != ACK_ON_CONFIRM || is_memory_scarce(mover);
 }
 
 static uint64_t bytes_in_transit(const struct mover *mover)
@@ -174,10 +184,9 @@ void mover_update_flow(struct mover *mover)
         admission_release(&mover->admission, bytes_in_transit(mover));
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
-    if (has_active_source(mover) && !mover->is_finishing)
-        end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
-                                     mover->unsent > mover->gated || holds_enough(mover) ||
-                                     admission_waits(&mover->admission));
+    if (mover_has_active_source(mover) && !mover->is_finishing)
+        end_pause(mover->source, mover->window == 0 || waits_for_destination(mover) ||
+                                     holds_enough(mover) || admission_waits(&mover->admission));
 }
 
 void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes)
@@ -295,8 +304,8 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     mover->window++;
     mover->rest_ms = 0;
     /* Without an active source, the transfer is the probe. */
-    mover->forwarded += has_active_source(mover) && how == QUEUE_SETTLE_ACK;
-    if (has_active_source(mover) && transfer->tag != MOVER_PART_TAG &&
+    mover->forwarded += mover_has_active_source(mover) && how == QUEUE_SETTLE_ACK;
+    if (mover_has_active_source(mover) && transfer->tag != MOVER_PART_TAG &&
         !pass_tag_back(mover, number)) {
         if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0 &&
             !mover->acks_singly) {
@@ -408,18 +417,12 @@ void mover_returned(struct mover *mover, const struct message_draft *message)
 
 /* ---- ends ---- */
 
-void mover_set_source(struct mover *mover, struct end *source)
+void mover_set_source(struct mover *mover, struct end *source, bool is_idle)
 {
     mover->source = source;
     mover->has_source = true;
-    mover->is_source_idle = mover->pending > 0;
+    mover->is_source_idle = is_idle;
     admission_init(&mover->admission, source->owner.site, on_admitted);
-}
-
-void mover_activate_source(struct mover *mover)
-{
-    mover->is_source_idle = false;
-    mover_update_flow(mover);
 }
 
 void mover_set_destination(struct mover *mover, struct end *destination)

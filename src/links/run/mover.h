@@ -24,8 +24,11 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
-    bool is_source_idle; /* The source was opened beside a probe, and has no consumer yet. */
-    bool acks_singly;    /* Its owner leaves some deliveries unsettled. */
+    bool
+        is_source_idle; /* The source gets its consumer only when the destination takes messages. */
+    bool
+        reads_ahead; /* Its owner sets this to hear of the source's errors while the destination takes nothing. */
+    bool acks_singly; /* Its owner leaves some deliveries unsettled. */
     bool needs_credit;
     bool awaits_credit; /* Its owner has asked the destination. */
     enum ack_mode mode;
@@ -62,7 +65,7 @@ struct mover {
 };
 
 /* These take the end. */
-void mover_set_source(struct mover *mover, struct end *source);
+void mover_set_source(struct mover *mover, struct end *source, bool is_idle);
 void mover_set_destination(struct mover *mover, struct end *destination);
 /* What is unconfirmed waits for the next destination, and the source is paused. */
 void mover_close_destination(struct mover *mover);
@@ -75,8 +78,6 @@ void mover_close(struct mover *mover);
 void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
-/* An idle source has got its consumer, so it is paused like any other from now on. */
-void mover_activate_source(struct mover *mover);
 /* Call this before the body of a large delivery is read. Near the memory watermark, it pauses the source until memory is
  * free or it is this link's turn (admission.h). */
 void mover_expect(struct mover *mover, const struct vhost *vhost, uint64_t body_bytes);
@@ -94,6 +95,11 @@ void mover_ack_handed_over(struct mover *mover, const struct message_draft *mess
 
 /* Of those that are pending; there is one. */
 const struct parcel *mover_oldest(const struct mover *mover);
+
+static inline bool mover_has_active_source(const struct mover *mover)
+{
+    return mover->has_source && !mover->is_source_idle;
+}
 
 static inline uint64_t mover_unsettled(const struct mover *mover)
 {

@@ -151,6 +151,17 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 
 /* ---- setting up ---- */
 
+static void set_prefetch(struct bridge *bridge)
+{
+    bridge_set_prefetch(bridge, queue_link_of(bridge)->link.prefetch, bridge_activate);
+}
+
+static void on_declared(void *bridge, const struct end_reply *reply)
+{
+    (void)reply;
+    redelivery_await_destination(bridge, queue_link_of(bridge)->link.upstream_name, set_prefetch);
+}
+
 static void prepare(struct bridge *bridge)
 {
     struct queue_link *self = queue_link_of(bridge);
@@ -173,7 +184,7 @@ static void prepare(struct bridge *bridge)
                                           .durable = record->durable,
                                           .arguments = record->arguments};
     end_ensure(bridge->mover.source, AMQP_QUEUE_DECLARE, &declare, NULL);
-    bridge_set_prefetch(bridge, self->link.prefetch, bridge_run);
+    end_then(bridge->mover.source, on_declared);
 }
 
 static void describe(const struct bridge *bridge, struct writer *row)

@@ -175,7 +175,7 @@ static void consume(struct shovel *self)
     check_limit(bridge);
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_run);
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_activate);
 }
 
 static void on_measured(void *context, const struct end_reply *reply)
@@ -195,18 +195,27 @@ static void on_measured(void *context, const struct end_reply *reply)
     consume(self);
 }
 
-static void on_source_ready(void *context, const struct end_reply *reply)
+static void measure_and_consume(struct bridge *bridge)
 {
-    struct shovel *self = shovel_of(context);
+    struct shovel *self = shovel_of(bridge);
     bool measures =
         definition_says(self->bridge.plan.definition, "src-delete-after", "queue-length");
 
-    (void)reply;
     self->bridge.mover.source->follows_sharding = !measures;
     if (measures)
         ask_length(self, on_measured);
     else
         consume(self);
+}
+
+static void on_source_ready(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    bool can_declare = !definition_says(bridge->plan.definition, "src-protocol", "amqp10");
+
+    (void)reply;
+    redelivery_await_destination(
+        bridge, can_declare ? str_from_c(shovel_of(bridge)->queue) : STR(""), measure_and_consume);
 }
 
 /* A shovel without the name of a queue consumes the one that it has declared last. */

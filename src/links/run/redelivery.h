@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This keeps a stalled link from using up the delivery limit of its source queue.
+ *
+ * A paused source is not read. RabbitMQ closes such a connection after 30 s, and counts a delivery for each prefetched
+ * message. A link that simply consumed again would lose them all after 20 rounds. So it does this instead:
+ *
+ *   - It reconnects, but its source stays idle until the destination takes messages.
+ *   - If the same messages go back again, it fetches them one at a time, and restarts at the first new message. */
+#ifndef TOKKI_LINKS_RUN_REDELIVERY_H
+#define TOKKI_LINKS_RUN_REDELIVERY_H
+
+#include "links/endpoint/end.h"
+
+struct bridge;
+
+/* Owner: a bridge. Thread: its shard. */
+struct redelivery {
+    bool was_stalled;  /* The last consumer was lost while it waited for the destination. */
+    bool is_repeating; /* The last delivery was a redelivery. */
+    bool fetches_singly;
+    struct str queue;
+    void (*consume)(struct bridge *bridge);
+    uint32_t poll_ms;
+    struct timer poll;
+};
+
+/* Call this when the source has failed, before it is closed. */
+void redelivery_note_failure(struct bridge *bridge);
+/* Call this after a delivery was forwarded. It may stop the bridge. */
+void redelivery_note_delivery(struct bridge *bridge, bool is_redelivered);
+
+/* Calls `consume` at once if the source is not idle, and otherwise when the destination has taken the probe and has room.
+ * Meanwhile it keeps `queue` from expiring. That name is borrowed, and may be empty. */
+void redelivery_await_destination(struct bridge *bridge, struct str queue,
+                                  void (*consume)(struct bridge *bridge));
+bool redelivery_is_waiting(const struct bridge *bridge);
+/* Call this when the source is closed. */
+void redelivery_end_wait(struct bridge *bridge);
+
+#endif
