@@ -34,7 +34,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The port for tools also serves the other nodes, which open a connection for each concurrent request of their own clients.
+/* The port for tools also serves the other nodes, which open several connections for the requests of their own clients.
  * It may use this part of the limit of open files. */
 #define TOOLS_PART 16U
 #define TOOLS_MIN 64U
