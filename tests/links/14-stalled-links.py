@@ -40,6 +40,8 @@ def outlasts_an_alarm(here, there, cable, trouble):
     try:
         set_alarm(here, True)
         until(lambda: trouble().get("blocked_status") == "blocked")
+        cut(cable)
+        until(lambda: trouble().get("blocked_status") == "blocked", "one more consumer")
         there.fill("in", numbers(5))
         for _ in range(3):
             cut(cable)
@@ -50,9 +52,9 @@ def outlasts_an_alarm(here, there, cable, trouble):
 
 
 @check
-def a_shovel_does_not_consume_again_during_an_alarm():
+def a_shovel_stops_consuming_during_an_alarm():
     for source in SOURCES:
-        here, there, cable, uri = sites(1)
+        here, there, cable, uri = sites(2)
         here.shovel(src_uri=uri, dest_uri=here.local, dest_queue="out", **source)
         outlasts_an_alarm(here, there, cable, here.status)
         eq(here.bodies("out", 5), numbers(5))
@@ -60,8 +62,8 @@ def a_shovel_does_not_consume_again_during_an_alarm():
 
 
 @check
-def a_federated_queue_does_not_consume_again_during_an_alarm():
-    here, there, cable, uri = sites(1)
+def a_federated_queue_stops_consuming_during_an_alarm():
+    here, there, cable, uri = sites(2)
     here.ch.consume(here.queue("in"), no_ack=True)
     here.set("federation-upstream", "up", uri=uri)
     here.federate("^in$")
@@ -99,6 +101,24 @@ def messages_that_go_back_twice_are_fetched_one_at_a_time():
         while missing:
             missing.discard(here.ch.delivery().body.decode())
         here.delete_shovel()
+
+
+@check
+def a_shovel_keeps_reading_a_stream_from_its_end():
+    here, there, cable, uri = sites(2)
+    here.shovel(src_uri=uri, src_queue=there.queue("log", x_queue_type="stream"), dest_uri=here.local, dest_queue="out",
+                src_consumer_args={"x-stream-offset": "next"})
+    try:
+        set_alarm(here, True)
+        here.status(blocked_status="blocked")
+        for _ in range(2):
+            cut(cable)
+            here.status(blocked_status="blocked")
+        there.fill("log", numbers(5))
+    finally:
+        set_alarm(here, False)
+    eq(here.bodies("out", 5), numbers(5))
+    here.delete_shovel()
 
 
 @check

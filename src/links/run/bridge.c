@@ -313,6 +313,7 @@ bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel, si
 static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
 {
     struct bridge *bridge = context;
+    bool is_repeated = redelivery_count(parcel) > 0;
 
     if (bridge->state == BRIDGE_STARTING || bridge->mover.is_source_idle)
         fail(bridge, true, "a message came before the consumer had started");
@@ -321,7 +322,7 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
         bridge->plan.kind->forward(bridge, parcel, tag);
     if (UNLIKELY(bridge->mover.admission.next_bytes > 0))
         mover_end_expectation(&bridge->mover);
-    redelivery_note_delivery(bridge, parcel->is_redelivered || parcel->failed_deliveries > 0);
+    redelivery_note_delivery(bridge, is_repeated);
 }
 
 /* Two kinds of links never wait. A migration's shovel cannot pause the connection that it shares with others. A no-ack
@@ -536,7 +537,7 @@ static void open_source(struct bridge *bridge)
         return;
     }
     mover_set_source(&bridge->mover, source,
-                     bridge->mover.pending > 0 || bridge->redelivery.was_stalled);
+                     bridge->mover.pending > 0 || bridge->redelivery.starts_idle);
     bridge->plan.kind->prepare(bridge);
 }
 
@@ -547,7 +548,7 @@ static void on_destination_ready(void *context, const struct end_reply *reply)
     if (bridge->mover.has_source) {
         bridge_run(bridge, reply);
     } else if (bridge->mover.pending > 0 && !bridge->plan.kind->runs_while_probing &&
-               !bridge->redelivery.was_stalled) {
+               !bridge->redelivery.starts_idle) {
         set_state(bridge, BRIDGE_PROBING);
         mover_start(&bridge->mover);
     } else {

@@ -4,6 +4,7 @@
 
 #include "core/amqp10/convert.h"
 #include "core/table.h"
+#include "links/run/redelivery.h"
 
 #define LONG_RUN 100U
 /* The messages of a quorum queue are searched after so many crashes at most. */
@@ -124,14 +125,10 @@ static bool is_near_delivery_limit(const struct protocol_choice *choice,
                                    const struct parcel *parcel)
 {
     uint64_t returns = choice->wants_amqp10 ? 2 : 3;
-    uint64_t count = parcel->failed_deliveries;
-    struct content_props props;
 
     if (choice->is_classic || !choice->is_careful)
         return false;
-    if (parcel->is_redelivered && content_props_parse(parcel->message.properties, &props) == 0)
-        count = table_number(props.headers, STR("x-delivery-count"));
-    return count + returns > choice->delivery_limit;
+    return redelivery_count(parcel) + returns > choice->delivery_limit;
 }
 
 /* Is a message of unknown kind worth reading again over AMQP 1.0? */

@@ -2,32 +2,45 @@
 /* The wait polls, because the source's queue needs a regular declaration anyway. */
 #include "links/run/redelivery.h"
 
+#include "core/content.h"
 #include "links/run/bridge.h"
 
 #define POLL_FIRST_MS 4U
 #define POLL_MAX_MS 1000U
+
+uint64_t redelivery_count(const struct parcel *parcel)
+{
+    struct content_props props;
+
+    if (parcel->is_redelivered && content_props_parse(parcel->message.properties, &props) == 0)
+        return table_number(props.headers, STR("x-delivery-count"));
+    return parcel->failed_deliveries;
+}
 
 /* The links of a migration have their own protection (queue_move.c). A local source is never closed for a pause. */
 void redelivery_note_failure(struct bridge *bridge)
 {
     struct redelivery *self = &bridge->redelivery;
     const struct mover *mover = &bridge->mover;
+    bool is_stalled;
 
-    if (!mover_has_active_source(mover) || bridge->state == BRIDGE_STARTING ||
+    if (self->reads_stream || !mover_has_active_source(mover) || bridge->state == BRIDGE_STARTING ||
         mover->source->is_local || bridge->plan.kind->shared_title)
         return;
-    self->was_stalled = mover->source->is_paused || mover->unsent > 0;
-    self->fetches_singly |= self->was_stalled && self->is_repeating && mover->mode != ACK_NEVER;
+    is_stalled = mover->source->is_paused || mover->unsent > 0;
+    self->starts_idle = is_stalled && (self->was_stalled || mover->pending > 0);
+    self->fetches_singly |= is_stalled && self->is_repeating && mover->mode != ACK_NEVER;
+    self->was_stalled = is_stalled;
 }
 
 /* A queue delivers its returned messages first, and AMQP cannot raise the prefetch of a running consumer. */
-void redelivery_note_delivery(struct bridge *bridge, bool is_redelivered)
+void redelivery_note_delivery(struct bridge *bridge, bool is_repeated)
 {
     struct redelivery *self = &bridge->redelivery;
 
-    self->was_stalled = false;
-    self->is_repeating = is_redelivered;
-    if (LIKELY(!self->fetches_singly) || is_redelivered || bridge->state != BRIDGE_RUNNING)
+    self->was_stalled = self->starts_idle = false;
+    self->is_repeating = is_repeated;
+    if (LIKELY(!self->fetches_singly) || is_repeated || bridge->state != BRIDGE_RUNNING)
         return;
     self->fetches_singly = false;
     bridge_stop(bridge, BRIDGE_RESTARTS);

@@ -4,8 +4,10 @@
  * A paused source is not read. RabbitMQ closes such a connection after 30 s, and counts a delivery for each prefetched
  * message. A link that simply consumed again would lose them all after 20 rounds. So it does this instead:
  *
- *   - It reconnects, but its source stays idle until the destination takes messages.
- *   - If the same messages go back again, it fetches them one at a time, and restarts at the first new message. */
+ *   - It reconnects, but its source stays idle until the destination takes messages. Without a probe it does that only from
+ *     the second failure on, because an auto-delete queue needs its consumer.
+ *   - If a queue that counts deliveries gets the same messages back again, the link fetches them one at a time, and
+ *     restarts at the first new message. */
 #ifndef TOKKI_LINKS_RUN_REDELIVERY_H
 #define TOKKI_LINKS_RUN_REDELIVERY_H
 
@@ -15,8 +17,12 @@ struct bridge;
 
 /* Owner: a bridge. Thread: its shard. */
 struct redelivery {
-    bool was_stalled;  /* The last consumer was lost while it waited for the destination. */
-    bool is_repeating; /* The last delivery was a redelivery. */
+    bool
+        reads_stream; /* The kind sets this. A stream has no delivery limit, and keeps no place for an absent reader. */
+    bool
+        was_stalled; /* A consumer was lost while it waited for the destination, and nothing has arrived since. */
+    bool starts_idle;  /* The next source waits for the destination. */
+    bool is_repeating; /* The queue has counted earlier deliveries of the last message. */
     bool fetches_singly;
     struct str queue;
     void (*consume)(struct bridge *bridge);
@@ -24,10 +30,13 @@ struct redelivery {
     struct timer poll;
 };
 
+/* Returns how many earlier deliveries the parcel's queue has counted. */
+uint64_t redelivery_count(const struct parcel *parcel);
+
 /* Call this when the source has failed, before it is closed. */
 void redelivery_note_failure(struct bridge *bridge);
 /* Call this after a delivery was forwarded. It may stop the bridge. */
-void redelivery_note_delivery(struct bridge *bridge, bool is_redelivered);
+void redelivery_note_delivery(struct bridge *bridge, bool is_repeated);
 
 /* Calls `consume` at once if the source is not idle, and otherwise when the destination has taken the probe and has room.
  * Meanwhile it keeps `queue` from expiring. That name is borrowed, and may be empty. */

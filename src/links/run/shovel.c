@@ -172,6 +172,7 @@ static void consume(struct shovel *self)
         .arguments = stream_offset_begin(&self->offset, bridge),
     };
 
+    bridge->redelivery.reads_stream = self->offset.arguments.data != NULL;
     check_limit(bridge);
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
