@@ -62,8 +62,8 @@ struct http_port {
     struct accept_thread *acceptor; /* NULL: there is no plain port */
     struct local_socket *socket;    /* the tools' */
     struct tls_door *door;          /* to the same server over TLS; NULL: there is none */
-    _Atomic unsigned
-        sockets; /* The library has this many, including those that it has not started yet. */
+    /* libmicrohttpd holds this many sockets, including those that have no thread yet. */
+    _Atomic unsigned sockets;
     struct client_slots connections;
     struct client_slots scrapes;
     struct body_budget bodies;

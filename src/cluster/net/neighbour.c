@@ -26,7 +26,8 @@
 #define ANSWER_MAX (256U << 20)
 #define URL_MAX 5000U
 
-/* Reads from one node have a client of their own, so each of them finds an open connection to that node. */
+/* The GET requests to one other node share an HTTP connection pool and a limit of concurrent requests. With one pool
+ * for all nodes, a request would often get a handle without a connection to its node, and need a TLS handshake. */
 struct reader {
     struct reader *next;
     struct str name;

@@ -8,7 +8,8 @@
 #define PROBE_AFTER_MS 150U
 #define PROBE_MIN_MS 700U
 #define HUNG_MS 1800U
-/* Each widening waits one step longer than the last, because an overloaded machine looks like long reads. */
+/* If no request ends for WIDEN_STEP_MS, one more may run at once. Each further increase takes a step longer, up to
+ * WIDEN_MAX_MS, because requests are also slow when the CPU is overloaded, and more of them would make that worse. */
 #define WIDEN_STEP_MS 100U
 #define WIDEN_MAX_MS 500U
 

@@ -4,7 +4,8 @@
 
 #include "broker/state/memory_use.h"
 
-/* A link makes this many further copies of an admitted message, which the measured memory does not include yet. */
+/* Forwarding a large message allocates this many more copies of it. The node's memory use does not show them yet when
+ * the message begins to arrive, so has_room adds them. */
 #define COPIES 2U
 #define EXPIRY_MS 2000U
 

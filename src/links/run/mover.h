@@ -24,10 +24,10 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
-    bool
-        is_source_idle; /* The source gets its consumer only when the destination takes messages. */
-    bool
-        reads_ahead; /* Its owner sets this to hear of the source's errors while the destination takes nothing. */
+    /* The source gets its consumer only when the destination takes messages. */
+    bool is_source_idle;
+    /* The source is read while the destination takes nothing, so that a cancel or a close is noticed. */
+    bool reads_ahead;
     bool acks_singly; /* Its owner leaves some deliveries unsettled. */
     bool needs_credit;
     bool awaits_credit; /* Its owner has asked the destination. */

@@ -54,7 +54,8 @@ static void poll_in(struct bridge *bridge, uint32_t ms)
     timer_start(&shard->timers, &bridge->redelivery.poll, shard->now_ms + ms);
 }
 
-/* The answers also show a starting bridge that its source is alive. */
+/* A waiting link declares its source queue passively at each poll. That restarts the queue's x-expires time, and the
+ * reply keeps the link's setup from timing out (check_progress in bridge.c). */
 static void on_poll(struct timer *timer)
 {
     struct bridge *bridge = CONTAINER_OF(timer, struct bridge, redelivery.poll);

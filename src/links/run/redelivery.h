@@ -4,8 +4,8 @@
  * A paused source is not read. RabbitMQ closes such a connection after 30 s, and counts a delivery for each prefetched
  * message. A link that simply consumed again would lose them all after 20 rounds. So it does this instead:
  *
- *   - It reconnects, but its source stays idle until the destination takes messages. Without a probe it does that only from
- *     the second failure on, because an auto-delete queue needs its consumer.
+ *   - It reconnects, but does not consume until the destination takes messages. A link that holds no copy of a message
+ *     (no probe, see mover.h) waits only from the second failure on, because an auto-delete queue needs its consumer.
  *   - If a queue that counts deliveries gets the same messages back again, the link fetches them one at a time, and
  *     restarts at the first new message. */
 #ifndef TOKKI_LINKS_RUN_REDELIVERY_H
@@ -15,7 +15,8 @@
 
 struct bridge;
 
-/* Owner: a bridge. Thread: its shard. */
+/* This is what a shovel or federation link remembers of its stalls from one connection to the next.
+ * Owner: the link's struct bridge. Thread: the link's shard. */
 struct redelivery {
     bool
         reads_stream; /* The kind sets this. A stream has no delivery limit, and keeps no place for an absent reader. */
