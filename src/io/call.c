@@ -47,6 +47,11 @@ void call_start(struct call *call, struct shard *to, call_step *step)
         call_end(call, ERR_STOPPED);
 }
 
+void call_ignore_end(struct call *call)
+{
+    (void)call;
+}
+
 static void tell(struct call_waiter *waiter)
 {
     pthread_mutex_lock(&waiter->mutex);

@@ -48,6 +48,9 @@ void call_start(struct call *call, struct shard *to, call_step *step);
 #define CALL_WAITS_ALWAYS UINT32_MAX
 MUST_CHECK int call_wait(struct call *call, struct shard *to, call_step *step, uint32_t timeout_ms);
 
+/* This is the `ended` of a call whose step does all that is needed. */
+void call_ignore_end(struct call *call);
+
 /* ---- for steps, and for what they have started ---- */
 
 /* Run `step` in the next turn of `to`. */

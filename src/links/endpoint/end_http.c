@@ -131,11 +131,6 @@ static void on_posted(struct call *call, struct shard *here)
         start_timer(self, MIN(RETRY_FIRST_MS << MIN(self->attempts - 1, 16U), RETRY_MAX_MS));
 }
 
-static void on_call_ended(struct call *call)
-{
-    (void)call;
-}
-
 /* On a worker, which also loads the HTTP library. */
 static void post_first(struct work *work)
 {
@@ -151,7 +146,7 @@ static void post_first(struct work *work)
         !may_post || (!self->has_worked && !descriptor_is_available(DESCRIPTOR_CLIENT));
     if (self->lacks_descriptor)
         snprintf(self->why, sizeof self->why, "this node has too many open files");
-    self->call.ended = on_call_ended;
+    self->call.ended = call_ignore_end;
     call_start(&self->call, end_shard(&self->end), on_posted);
 }
 

@@ -97,14 +97,9 @@ static void plan_scan(struct call *call, struct shard *here)
     call_end(call, 0);
 }
 
-static void on_planned(struct call *call)
-{
-    (void)call;
-}
-
 void host_start(struct bridge_host *host)
 {
-    host->wake.ended = on_planned;
+    host->wake.ended = call_ignore_end;
     call_start(&host->wake, host->site.broker->shard, plan_scan);
 }
 

@@ -70,11 +70,6 @@ static void on_fetched(struct call *call, struct shard *here)
         self->fetched(self->context, &self->topology, self->has_worked ? NULL : self->error);
 }
 
-static void on_call_ended(struct call *call)
-{
-    (void)call;
-}
-
 static const char *url_of(struct topology_fetch *self, const char *listing, const char *separator,
                           const char *rest)
 {
@@ -246,7 +241,7 @@ static void fetch_all(struct work *work)
             set_policies(self, i, policies[i]);
         json_decref(policies[i]);
     }
-    self->call.ended = on_call_ended;
+    self->call.ended = call_ignore_end;
     call_start(&self->call, self->site->broker->shard, on_fetched);
 }
 
