@@ -9,7 +9,10 @@ sources += files(
   'client/amqp10_sender.c',
   'client/amqp_client.c',
   'client/amqp_client_login.c',
+  'client/client_reader.c',
   'client/client_socket.c',
+  'client/frame_spool.c',
+  'client/spool_file.c',
   'client/stream_client.c',
   'client/stream_requests.c',
   'client/webhook.c',
@@ -27,6 +30,7 @@ sources += files(
   'endpoint/end_remote.c',
   'endpoint/end_stream.c',
   'endpoint/remote_connection.c',
+  'endpoint/remote_consumer.c',
   'endpoint/rewrite.c',
   'endpoint/snappy.c',
   'endpoint/stream_batch.c',
@@ -77,6 +81,7 @@ sources += files(
 unit_tests += {
   'links-address': files('client/address_test.c'),
   'links-admission': files('run/admission_test.c'),
+  'links-frame-spool': files('client/frame_spool_test.c'),
   'links-protocol-choice': files('run/protocol_choice_test.c'),
   'links-rewrite': files('endpoint/rewrite_test.c'),
 }

@@ -166,7 +166,7 @@ def a_paused_link_reconnects_for_its_bindings_but_takes_no_deliveries():
 def a_refused_link_notices_that_its_upstream_queue_is_gone():
     up, down, _ = refusing_link(ours, numbers(3))
     (queue,) = until(lambda: up.names("queues"))
-    until(lambda: down.links(1)[0]["pending"] == 3)
+    until(lambda: down.links(1)[0]["blocked_status"] == "flow")
     up.ch.rpc("queue.delete", queue=queue)
     bind_and_send(up, down)
     down.api.delete(f"/policies/{down.vhost}/full")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
-# RabbitMQ closes a connection that is not read for 30 s. Here a relay does that at once, and a link that waits for its
-# destination must still not use up the delivery limit of its source.
+# A link that waits for its destination loses its source at each consumer timeout. Here a relay cuts it at once, and the
+# link must still not use up the delivery limit of its source.
 import contextlib
 import socket
 import struct
@@ -35,7 +35,7 @@ def set_alarm(site, is_on):
     until(lambda: any(node["disk_free_alarm"] for node in site.api.get("/nodes")) == is_on)
 
 
-def outlasts_an_alarm(here, there, cable, trouble):
+def outlasts_an_alarm(here, there, cable, trouble, idle_consumers=0):
     until(lambda: there.consumers("in") == 1)
     try:
         set_alarm(here, True)
@@ -46,7 +46,7 @@ def outlasts_an_alarm(here, there, cable, trouble):
         for _ in range(3):
             cut(cable)
             until(lambda: "the destination accepts no messages at the moment" in trouble().values(), "an idle link")
-            until(lambda: (there.consumers("in"), there.ch.count("in")) == (0, 5))
+            until(lambda: (there.consumers("in"), there.ch.count("in")) == (idle_consumers, 5))
     finally:
         set_alarm(here, False)
 
@@ -56,9 +56,26 @@ def a_shovel_stops_consuming_during_an_alarm():
     for source in SOURCES:
         here, there, cable, uri = sites(2)
         here.shovel(src_uri=uri, dest_uri=here.local, dest_queue="out", **source)
-        outlasts_an_alarm(here, there, cable, here.status)
+        # A link of AMQP 1.0 waits attached, which keeps its queue from expiring.
+        outlasts_an_alarm(here, there, cable, here.status, idle_consumers=int("src_address" in source))
         eq(here.bodies("out", 5), numbers(5))
         here.delete_shovel()
+
+
+@check
+def a_shovel_with_a_local_source_stops_consuming_after_two_timeouts():
+    here = Site(ours)
+    here.fill(here.queue("in", x_queue_type="quorum", x_delivery_limit=2), numbers(5))
+    here.api.put(f"/policies/{here.vhost}/short", {"pattern": "^in$", "definition": {"consumer-timeout": 300}})
+    try:
+        set_alarm(here, True)
+        here.shovel(state=None, src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out")
+        here.status(reason="the destination")
+        here.api.delete(f"/policies/{here.vhost}/short")
+    finally:
+        set_alarm(here, False)
+    eq(here.bodies("out", 5), numbers(5))
+    here.delete_shovel()
 
 
 @check

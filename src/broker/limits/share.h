@@ -71,7 +71,8 @@ struct share {
     struct share_output output;
 
     _Atomic uint64_t overhead_bytes[OVERHEAD_KINDS];
-    _Atomic uint32_t kept_queues; /* deleted queues that can be brought back */
+    _Atomic uint64_t spooled_bytes; /* Stalled links hold this much (frame_spool.h). */
+    _Atomic uint32_t kept_queues;   /* deleted queues that can be brought back */
 
     /* The link shard's. */
     uint32_t full_peers; /* other nodes on which the vhost is at its limit */

@@ -36,6 +36,7 @@ static void finish(struct amqp10_client *client)
 static void drop(struct amqp10_client *client)
 {
     client->state = CLIENT10_DONE;
+    client_reader_stop(&client->reader);
     client_socket_stop_dialling(&client->socket);
     timer_stop(&client->socket.shard->timers, &client->timer);
     amqp10_client_wake(client);
@@ -59,6 +60,7 @@ void amqp10_client_close(struct amqp10_client *client)
         return;
     }
     client->state = CLIENT10_CLOSING;
+    client_reader_stop(&client->reader);
     stream_resume(&client->socket.stream);
     timer_start(&shard->timers, &client->timer, shard->now_ms + CLOSE_MS);
     amqp10_client_wake(client);
@@ -99,11 +101,25 @@ static void write_output(struct amqp10_client *client)
     }
 }
 
+/* Silence says nothing while we do not read. The engine tells the server half of its timeout. */
+static void set_idle_timeout(struct amqp10_client *client)
+{
+    const struct address *address = &client->address;
+    uint32_t ms =
+        address->idle_timeout_ms != 0 ? address->idle_timeout_ms : address->heartbeat_s * 1000;
+
+    pn_transport_set_idle_timeout(client->driver.transport,
+                                  client->socket.stream.is_paused ? 0 : 2 * ms);
+}
+
 static void run_engine(struct amqp10_client *client)
 {
     struct shard *shard = client->socket.shard;
-    int64_t due_ms = pn_transport_tick(client->driver.transport, (int64_t)shard->now_ms);
+    int64_t due_ms;
 
+    if (client->socket.stream.is_paused)
+        set_idle_timeout(client);
+    due_ms = pn_transport_tick(client->driver.transport, (int64_t)shard->now_ms);
     if (due_ms > 0 && client->state == CLIENT10_OPEN)
         timer_start(&shard->timers, &client->timer,
                     MAX((uint64_t)due_ms, shard->now_ms + TICK_MIN_MS));
@@ -156,27 +172,6 @@ static void on_timer(struct timer *timer)
 
 /* ---- input ---- */
 
-/* Silence says nothing while we do not read. The engine tells the server half of its timeout. */
-static void set_idle_timeout(struct amqp10_client *client)
-{
-    const struct address *address = &client->address;
-    uint32_t ms =
-        address->idle_timeout_ms != 0 ? address->idle_timeout_ms : address->heartbeat_s * 1000;
-
-    pn_transport_set_idle_timeout(client->driver.transport,
-                                  client->socket.stream.is_paused ? 0 : 2 * ms);
-}
-
-void amqp10_client_pause(struct amqp10_client *client, bool is_paused)
-{
-    if (!is_paused) {
-        stream_resume(&client->socket.stream);
-        return;
-    }
-    stream_pause(&client->socket.stream);
-    set_idle_timeout(client);
-}
-
 static void feed_engine(struct amqp10_client *client, struct str bytes)
 {
     while (bytes.len > 0) {
@@ -215,6 +210,33 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
     return frame.used;
 }
 
+/* Returns the bytes that it has used. The engine gets a heartbeat in place of a spooled frame. */
+static size_t spool_frame(struct amqp10_client *client, struct str input)
+{
+    struct frame frame;
+
+    if (frame_read(input, SCREEN_FRAME_MAX, &frame) != FRAME_COMPLETE ||
+        frame.fields.kind == UNKNOWN_COMPOSITE || frame.fields.kind == AMQP10_CLOSE)
+        return take_frame(client, input);
+    frame_spool_add(client->reader.spool, str_of(input.data, frame.size));
+    (void)take_frame(client, AMQP10_EMPTY_FRAME);
+    return frame.size;
+}
+
+static void on_replay(struct client_reader *reader, struct str frames)
+{
+    struct amqp10_client *client = CONTAINER_OF(reader, struct amqp10_client, reader);
+
+    for (size_t at = 0; at < frames.len && client->state == CLIENT10_OPEN;)
+        at += take_frame(client, str_of(frames.data + at, frames.len - at));
+    amqp10_client_wake(client);
+}
+
+static void on_spool_failed(struct client_reader *reader, const char *reason)
+{
+    amqp10_client_fail(CONTAINER_OF(reader, struct amqp10_client, reader), reason);
+}
+
 static void parse(struct amqp10_client *client)
 {
     struct input *input = &client->input;
@@ -222,7 +244,10 @@ static void parse(struct amqp10_client *client)
     for (size_t used = 1;
          used > 0 && input->start < input->end && client->state != CLIENT10_DONE;) {
         struct str rest = str_of(input->block->data + input->start, input->end - input->start);
-        used = has_engine(client) ? take_frame(client, rest) : amqp10_client_log_in(client, rest);
+        if (!has_engine(client))
+            used = amqp10_client_log_in(client, rest);
+        else
+            used = client->reader.spool ? spool_frame(client, rest) : take_frame(client, rest);
         input->start += (uint32_t)used;
     }
     if (client->state == CLIENT10_DONE)
@@ -246,7 +271,7 @@ static void on_readable(struct stream *stream)
         amqp10_client_begin_login(client);
     if (n > 0)
         parse(client);
-    input_settle(&client->input, client->socket.shard);
+    client_reader_end_read(&client->reader, &client->input);
     if (n < 0 && n != ERR_AGAIN)
         on_failed(stream, (int)n);
     else if (has_engine(client))
@@ -276,11 +301,13 @@ static void set_names(pn_connection_t *connection, const struct address *address
                                    strcmp(address->uri.vhost, "/") == 0 ? address->uri.host : text);
 }
 
-int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
+int amqp10_client_start(struct amqp10_client *client, struct spool_account account,
                         const struct address *address, struct str title,
                         const struct amqp10_client_events *events, char why[TLS_ERROR_MAX])
 {
     static const struct stream_events socket_events = {on_readable, on_sent, on_failed};
+    static const struct client_reader_events reader_events = {on_replay, on_spool_failed};
+    struct shard *shard = account.site->broker->shard;
     uint32_t frame_max = address->frame_max != 0 ? address->frame_max : SCREEN_FRAME_MAX;
     int rc;
 
@@ -295,6 +322,9 @@ int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
     pn_transport_set_max_frame(client->driver.transport, MIN(frame_max, SCREEN_FRAME_MAX));
     set_idle_timeout(client);
     set_names(client->driver.connection, address, title);
+    client_reader_init(&client->reader, &client->socket.stream, account,
+                       str_from_c(pn_connection_get_container(client->driver.connection)),
+                       &reader_events);
     pn_connection_open(client->driver.connection);
     while (pn_connection_driver_next_event(&client->driver)) /* the first binds the transport */
         continue;

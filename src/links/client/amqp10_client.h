@@ -6,6 +6,7 @@
 #include "io/input.h"
 #include "links/client/amqp10_screen.h"
 #include "links/client/amqp10_sender.h"
+#include "links/client/client_reader.h"
 #include "links/client/client_socket.h"
 
 #include <proton/connection_driver.h>
@@ -42,6 +43,7 @@ struct amqp10_client {
     enum amqp10_client_state state;
     struct address address;
     struct client_socket socket;
+    struct client_reader reader;
     struct input input;
     struct amqp10_screen screen;
     struct amqp10_sender sender;
@@ -52,13 +54,12 @@ struct amqp10_client {
 };
 
 /* Connect, in zeroed storage. The owner may use driver.connection at once. ERR_USAGE: `why` says what is wrong. */
-MUST_CHECK int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
+MUST_CHECK int amqp10_client_start(struct amqp10_client *client, struct spool_account account,
                                    const struct address *address, struct str title,
                                    const struct amqp10_client_events *events,
                                    char why[TLS_ERROR_MAX]);
 /* The owner has called the engine: let it work at the end of the turn. */
 void amqp10_client_wake(struct amqp10_client *client);
-void amqp10_client_pause(struct amqp10_client *client, bool is_paused);
 /* Output that waits is still sent, if the server takes it within a few seconds. */
 void amqp10_client_close(struct amqp10_client *client);
 /* Give the connection up without a goodbye. */

@@ -36,6 +36,7 @@ static void drop(struct amqp_client *client)
     if (client->state == CLIENT_DONE)
         return;
     client->state = CLIENT_DONE;
+    client_reader_stop(&client->reader);
     client_socket_stop_dialling(&client->socket);
     timer_stop(&client->shard->timers, &client->timer);
     shard_defer(client->shard, &client->finish, finish);
@@ -67,6 +68,7 @@ void amqp_client_close(struct amqp_client *client)
     }
     amqp_client_send(client, 0, AMQP_CONNECTION_CLOSE, &close);
     client->state = CLIENT_CLOSING;
+    client_reader_stop(&client->reader);
     stream_resume(&client->socket.stream);
     timer_start(&client->shard->timers, &client->timer, client->shard->now_ms + CLOSE_OK_MS);
 }
@@ -230,6 +232,47 @@ static void on_method(struct amqp_client *client, uint16_t channel, struct str p
     }
 }
 
+static void take_frame(struct amqp_client *client, const struct amqp_frame *frame)
+{
+    if (frame->type == AMQP_FRAME_METHOD)
+        on_method(client, frame->channel, frame->payload);
+    else if (frame->type != AMQP_FRAME_HEARTBEAT && client->state == CLIENT_OPEN)
+        client->events->content(client, frame);
+}
+
+static bool skips_spool(struct amqp_client *client, const struct amqp_frame *frame)
+{
+    struct cursor in = cursor_of_str(frame->payload);
+    uint32_t id = cursor_u32(&in);
+    union amqp_args args;
+
+    if (frame->type != AMQP_FRAME_METHOD)
+        return frame->type == AMQP_FRAME_HEARTBEAT;
+    return (id == AMQP_CONNECTION_CLOSE || id == AMQP_CHANNEL_CLOSE || id == AMQP_BASIC_CANCEL) &&
+           amqp_method_decode(amqp_method_find(id), &in, &args) == 0 &&
+           client->events->is_urgent(client, id, &args);
+}
+
+static void on_replay(struct client_reader *reader, struct str frames)
+{
+    struct amqp_client *client = CONTAINER_OF(reader, struct amqp_client, reader);
+    struct amqp_frame frame;
+
+    for (size_t at = 0, used = 0; at < frames.len && client->state == CLIENT_OPEN; at += used) {
+        enum amqp_frame_status status = amqp_frame_parse(
+            (const uint8_t *)frames.data + at, frames.len - at, PAYLOAD_MAX, &frame, &used);
+        BUG_ON(status != AMQP_FRAME_OK, "a spooled frame has status %d", status);
+        take_frame(client, &frame);
+    }
+    if (client->state == CLIENT_OPEN)
+        client->events->received(client, frames.len);
+}
+
+static void on_spool_failed(struct client_reader *reader, const char *reason)
+{
+    amqp_client_fail(CONTAINER_OF(reader, struct amqp_client, reader), "%s", reason);
+}
+
 static void parse(struct amqp_client *client)
 {
     struct input *input = &client->input;
@@ -237,9 +280,9 @@ static void parse(struct amqp_client *client)
     size_t used;
 
     while (client->state != CLIENT_DONE) {
+        const uint8_t *bytes = input->block->data + input->start;
         enum amqp_frame_status status =
-            amqp_frame_parse(input->block->data + input->start, input->end - input->start,
-                             PAYLOAD_MAX, &frame, &used);
+            amqp_frame_parse(bytes, input->end - input->start, PAYLOAD_MAX, &frame, &used);
         if (status == AMQP_FRAME_INCOMPLETE)
             return;
         if (status != AMQP_FRAME_OK) {
@@ -247,10 +290,10 @@ static void parse(struct amqp_client *client)
             break;
         }
         input->start += (uint32_t)used;
-        if (frame.type == AMQP_FRAME_METHOD)
-            on_method(client, frame.channel, frame.payload);
-        else if (frame.type != AMQP_FRAME_HEARTBEAT && client->state == CLIENT_OPEN)
-            client->events->content(client, &frame);
+        if (UNLIKELY(client->reader.spool) && !skips_spool(client, &frame))
+            frame_spool_add(client->reader.spool, str_of(bytes, used));
+        else
+            take_frame(client, &frame);
     }
     input->start = input->end;
 }
@@ -281,7 +324,7 @@ static void on_readable(struct stream *stream)
     }
     if (n > 0)
         parse(client);
-    input_settle(&client->input, client->shard);
+    client_reader_end_read(&client->reader, &client->input);
     if (n > 0 && client->state == CLIENT_OPEN)
         client->events->received(client, (size_t)n);
     if (n < 0 && n != ERR_AGAIN)
@@ -296,11 +339,13 @@ static void on_sent(struct stream *stream)
         client->events->sent(client);
 }
 
-int amqp_client_start(struct amqp_client *client, struct shard *shard,
+int amqp_client_start(struct amqp_client *client, struct spool_account account,
                       const struct address *address, struct str title,
                       const struct amqp_client_events *events, char why[TLS_ERROR_MAX])
 {
     static const struct stream_events socket_events = {on_readable, on_sent, on_failed};
+    static const struct client_reader_events reader_events = {on_replay, on_spool_failed};
+    struct shard *shard = account.site->broker->shard;
 
     client->events = events;
     client->shard = shard;
@@ -309,5 +354,7 @@ int amqp_client_start(struct amqp_client *client, struct shard *shard,
     if (client_socket_open(&client->socket, shard, &client->address, &socket_events, why) != 0)
         return ERR_USAGE;
     client->title = str_dup(title);
+    client_reader_init(&client->reader, &client->socket.stream, account, client->title,
+                       &reader_events);
     return 0;
 }

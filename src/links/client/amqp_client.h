@@ -4,6 +4,7 @@
 #define TOKKI_LINKS_AMQP_CLIENT_H
 
 #include "io/input.h"
+#include "links/client/client_reader.h"
 #include "links/client/client_socket.h"
 #include "proto/amqp091/codec.h"
 
@@ -19,7 +20,9 @@ struct amqp_client_events {
                    const union amqp_args *args);
     /* A content header or body frame. */
     void (*content)(struct amqp_client *client, const struct amqp_frame *frame);
-    /* The frames of one read from the socket have been handled. */
+    /* Returns whether this cancel or close is handled at once, before the frames in the spool. */
+    bool (*is_urgent)(struct amqp_client *client, uint32_t method, const union amqp_args *args);
+    /* The frames of one read from the socket or the spool have been handled or spooled. */
     void (*received)(struct amqp_client *client, size_t bytes);
     /* The socket has taken some output. */
     void (*sent)(struct amqp_client *client);
@@ -50,6 +53,7 @@ struct amqp_client {
     struct address address;
     struct str title; /* heap */
     struct client_socket socket;
+    struct client_reader reader;
     struct input input;
     struct timer timer; /* login, then heartbeats, then the wait for close-ok */
     struct deferred finish;
@@ -58,7 +62,7 @@ struct amqp_client {
 };
 
 /* Connect, in zeroed storage. `title` becomes the connection_name. ERR_USAGE: `why` says what is wrong, no event comes. */
-MUST_CHECK int amqp_client_start(struct amqp_client *client, struct shard *shard,
+MUST_CHECK int amqp_client_start(struct amqp_client *client, struct spool_account account,
                                  const struct address *address, struct str title,
                                  const struct amqp_client_events *events, char why[TLS_ERROR_MAX]);
 /* Output that waits is still sent, if the server takes it within a few seconds. */

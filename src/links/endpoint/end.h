@@ -6,6 +6,7 @@
 #include "broker/control/messages.h"
 #include "broker/state/broker_shard.h"
 #include "core/queue/model/queue.h"
+#include "links/client/frame_spool.h"
 #include "links/client/settings.h"
 #include "proto/amqp091/codec.h"
 
@@ -91,6 +92,8 @@ struct end_ops {
     void (*publish)(struct end *end, const struct parcel *parcel);
     /* Returns the size of a remote end's unsent output, or of the deliveries that wait in a local one. May be NULL. */
     uint64_t (*buffered_bytes)(struct end *end);
+    /* Returns the size of a remote source's spool (client_reader.h). May be NULL. */
+    uint64_t (*spooled_bytes)(struct end *end);
     void (*settle)(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
     /* Asks for something that the server answers only after it has read all acks. May be NULL. */
     void (*flush_acks)(struct end *end);
@@ -106,6 +109,7 @@ struct end_ops {
 struct end_site {
     struct broker_shard *broker;
     const struct link_settings *settings;
+    struct spool_site spools;
     struct workers *http_workers;   /* NULL until the first HTTP end */
     struct list local_connections;  /* those that further ends may share */
     struct list remote_connections; /* the same, to other brokers */
@@ -120,7 +124,12 @@ struct end_owner {
     struct end_site *site;
     const struct end_events *events;
     void *context;
+    struct share *share; /* It is that of the link's vhost, or NULL. */
 };
+
+/* A stalled AMQP 0-9-1 source spools what its server sends. This says which failures it reports at once, which drops
+ * the spool. The others wait behind the spooled deliveries. */
+enum end_urgency { END_URGENT_NOTHING, END_URGENT_CLOSE, END_URGENT_CLOSE_AND_CANCEL };
 
 /* First member of every implementation.
  * Owner: a bridge; after end_close, itself. Thread: its shard. Freed by: its implementation. */
@@ -144,6 +153,9 @@ struct end {
     const char *trouble;  /* what it retries by itself; NULL: nothing */
     /* The owner of a local source may set this before it consumes (divided_balance_adopt). */
     bool follows_sharding;
+    /* The owner of a source may set these two. */
+    enum end_urgency urgency;
+    bool owns_queue; /* The queue and its messages go when the end is closed. */
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];
@@ -219,6 +231,11 @@ static inline struct shard *end_shard(const struct end *end)
     return end->owner.site->broker->shard;
 }
 
+static inline struct spool_account end_spool_account(const struct end *end)
+{
+    return (struct spool_account){&end->owner.site->spools, end->owner.share};
+}
+
 static inline void end_confirm(struct end *end, uint64_t number, bool multiple,
                                enum queue_settle_how how)
 {
@@ -237,6 +254,11 @@ static inline void end_announce(struct end *end, uint64_t body_bytes)
 static inline uint64_t end_buffered_bytes(struct end *end)
 {
     return !end->is_closed && end->ops->buffered_bytes ? end->ops->buffered_bytes(end) : 0;
+}
+
+static inline uint64_t end_spooled_bytes(struct end *end)
+{
+    return !end->is_closed && end->ops->spooled_bytes ? end->ops->spooled_bytes(end) : 0;
 }
 
 #endif

@@ -111,6 +111,8 @@ static void request(struct end *end, uint32_t method, const union amqp_args *arg
         set_stream_offset(self->link, args->basic_consume.arguments);
         pn_link_open(self->link);
         amqp10_client_wake(&self->client);
+        if (pn_link_state(self->link) & PN_REMOTE_ACTIVE) /* It has only waited for a prefetch. */
+            end_answer(end, &(struct end_reply){0});
         return;
     }
     if (method == AMQP_BASIC_QOS)
@@ -126,6 +128,11 @@ static uint64_t unsent_bytes(struct end *end)
     return amqp10_sender_unsent_bytes(&amqp10_end_of(end)->client.sender);
 }
 
+static uint64_t spooled_bytes(struct end *end)
+{
+    return client_reader_spooled_bytes(&amqp10_end_of(end)->client.reader);
+}
+
 static void flush_acks(struct end *end)
 {
     end_ask(end, AMQP_BASIC_CANCEL, &(struct amqp_basic_cancel){.consumer_tag = STR("")}, NULL);
@@ -133,7 +140,7 @@ static void flush_acks(struct end *end)
 
 static void pause_source(struct end *end)
 {
-    amqp10_client_pause(&amqp10_end_of(end)->client, end->is_paused);
+    client_reader_pause(&amqp10_end_of(end)->client.reader, end->is_paused);
 }
 
 static void close_end(struct end *end)
@@ -171,6 +178,7 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
         .request = request,
         .publish = amqp10_end_publish,
         .buffered_bytes = unsent_bytes,
+        .spooled_bytes = spooled_bytes,
         .settle = amqp10_end_settle,
         .flush_acks = flush_acks,
         .drain = amqp10_end_drain,
@@ -182,8 +190,8 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
     struct amqp10_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);
-    if (amqp10_client_start(&self->client, end_shard(&self->end), address, title, &events, why) !=
-        0) {
+    if (amqp10_client_start(&self->client, end_spool_account(&self->end), address, title, &events,
+                            why) != 0) {
         mem_free(self);
         return NULL;
     }

@@ -70,7 +70,8 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
     pn_delivery_t *delivery = pn_link_current(self->link);
 
     if (!end_admits(&self->end, self->end.partial_bytes + payload.len)) {
-        amqp10_client_pause(&self->client, true); /* the engine would keep all that follows */
+        /* The engine would keep all that follows. */
+        client_reader_pause(&self->client.reader, true);
     } else if (!delivery || pn_link_credit(self->link) <= -EXCESS_MAX) {
         amqp10_client_fail(&self->client, "the server sent a message without credit");
     } else if (pn_delivery_aborted(delivery)) {

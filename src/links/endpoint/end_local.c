@@ -164,10 +164,24 @@ static void on_cancelled(struct subscription *subscription)
              "the consumer was cancelled: its queue was deleted or is unreachable");
 }
 
+static bool reads_temporary_queue(const struct session *session)
+{
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct queue_record *record =
+            view_find_queue(broker_view(session->broker, session->vhost),
+                            CONTAINER_OF(link, struct subscription, link)->queue_name);
+        if (record && (record->exclusive || record->auto_delete))
+            return true;
+    }
+    return false;
+}
+
+/* A link that waits for its destination ignores the timeout if its failure could delete the queue. */
 static void on_timed_out(struct session *session, uint64_t timeout_ms)
 {
-    end_fail(&of_session(session)->end, "a delivery was not acknowledged within %llu ms",
-             (unsigned long long)timeout_ms);
+    if (!reads_temporary_queue(session))
+        end_fail(&of_session(session)->end, "a delivery was not acknowledged within %llu ms",
+                 (unsigned long long)timeout_ms);
 }
 
 /* ---- publishing ---- */

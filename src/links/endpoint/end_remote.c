@@ -2,7 +2,7 @@
 /* An end at another broker: the channels of an AMQP 0-9-1 connection. */
 #include "base/mem.h"
 #include "core/content.h"
-#include "links/endpoint/remote_connection.h"
+#include "links/endpoint/remote_consumer.h"
 #include "proto/amqp091/conn.h"
 
 /* A channel of RabbitMQ delivers nothing while it binds. */
@@ -17,6 +17,7 @@
 /* A delivery or a return whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
     uint8_t expects; /* the type of the next frame */
+    bool needs_ack;  /* It is for the substitute of a no-ack consumer. */
     uint64_t tag;
     uint64_t body_bytes;
     struct parcel parcel;
@@ -31,8 +32,11 @@ struct arrival {
 struct remote_end {
     struct end end;
     struct remote_channel channel;
+    struct remote_consumer consumer;
     struct arrival arrival;
-    uint32_t awaited; /* the method that answers the request under way */
+    uint64_t tag_base; /* The owner's tags up to this one belong to channels that have timed out. */
+    bool has_timed_out; /* The channel is being reopened for its consumer. */
+    uint32_t awaited;   /* the method that answers the request under way */
     uint16_t asked_channel;
     uint32_t opening;   /* channels without their open-ok */
     uint32_t ack_batch; /* 0: each ack is sent at once */
@@ -70,10 +74,14 @@ static void finish_arrival(struct remote_end *self, struct str body)
 
     arrival->expects = AMQP_FRAME_METHOD;
     arrival->parcel.message.body = body;
+    if (UNLIKELY(arrival->needs_ack))
+        amqp_client_send(self->channel.client, self->channel.number, AMQP_BASIC_ACK,
+                         &(struct amqp_basic_ack){arrival->tag, false});
     if (self->end.reports_returns)
         self->end.owner.events->returned(self->end.owner.context, &arrival->parcel.message);
     else
-        self->end.owner.events->delivered(self->end.owner.context, &arrival->parcel, arrival->tag);
+        self->end.owner.events->delivered(self->end.owner.context, &arrival->parcel,
+                                          self->tag_base + arrival->tag);
     mem_free(arrival->body);
     arrival->body = NULL;
     self->end.partial_bytes = arrival->body_len = 0;
@@ -152,6 +160,7 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
                          "the server delivers messages, but does not read the acks");
     else
         begin_arrival(&self->arrival, deliver);
+    self->arrival.needs_ack = remote_consumer_is_substitute(&self->consumer, deliver->consumer_tag);
 }
 
 /* A return comes before its confirm, so the source still has the message. */
@@ -173,13 +182,34 @@ static void open_channel(struct remote_end *self, uint16_t channel)
     amqp_client_send(self->channel.client, channel, AMQP_CHANNEL_OPEN, NULL);
 }
 
+/* The server has requeued the unsettled deliveries, and has ignored the request under way. */
+static void note_timeout(struct remote_end *self)
+{
+    self->has_timed_out = true;
+    self->tag_base += self->arrival.tag;
+    self->arrival.tag = 0;
+    self->end.is_asking = false;
+}
+
+static void on_channel_opened(struct remote_end *self)
+{
+    if (--self->opening != 0)
+        return;
+    if (self->has_timed_out)
+        remote_consumer_restart(&self->consumer);
+    self->has_timed_out = false;
+    end_set_open(&self->end);
+}
+
 static void on_channel_closed(struct remote_end *self, uint16_t channel,
                               const struct amqp_channel_close *close)
 {
     amqp_client_send(self->channel.client, channel, AMQP_CHANNEL_CLOSE_OK, NULL);
     self->end.is_open = false;
     self->channel.needs_close = false;
-    if (self->end.is_asking && channel == self->asked_channel && close->reply_code != 0)
+    if (self->end.owns_queue && self->consumer.is_running && remote_consumer_has_timed_out(close))
+        note_timeout(self);
+    else if (self->end.is_asking && channel == self->asked_channel && close->reply_code != 0)
         end_answer(&self->end,
                    &(struct end_reply){.code = close->reply_code, .text = close->reply_text});
     else
@@ -192,6 +222,8 @@ static void on_reply(struct remote_end *self, uint32_t method, const union amqp_
 {
     struct end_reply reply = {0};
 
+    if (!remote_consumer_note_reply(&self->consumer, method, args))
+        return;
     if (!self->end.is_asking || method != self->awaited) {
         amqp_client_fail(self->channel.client, "unexpected %s", amqp_method_find(method)->name);
         return;
@@ -228,8 +260,7 @@ static void on_method(struct remote_channel *channel, uint16_t number, uint32_t 
         end_fail(end, "the consumer was cancelled: its queue is gone");
         break;
     case AMQP_CHANNEL_OPEN_OK:
-        if (--self->opening == 0)
-            end_set_open(end);
+        on_channel_opened(self);
         break;
     case AMQP_CHANNEL_CLOSE:
         on_channel_closed(self, number, &args->channel_close);
@@ -248,11 +279,29 @@ static void on_connected(struct remote_channel *channel)
         open_channel(remote_of(channel), COMMAND_CHANNEL);
 }
 
+/* A consumer timeout comes from the stall alone, so it must not drop what the source cannot deliver again. */
+static bool is_urgent(struct remote_channel *channel, uint32_t method, const union amqp_args *args)
+{
+    const struct remote_end *self = remote_of(channel);
+
+    if (method == AMQP_CHANNEL_CLOSE && remote_consumer_has_timed_out(&args->channel_close) &&
+        (self->end.owns_queue || self->consumer.request.no_ack))
+        return false;
+    return self->end.urgency >=
+           (method == AMQP_BASIC_CANCEL ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_CLOSE);
+}
+
+static void on_received(struct remote_channel *channel)
+{
+    remote_consumer_follow_spool(&remote_of(channel)->consumer);
+}
+
 static void on_left(struct remote_channel *channel)
 {
     struct remote_end *self = remote_of(channel);
 
     end_fini(&self->end);
+    remote_consumer_fini(&self->consumer);
     mem_free(self->arrival.properties);
     mem_free(self->arrival.body);
     mem_free(self);
@@ -295,6 +344,7 @@ static void remote_request(struct end *end, uint32_t method, const union amqp_ar
         self->channel.client->address.has_command_channel && method >> 16 == AMQP_CLASS_EXCHANGE;
 
     send_acks(self);
+    remote_consumer_note_request(&self->consumer, method, args);
     if (method == AMQP_BASIC_QOS && self->channel.client->address.sharing_key != 0)
         self->ack_batch = args->basic_qos.prefetch_count / ACKS_PER_PREFETCH;
     self->asked_channel = is_command ? COMMAND_CHANNEL : self->channel.number;
@@ -327,12 +377,19 @@ static uint64_t remote_unsent_bytes(struct end *end)
     return remote_channel_unsent_bytes(channel_of(end));
 }
 
+static uint64_t remote_spooled_bytes(struct end *end)
+{
+    return client_reader_spooled_bytes(&channel_of(end)->client->reader);
+}
+
 static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
 {
     struct remote_channel *channel = channel_of(end);
 
-    if (end->is_closed || channel->client->state != CLIENT_OPEN)
+    if (end->is_closed || channel->client->state != CLIENT_OPEN ||
+        tag <= remote_of(channel)->tag_base)
         return;
+    tag -= remote_of(channel)->tag_base;
     if (how == QUEUE_SETTLE_ACK && multiple && remote_of(channel)->ack_batch > 0)
         gather_acks(remote_of(channel), tag);
     else if (how == QUEUE_SETTLE_ACK)
@@ -366,13 +423,14 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
         .request = remote_request,
         .publish = remote_publish,
         .buffered_bytes = remote_unsent_bytes,
+        .spooled_bytes = remote_spooled_bytes,
         .settle = remote_settle,
         .flush_acks = remote_flush_acks,
         .pause = remote_pause,
         .close = remote_close,
     };
-    static const struct remote_channel_events events = {on_connected, on_method, on_content,
-                                                        on_left};
+    static const struct remote_channel_events events = {on_connected, on_method,   on_content,
+                                                        is_urgent,    on_received, on_left};
     struct remote_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);
@@ -380,6 +438,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     self->arrival.expects = AMQP_FRAME_METHOD;
     self->channel = (struct remote_channel){.end = &self->end, .events = &events};
+    self->consumer.channel = &self->channel;
     if (!remote_channel_join(&self->channel, address, title, why)) {
         mem_free(self);
         return NULL;

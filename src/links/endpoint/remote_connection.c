@@ -134,26 +134,11 @@ uint64_t remote_channel_unsent_bytes(const struct remote_channel *channel)
     return channel->client->socket.stream.out_bytes / channel->connection->open_ends;
 }
 
-static void set_reading(struct remote_connection *self, bool reads)
-{
-    if (self->client.state != CLIENT_OPEN)
-        return;
-    if (!reads)
-        stream_pause(&self->client.socket.stream);
-    else if (self->client.socket.stream.is_paused)
-        stream_resume(&self->client.socket.stream);
-}
-
-static bool may_read_shared(const struct remote_connection *self)
-{
-    return self->excess_bytes <= EXCESS_BYTES_MAX && !timer_is_running(&self->rest);
-}
-
 static void on_rested(struct timer *timer)
 {
     struct remote_connection *self = CONTAINER_OF(timer, struct remote_connection, rest);
 
-    set_reading(self, may_read_shared(self));
+    client_reader_rest(&self->client.reader, false);
 }
 
 static void on_received(struct amqp_client *client, size_t bytes)
@@ -161,14 +146,19 @@ static void on_received(struct amqp_client *client, size_t bytes)
     struct remote_connection *self = connection_of(client);
     uint64_t now_ms = client->shard->now_ms;
 
+    if (!self->is_shared) {
+        struct remote_channel *channel = channel_of(self->channels.next);
+        channel->events->received(channel);
+        return;
+    }
     if (now_ms >= self->period_ends_ms) {
         self->is_busy = self->period_frames >= BUSY_FRAMES;
         self->period_frames = 0;
         self->period_ends_ms = now_ms + BUSY_PERIOD_MS;
     }
-    if (self->is_shared && self->is_busy && bytes < SMALL_READ_BYTES) {
+    if (self->is_busy && bytes < SMALL_READ_BYTES) {
         timer_start(&client->shard->timers, &self->rest, now_ms + REST_MS);
-        set_reading(self, false);
+        client_reader_rest(&client->reader, true);
     }
 }
 
@@ -181,7 +171,9 @@ void remote_channel_update_pause(struct remote_channel *channel)
         self->excess_bytes -= channel->excess_bytes;
         channel->excess_bytes = 0;
     }
-    set_reading(self, self->is_shared ? may_read_shared(self) : !is_paused);
+    if (self->client.state == CLIENT_OPEN)
+        client_reader_pause(&self->client.reader,
+                            self->is_shared ? self->excess_bytes > EXCESS_BYTES_MAX : is_paused);
 }
 
 /* ---- events of the client ---- */
@@ -249,6 +241,14 @@ static void on_content(struct amqp_client *client, const struct amqp_frame *fram
     channel->events->content(channel, frame);
 }
 
+static bool is_urgent(struct amqp_client *client, uint32_t method, const union amqp_args *args)
+{
+    struct remote_connection *self = connection_of(client);
+    struct remote_channel *channel = channel_of(self->channels.next);
+
+    return !self->is_shared && channel->events->is_urgent(channel, method, args);
+}
+
 static void on_failed(struct amqp_client *client, const char *reason)
 {
     list_remove(&connection_of(client)->link);
@@ -284,7 +284,7 @@ static struct remote_connection *find_shared(struct end_site *site, uint64_t sha
     return NULL;
 }
 
-static struct remote_connection *open_connection(struct end_site *site,
+static struct remote_connection *open_connection(const struct end *first,
                                                  const struct address *address, struct str title,
                                                  char why[END_ERROR_MAX])
 {
@@ -293,19 +293,22 @@ static struct remote_connection *open_connection(struct end_site *site,
         .opened = on_opened,
         .method = on_method,
         .content = on_content,
+        .is_urgent = is_urgent,
         .received = on_received,
         .sent = on_sent,
         .failed = on_failed,
         .closed = on_closed,
     };
     struct remote_connection *self = mem_alloc_zero(sizeof *self);
+    struct end_site *site = first->owner.site;
 
     self->site = site;
     self->is_shared = address->sharing_key != 0;
     timer_init(&self->rest, on_rested);
     list_init(&self->link);
     list_init(&self->channels);
-    if (amqp_client_start(&self->client, site->broker->shard, address, title, &events, why) != 0) {
+    if (amqp_client_start(&self->client, end_spool_account(first), address, title, &events, why) !=
+        0) {
         mem_free(self);
         return NULL;
     }
@@ -321,7 +324,7 @@ bool remote_channel_join(struct remote_channel *channel, const struct address *a
     struct end_site *site = channel->end->owner.site;
     struct remote_connection *self = find_shared(site, address->sharing_key);
 
-    if (!self && !(self = open_connection(site, address, title, why)))
+    if (!self && !(self = open_connection(channel->end, address, title, why)))
         return false;
     channel->connection = self;
     channel->client = &self->client;

@@ -15,6 +15,9 @@ struct remote_channel_events {
     void (*method)(struct remote_channel *channel, uint16_t number, uint32_t method,
                    const union amqp_args *args);
     void (*content)(struct remote_channel *channel, const struct amqp_frame *frame);
+    /* Only an end that shares nothing gets these two events of its client (amqp_client.h). */
+    bool (*is_urgent)(struct remote_channel *channel, uint32_t method, const union amqp_args *args);
+    void (*received)(struct remote_channel *channel);
     /* This comes at the end of the turn of remote_channel_leave. The storage is free. */
     void (*left)(struct remote_channel *channel);
 };

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/events/event.h"
+#include "broker/limits/share.h"
 #include "broker/session/far.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
@@ -263,7 +264,8 @@ static void set_error(struct bridge *bridge, bool at_source, const char *reason,
 static bool source_outlives_destination(const struct bridge *bridge)
 {
     return bridge->mover.mode == ACK_ON_CONFIRM && bridge->state != BRIDGE_STARTING &&
-           (bridge->state == BRIDGE_RUNNING || bridge->owns_source_queue);
+           (bridge->state == BRIDGE_RUNNING ||
+            (bridge->mover.has_source && bridge->mover.source->owns_queue));
 }
 
 static void fail(struct bridge *bridge, bool at_source, const char *reason)
@@ -493,8 +495,9 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
                                                      .flow = on_flow,
                                                      .failed = on_failed};
     const struct bridge_plan *plan = &bridge->plan;
-    const struct end_owner owner = {&bridge->host->site, is_source ? &of_source : &of_destination,
-                                    bridge};
+    const struct end_owner owner = {
+        &bridge->host->site, is_source ? &of_source : &of_destination, bridge,
+        plan->vhost ? share_of(bridge_broker(bridge)->node, plan->vhost) : NULL};
     struct str uri = uri_of(bridge, is_source);
     struct address address;
 
@@ -715,6 +718,8 @@ void bridge_describe(const struct bridge *bridge, struct writer *row)
         table_put_longstr(row, STR("vhost"), bridge->plan.vhost->name);
     table_put_i64(row, STR("forwarded"), (int64_t)bridge->mover.forwarded);
     table_put_i64(row, STR("pending"), (int64_t)mover_unsettled(&bridge->mover));
+    if (bridge->mover.has_source && end_spooled_bytes(bridge->mover.source) > 0)
+        table_put_i64(row, STR("spooled_bytes"), (int64_t)end_spooled_bytes(bridge->mover.source));
     if (bridge->state == BRIDGE_RUNNING)
         table_put_longstr(row, STR("blocked_status"), str_from_c(flow_name(bridge)));
     bridge->plan.kind->describe(bridge, row);

@@ -126,9 +126,8 @@ struct bridge {
     uint16_t
         stream_port;  /* If the kind sets this, a remote source is read over the stream protocol. */
     bool reads_alone; /* If the kind sets this, the source has a connection of its own. */
-    bool owns_source_queue; /* its messages go when the source is closed */
-    uint64_t since_s;       /* in this state; since 1970 */
-    uint64_t since_ms;      /* the same by the shard's clock */
+    uint64_t since_s; /* in this state; since 1970 */
+    uint64_t since_ms; /* the same by the shard's clock */
     char error[ADDRESS_SHOWN_MAX + END_ERROR_MAX +
                20]; /* why it does not run; "": it does, or never has */
     char source_uri[ADDRESS_SHOWN_MAX];

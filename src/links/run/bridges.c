@@ -15,6 +15,7 @@
 /* Owner: the node, as its watcher. Thread: see struct bridge_host. Freed by: bridges_detach. */
 struct bridges {
     struct node_watcher watcher;
+    struct spool_space spool_space;
     uint16_t count;
     struct bridge_host hosts[];
 };
@@ -124,15 +125,17 @@ static void on_changed(struct node_watcher *watcher)
         host_wake(&bridges->hosts[i]);
 }
 
-void bridges_attach(struct node *node, const struct link_settings *settings)
+void bridges_attach(struct node *node, const struct link_settings *settings,
+                    const char *spool_directory)
 {
     struct bridges *bridges =
         mem_alloc_zero(sizeof *bridges + node->settings.shards * sizeof *bridges->hosts);
 
     bridges->watcher.changed = on_changed;
     bridges->count = node->settings.shards;
+    bridges->spool_space.directory = spool_directory;
     for (uint16_t i = 0; i < bridges->count; i++)
-        host_init(&bridges->hosts[i], node->brokers[i], settings);
+        host_init(&bridges->hosts[i], node->brokers[i], settings, &bridges->spool_space);
     node->watcher = &bridges->watcher;
 }
 
@@ -149,7 +152,8 @@ static void stop_here(struct call *call, struct shard *here)
 
     (void)here;
     host_stop(visit->host);
-    visit->found += visit->host->count + visit->host->storing + visit->host->site.outside_ends;
+    visit->found += visit->host->count + visit->host->storing + visit->host->site.outside_ends +
+                    visit->host->site.spools.jobs;
     call_end(call, 0);
 }
 
@@ -174,6 +178,7 @@ void bridges_detach(struct node *node)
             workers_stop(workers);
             workers_free(workers);
         }
+        spool_site_fini(&bridges->hosts[i].site.spools);
     }
     mem_free(bridges);
 }

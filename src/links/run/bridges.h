@@ -6,8 +6,9 @@
 #include "broker/state/node.h"
 #include "links/client/settings.h"
 
-/* Before node_start. `settings` outlive the node. */
-void bridges_attach(struct node *node, const struct link_settings *settings);
+/* Before node_start. `settings` and `spool_directory` outlive the node. The directory may be NULL. */
+void bridges_attach(struct node *node, const struct link_settings *settings,
+                    const char *spool_directory);
 /* The node serves: from now on bridges follow the catalog. */
 void bridges_start(struct node *node);
 /* Before node_stop. Waits some seconds at most for outstanding confirms. */

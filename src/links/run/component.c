@@ -265,6 +265,7 @@ void shovel_check(struct str definition, struct mistakes *mistakes)
 static void check_offset(struct str definition, struct mistakes *mistakes)
 {
     static const struct definition_key keys[] = {NUMBER("offset", 0, INT64_MAX),
+                                                 NUMBER("since", 0, UINT32_MAX),
                                                  NUMBER("source", 0, INT64_MAX),
                                                  NUMBER("stream", 0, INT64_MAX),
                                                  NUMBER("mark", 0, INT64_MAX),

@@ -119,10 +119,11 @@ void host_stop(struct bridge_host *host)
 }
 
 void host_init(struct bridge_host *host, struct broker_shard *broker,
-               const struct link_settings *settings)
+               const struct link_settings *settings, struct spool_space *spool_space)
 {
     host->site.broker = broker;
     host->site.settings = settings;
+    host->site.spools = (struct spool_site){.broker = broker, .space = spool_space};
     list_init(&host->site.waiting_links);
     list_init(&host->site.turns);
     list_init(&host->site.local_connections);

@@ -29,7 +29,7 @@ struct bridge_host {
 
 /* It scans from host_start on. */
 void host_init(struct bridge_host *host, struct broker_shard *broker,
-               const struct link_settings *settings);
+               const struct link_settings *settings, struct spool_space *spool_space);
 void host_start(struct bridge_host *host);
 /* All bridges leave, and no other starts. */
 void host_stop(struct bridge_host *host);

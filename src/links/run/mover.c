@@ -160,14 +160,9 @@ static bool holds_enough(const struct mover *mover)
             is_memory_scarce(mover));
 }
 
-/* Deliveries that are read ahead wait as unsent copies, within the limit of holds_enough. */
 static bool waits_for_destination(const struct mover *mover)
 {
-    bool has_unsent = mover->unsent > mover->gated;
-
-    if (!mover->destination->is_blocked && !has_unsent)
-        return mover->destination->is_full;
-    return !mover->reads_ahead || mover->mode != ACK_ON_CONFIRM || is_memory_scarce(mover);
+    return mover->unsent > mover->gated || (mover->destination->is_full && !mover->needs_delivery);
 }
 
 static uint64_t bytes_in_transit(const struct mover *mover)

@@ -26,8 +26,8 @@ struct mover {
     bool is_finishing;
     /* The source gets its consumer only when the destination takes messages. */
     bool is_source_idle;
-    /* The source is read while the destination takes nothing, so that a cancel or a close is noticed. */
-    bool reads_ahead;
+    /* While its owner sets this, the source is read even if the destination is full. */
+    bool needs_delivery;
     bool acks_singly; /* Its owner leaves some deliveries unsettled. */
     bool needs_credit;
     bool awaits_credit; /* Its owner has asked the destination. */

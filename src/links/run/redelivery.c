@@ -17,7 +17,7 @@ uint64_t redelivery_count(const struct parcel *parcel)
     return parcel->failed_deliveries;
 }
 
-/* The links of a migration have their own protection (queue_move.c). A local source is never closed for a pause. */
+/* The links of a migration have their own protection (queue_move.c). */
 void redelivery_note_failure(struct bridge *bridge)
 {
     struct redelivery *self = &bridge->redelivery;
@@ -25,7 +25,7 @@ void redelivery_note_failure(struct bridge *bridge)
     bool is_stalled;
 
     if (self->reads_stream || !mover_has_active_source(mover) || bridge->state == BRIDGE_STARTING ||
-        mover->source->is_local || bridge->plan.kind->shared_title)
+        bridge->plan.kind->shared_title)
         return;
     is_stalled = mover->source->is_paused || mover->unsent > 0;
     self->starts_idle = is_stalled && (self->was_stalled || mover->pending > 0);

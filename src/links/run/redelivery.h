@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* This keeps a stalled link from using up the delivery limit of its source queue.
  *
- * A paused source is not read. RabbitMQ closes such a connection after 30 s, and counts a delivery for each prefetched
- * message. A link that simply consumed again would lose them all after 20 rounds. So it does this instead:
+ * A stalled link loses its source at each consumer timeout, or every 30 s if its spool has no room (client_reader.h).
+ * That counts a delivery for each prefetched message, so a link that simply consumed again would lose them all after 20
+ * rounds. It does this instead:
  *
  *   - It reconnects, but does not consume until the destination takes messages. A link that holds no copy of a message
  *     (no probe, see mover.h) waits only from the second failure on, because an auto-delete queue needs its consumer.

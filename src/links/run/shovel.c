@@ -209,12 +209,15 @@ static void measure_and_consume(struct bridge *bridge)
         consume(self);
 }
 
+/* An idle source of AMQP 1.0 attaches without credit, so that its queue neither expires nor is deleted. */
 static void on_source_ready(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
     bool can_declare = !definition_says(bridge->plan.definition, "src-protocol", "amqp10");
 
     (void)reply;
+    if (!can_declare && bridge->mover.is_source_idle)
+        end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &(struct amqp_basic_consume){0}, NULL);
     redelivery_await_destination(
         bridge, can_declare ? str_from_c(shovel_of(bridge)->queue) : STR(""), measure_and_consume);
 }
@@ -274,8 +277,9 @@ static void prepare_source(struct bridge *bridge)
                                          .routing_key =
                                              definition_bytes(definition, "src-exchange-key")};
 
-    bridge->owns_source_queue = definition_bytes(definition, "src-queue").len == 0 &&
-                                !definition_bytes(definition, "src-address").data;
+    source->owns_queue = definition_bytes(definition, "src-queue").len == 0 &&
+                         !definition_bytes(definition, "src-address").data;
+    source->urgency = source->owns_queue ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_CLOSE;
     declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/ops/operation_setting.h"
+#include "broker/state/peers.h"
 #include "links/run/component.h"
 #include "links/run/host.h"
 
@@ -75,6 +76,7 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         !is_owned_by_move(bridge))
         value = STR("");
     offset->next = offset->stored = definition_number(value, "offset", -1);
+    offset->since_s = offset->next < 0 ? definition_number(value, "since", 0) : 0;
     offset->stream = definition_number(value, "stream", 0);
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
@@ -101,7 +103,13 @@ static void on_stored_last(struct operation *operation, struct broker_shard *her
     host_wake(host);
 }
 
-/* A negative offset deletes the parameter. */
+static bool may_store_time(const struct stream_offset *offset, const struct bridge *bridge)
+{
+    return offset->since_s != 0 &&
+           !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
+}
+
+/* Without an offset or a time, this deletes the parameter. */
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
@@ -112,10 +120,13 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         .operation = {.done = done, .context = bridge->host},
         .vhost = bridge->plan.vhost ? bridge->plan.vhost->name : STR(""),
         .setting = parameter_of(bridge, name),
-        .is_deletion = offset->next < 0,
+        .is_deletion = offset->next < 0 && !may_store_time(offset, bridge),
     };
 
-    table_put_i64(&w, STR("offset"), offset->next);
+    if (offset->next >= 0)
+        table_put_i64(&w, STR("offset"), offset->next);
+    else
+        table_put_i64(&w, STR("since"), offset->since_s);
     if (offset->stream != 0)
         table_put_i64(&w, STR("stream"), offset->stream);
     if (offset->mark.offset >= 0) {
@@ -199,9 +210,37 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
              is_other_message(first.fingerprint, offset->mark.fingerprint)));
 }
 
+/* ---- a shovel that begins at the end ---- */
+
+static bool begins_at_end(struct str arguments)
+{
+    return definition_says(arguments, "x-stream-offset", "next") ||
+           definition_says(arguments, "x-stream-offset", "last");
+}
+
+/* The time is rounded down at first, which may let older messages through. A consumer that has lasted for a while
+ * without a delivery shows that the rest of that second had none. */
+static void follow_start_time(struct stream_offset *offset, struct bridge *bridge)
+{
+    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+
+    if (offset->since_s == 0) {
+        offset->since_s = (int64_t)bridge->since_s;
+        offset->settles_ms = now_ms + STORE_MS;
+        store(bridge, offset, on_stored);
+    } else if (offset->settles_ms != 0 && now_ms >= offset->settles_ms) {
+        offset->since_s +=
+            !bridge->mover.source->is_paused && bridge->mover.source->partial_bytes == 0;
+        offset->settles_ms = 0;
+        store(bridge, offset, on_stored);
+    }
+    if (offset->settles_ms != 0 && !timer_is_running(&bridge->timer))
+        bridge_tick_in(bridge, STORE_MS / 4);
+}
+
 /* ---- following the messages ---- */
 
-struct str stream_offset_begin(struct stream_offset *offset, const struct bridge *bridge)
+struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
 {
     struct str given = definition_bytes(bridge->plan.definition, "src-consumer-args");
     size_t room = given.len + OFFSET_ENTRY_BYTES;
@@ -216,6 +255,10 @@ struct str stream_offset_begin(struct stream_offset *offset, const struct bridge
     w = writer_of(mem_alloc(room), room);
     if (offset->next >= 0)
         table_put_i64(&w, OFFSET, first_wanted(offset));
+    else if (offset->since_s != 0)
+        table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
+    offset->settles_ms = 0;
+    bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     rewrite_keep_others(&w, given);
     str_free(offset->arguments);
     offset->arguments = writer_text(&w);
@@ -240,6 +283,11 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
 
     if (!offset->arguments.data)
         return true;
+    if (bridge->mover.needs_delivery) {
+        bridge->mover.needs_delivery = false;
+        offset->since_s = 0;
+        mover_update_flow(&bridge->mover);
+    }
     if (content_props_parse(parcel->message.properties, &props) == 0 &&
         table_find_integer(props.headers, OFFSET, &mark.offset)) {
         mark.offset = MIN(mark.offset, INT64_MAX - 1);
@@ -276,6 +324,8 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
     advance(offset, bridge);
+    if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING)
+        follow_start_time(offset, bridge);
     if (offset->next == offset->stored)
         return;
     if (now_ms >= offset->next_store_ms) {
@@ -298,6 +348,7 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
         !(offset->arguments.data || (is_over && find_stored(bridge))))
         return;
     offset->stored = offset->next = is_over ? -1 : offset->next;
+    offset->since_s = is_over ? 0 : offset->since_s;
     bridge->host->storing_last++;
     store(bridge, offset, on_stored_last);
 }

@@ -17,10 +17,14 @@ struct stream_offset {
     bool
         is_same_stream; /* The offset is known to be of this stream, even if the stream has lost its end. */
     uint64_t next_store_ms;
+    /* A shovel that begins at the stream's end knows no offset before its first message. It resumes at the time when its
+     * first consumer started, in seconds since 1970. Otherwise this is 0. */
+    int64_t since_s;
+    uint64_t settles_ms; /* If this is not 0, `since_s` is rounded up then. */
 };
 
 /* A new consumer starts. Returns its arguments. */
-struct str stream_offset_begin(struct stream_offset *offset, const struct bridge *bridge);
+struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge);
 /* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);

@@ -273,7 +273,7 @@ static int serve(struct node *node, const struct settings *settings,
     replicas_configure(node, &replicas);
     control_start(node);
     init_protocols(node, settings);
-    bridges_attach(node, &settings->links);
+    bridges_attach(node, &settings->links, node->log ? settings->data_dir : NULL);
     if (seat->cookie)
         peers_start(node, seat->cookie);
     if (rc == 0)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the remote ends of a shovel: the input is what a server sends over a socket. */
 #include "../idle_shard.h"
+#include "broker/state/memory_use.h"
 #include "core/table.h"
 #include "io/dial.h"
 #include "links/client/address.h"
@@ -10,8 +11,18 @@
 #include <unistd.h>
 #include <zlib.h>
 
-/* Bits of the first byte. Pieces of input follow, each behind its length. */
-enum { IS_SOURCE = 1, IS_AMQP10 = 2, HAS_COMMAND_CHANNEL = 4, IS_STREAM = 8 };
+/* Bits of the first byte. Pieces of input follow, each behind its length. An empty piece stalls a source, or resumes it. */
+enum {
+    IS_SOURCE = 1,
+    IS_AMQP10 = 2,
+    HAS_COMMAND_CHANNEL = 4,
+    IS_STREAM = 8,
+    OWNS_QUEUE = 16,
+    IS_NO_ACK = 32
+};
+
+/* This allows two stalls, which keeps each input fast. */
+#define AHEAD_MAX_MS 12000U
 
 static dial_done *dialled;
 static struct end *end; /* NULL: closed */
@@ -95,7 +106,8 @@ static void open_end(struct end_site *site, uint8_t mode)
     static const struct end_events of_destination = {
         .confirmed = on_confirmed, .flow = on_flow, .failed = on_failed};
     static uint64_t sink;
-    const struct end_owner owner = {site, mode & IS_SOURCE ? &of_source : &of_destination, &sink};
+    const struct end_owner owner = {site, mode & IS_SOURCE ? &of_source : &of_destination, &sink,
+                                    NULL};
     struct address address;
     char why[END_ERROR_MAX];
 
@@ -112,29 +124,48 @@ static void open_end(struct end_site *site, uint8_t mode)
         end_ask(end, AMQP_CONFIRM_SELECT, &(struct amqp_confirm_select){0}, publish_some);
         return;
     }
+    end->owns_queue = mode & OWNS_QUEUE;
+    end->urgency = end->owns_queue ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_NOTHING;
     end_ask(end, AMQP_BASIC_QOS, &(struct amqp_basic_qos){.prefetch_count = 5}, NULL);
-    end_ask(end, AMQP_BASIC_CONSUME, &(struct amqp_basic_consume){0}, NULL);
+    end_ask(end, AMQP_BASIC_CONSUME, &(struct amqp_basic_consume){.no_ack = mode & IS_NO_ACK},
+            NULL);
 }
 
 /* ---- a shard without a broker ---- */
 
 static struct end_site *the_site(void)
 {
-    static struct limits limits = {.message_max_bytes = 1000};
+    static struct limits limits = {.message_max_bytes = 1000, .memory_bytes = 1U << 30};
     static struct node node = {.limits = &limits};
     static struct broker_shard broker = {.node = &node};
-    static struct end_site site = {.broker = &broker};
+    static struct spool_space space;
+    static struct end_site site = {.broker = &broker, .spools = {&broker, &space}};
 
     broker.shard = idle_shard();
+    if (!node.shards)
+        memory_use_node_init(&node);
+    node.shards = broker.shard->set;
+    timer_wheel_init(&broker.shard->timers, broker.shard->now_ms);
     list_init(&site.stream_connections);
     list_init(&site.remote_connections);
     return &site;
+}
+
+/* Lets enough time pass for a spool to begin, or to be replayed. */
+static void toggle_stall(struct shard *shard, uint64_t *ahead_ms)
+{
+    end_pause(end, !end->is_paused);
+    for (int i = 0; i < 3; i++) {
+        *ahead_ms += 1000;
+        timer_wheel_advance(&shard->timers, shard->now_ms + *ahead_ms);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct end_site *site = the_site();
     struct cursor in = cursor_of(data, size);
+    uint64_t ahead_ms = 0;
     int fds[2];
 
     BUG_ON(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) == -1, "no sockets");
@@ -142,6 +173,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     dialled(dial_context, fds[0]);
     while (end && !in.failed && cursor_left(&in) > 0) {
         struct str piece = cursor_shortstr(&in);
+        if (piece.len == 0 && ahead_ms < AHEAD_MAX_MS && end->is_open &&
+            end->owner.events->delivered)
+            toggle_stall(site->broker->shard, &ahead_ms);
         (void)send(fds[1], piece.data, piece.len, MSG_NOSIGNAL);
         shard_step(site->broker->shard);
     }
@@ -153,5 +187,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         BUG_ON(turns > 10, "the end is not freed");
         shard_step(site->broker->shard);
     }
+    BUG_ON(site->spools.space->memory_bytes != 0, "a spool is not freed");
     return 0;
 }

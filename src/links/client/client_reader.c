@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The spool is filled only after a period in which little was read. So a fast link uses none, and a link that is fast
+ * again can empty its spool. */
+#include "links/client/client_reader.h"
+
+#include "base/err.h"
+#include "base/log.h"
+
+#include <stdio.h>
+
+/* A server's send returns only when much of its socket's buffer is free, so slow reading counts as none. */
+#define CHECK_MS 2000U
+#define ENOUGH_BYTES (2U << 20)
+#define FULL_CHECKS_TO_WARN 3U
+
+static struct shard *shard_of(const struct client_reader *self)
+{
+    return self->account.site->broker->shard;
+}
+
+static bool may_read(const struct client_reader *self)
+{
+    if (self->is_resting)
+        return false;
+    return self->spool ? self->fills_spool && frame_spool_has_room(self->spool) : !self->is_paused;
+}
+
+static void update(struct client_reader *reader)
+{
+    struct shard *shard = shard_of(reader);
+
+    if (reader->is_stopped)
+        return;
+    if (reader->spool && reader->is_paused)
+        frame_spool_flush(reader->spool);
+    if (!may_read(reader))
+        stream_pause(reader->stream);
+    else if (reader->stream->is_paused)
+        stream_resume(reader->stream);
+    if ((reader->is_paused || reader->spool) && !timer_is_running(&reader->check)) {
+        reader->received_at_check = reader->stream->received_total;
+        timer_start(&shard->timers, &reader->check, shard->now_ms + CHECK_MS);
+    }
+}
+
+static void drop_spool(struct client_reader *self)
+{
+    if (self->spool)
+        frame_spool_free(self->spool);
+    self->spool = NULL;
+    self->full_checks = 0;
+}
+
+static void plan_replay(struct client_reader *self)
+{
+    if (self->spool && !self->is_paused)
+        timer_start(&shard_of(self)->timers, &self->replay, shard_of(self)->now_ms);
+}
+
+/* One call replays about as much as one read of the socket brings, so the shard's other clients get their turns. */
+static void replay_some(struct client_reader *self)
+{
+    struct str frames;
+    char reason[128];
+    int rc = frame_spool_take(self->spool, &frames);
+
+    if (rc == 0) {
+        self->events->replay(self, frames);
+        str_free(frames);
+        plan_replay(self);
+    } else if (rc != ERR_AGAIN) {
+        snprintf(reason, sizeof reason, "cannot read its spool file: %s", err_text(rc));
+        self->events->failed(self, reason);
+    }
+}
+
+static void advance(void *context)
+{
+    struct client_reader *self = context;
+
+    if (!self->is_paused && client_reader_spooled_bytes(self) > 0)
+        replay_some(self);
+    else if (!self->is_paused)
+        drop_spool(self);
+    update(self);
+}
+
+static void on_replay(struct timer *timer)
+{
+    advance(CONTAINER_OF(timer, struct client_reader, replay));
+}
+
+static void warn_if_full(struct client_reader *self, uint64_t received)
+{
+    if (received > 0 || frame_spool_has_room(self->spool))
+        self->full_checks = 0;
+    else if (++self->full_checks == FULL_CHECKS_TO_WARN)
+        log_warn("a stalled link has no room for more deliveries, so its source may disconnect it; "
+                 "lower its prefetch, free disk space, or raise its vhost's max-bytes",
+                 "link=\"%.*s\" spooled_bytes=%llu", STR_ARG(self->title),
+                 (unsigned long long)frame_spool_bytes(self->spool));
+}
+
+static void on_check(struct timer *timer)
+{
+    struct client_reader *self = CONTAINER_OF(timer, struct client_reader, check);
+    uint64_t received = self->stream->received_total - self->received_at_check;
+
+    self->fills_spool = received < ENOUGH_BYTES;
+    if (self->spool)
+        warn_if_full(self, received);
+    else if (self->is_paused && self->fills_spool)
+        self->spool = frame_spool_new(self->account, advance, self);
+    update(self);
+}
+
+void client_reader_pause(struct client_reader *reader, bool is_paused)
+{
+    if (reader->is_paused == is_paused)
+        return;
+    reader->is_paused = is_paused;
+    plan_replay(reader);
+    update(reader);
+}
+
+void client_reader_rest(struct client_reader *reader, bool is_resting)
+{
+    reader->is_resting = is_resting;
+    update(reader);
+}
+
+/* A stalled link keeps no block for its input, because the blocks of many could hold a memory alarm on. */
+void client_reader_end_read(struct client_reader *reader, struct input *input)
+{
+    input_settle(input, shard_of(reader));
+    if (LIKELY(!reader->spool))
+        return;
+    input_release_block(input, shard_of(reader));
+    update(reader);
+}
+
+void client_reader_init(struct client_reader *reader, struct stream *stream,
+                        struct spool_account account, struct str title,
+                        const struct client_reader_events *events)
+{
+    *reader = (struct client_reader){
+        .events = events, .stream = stream, .account = account, .title = title};
+    timer_init(&reader->check, on_check);
+    timer_init(&reader->replay, on_replay);
+}
+
+void client_reader_stop(struct client_reader *reader)
+{
+    reader->is_stopped = true;
+    drop_spool(reader);
+    timer_stop(&shard_of(reader)->timers, &reader->check);
+    timer_stop(&shard_of(reader)->timers, &reader->replay);
+}

@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# RabbitMQ closes a connection that is not read for 30 s, and a channel whose deliveries wait for 30 minutes. So a link
+# that waits for its destination must read all that its source sends, and must not lose its queue to a timeout.
+import contextlib
+import glob
+import os
+import time
+
+from harness import check, eq, main, until
+from links import Cable, Site, ctl, numbers, start_other, start_ours
+
+ours, other = start_ours(), start_other()
+SIZE = 200_000
+AMQP10 = {"src_protocol": "amqp10", "src_address": "/queues/in"}
+
+
+def large(count, first=0):
+    return [number.ljust(SIZE) for number in numbers(count, first)]
+
+
+def expect(site, count):
+    eq([(len(body), body.strip()) for body in site.bodies("out", count)], [(SIZE, each) for each in numbers(count)])
+
+
+def spool_files():
+    names = []
+    for path in glob.glob(f"/proc/{ours.process.pid}/fd/*"):
+        with contextlib.suppress(OSError):
+            names.append(os.readlink(path))
+    return [name for name in names if name.startswith((f"{ours.data}/#", f"{ours.data}/.spool-"))]
+
+
+@contextlib.contextmanager
+def alarm(kind):
+    command, on, off = {"disk": ("set_disk_free_limit", "900000GB", "1MB"),
+                        "memory": ("set_vm_memory_high_watermark", "0", "0.4")}[kind]
+    ctl(ours, command, on)
+    try:
+        yield
+    finally:
+        ctl(ours, command, off)
+
+
+def shovel(**source):
+    here, there = Site(ours), Site(other)
+    there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    here.shovel(src_uri=there.uri, dest_uri=here.local, dest_queue="out", **source)
+    return here, there
+
+
+def spooled(site):
+    return site.status().get("spooled_bytes", 0)
+
+
+def reads_everything(kind, files):
+    links = [shovel(src_queue="in"), shovel(src_queue="in", ack_mode="on-publish"), shovel(**AMQP10)]
+    with alarm(kind):
+        for here, there in links:
+            here.status(blocked_status="blocked")
+            there.fill("in", large(100))
+        until(lambda: all(spooled(here) > 100 * SIZE for here, _ in links), "all deliveries in the spools")
+        eq(len(spool_files()), files)
+    for here, there in links:
+        there.fill("in", large(5, 100))
+        expect(here, 105)
+        eq(spooled(here), 0)
+        here.delete_shovel()
+    until(lambda: not spool_files())
+
+
+@check
+def deliveries_wait_on_the_disk_during_a_memory_alarm():
+    reads_everything("memory", 3)
+
+
+@check
+def deliveries_wait_in_memory_during_a_disk_alarm():
+    reads_everything("disk", 0)
+
+
+@check
+def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
+    here, there = shovel(src_queue="in", ack_mode="no-ack", src_consumer_name="mine")
+
+    def consumers():
+        return [(row["consumer_tag"], row["ack_required"]) for row in there.api.get(f"/consumers/{there.vhost}")]
+
+    with alarm("memory"):
+        here.status(blocked_status="blocked")
+        there.fill("in", large(5))
+        until(lambda: consumers() == [("tokkimq-stalled-link", True)], "the substitute")
+        there.fill("in", large(20, 5))
+        until(lambda: there.ch.count("in") == 19)
+    expect(here, 25)
+    until(lambda: consumers() == [("mine", False)], "the first consumer")
+    until(lambda: there.api.get(f"/queues/{there.vhost}/in").get("messages") == 0, "the substitute's ack")
+    here.delete_shovel()
+
+
+@check
+def a_federated_exchange_notices_behind_a_large_backlog_that_its_queue_is_gone():
+    here, there = Site(ours), Site(other)
+    here.ch.rpc("queue.bind", queue=here.queue("out"), exchange="amq.direct", routing_key="k")
+    here.set("federation-upstream", "up", uri=there.uri, ack_mode="on-publish")
+    here.federate("^amq.direct$")
+    there.await_bindings("amq.direct", ["k"])
+    (queue,) = [name for name in there.names("queues") if not name.endswith(" L")]
+    with alarm("memory"):
+        until(lambda: here.links(1)[0]["blocked_status"] == "blocked")
+        there.fill("k", large(100), "amq.direct")
+        there.ch.rpc("queue.delete", queue=queue)
+        until(lambda: queue in there.names("queues") and there.consumers(queue) == 1, "a new upstream queue")
+        there.fill("k", numbers(3), "amq.direct")
+    eq(here.bodies("out", 3), numbers(3))
+    here.api.delete(f"/policies/{here.vhost}/federate")
+
+
+@check
+def a_consumer_timeout_does_not_delete_the_queue_of_a_source_exchange():
+    """An ordinary consumer gets its message last, so the links' time is up when it is closed."""
+    source, there = Site(ours), Site(ours)
+    links = [Site(ours), Site(ours)]
+    for site, timeout in (source, 300), (there, 1500):
+        site.api.put(f"/policies/{site.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": timeout}})
+    for here, uri in zip(links, (source.uri, source.local)):
+        definition = {"max-length": 0, "overflow": "reject-publish"}
+        here.api.put(f"/policies/{here.vhost}/full", {"pattern": "", "definition": definition})
+        here.shovel(src_uri=uri, src_exchange="amq.fanout", src_exchange_key="", src_prefetch_count=5,
+                    src_watch_length=True, dest_uri=here.local, dest_queue="out")
+    source.fill("", numbers(20), "amq.fanout")
+    there.channel().consume(there.queue("clock"))
+    there.fill("clock", ["x"])
+    until(lambda: there.consumers("clock") == 0, "a consumer timeout")
+    until(lambda: spooled(links[0]) > 0, "the close in the spool")
+    source.api.delete(f"/policies/{source.vhost}/p")
+    for here in links:
+        here.api.delete(f"/policies/{here.vhost}/full")
+    for here in links:
+        here.ch.consume("out", no_ack=True)
+        missing = set(numbers(20))
+        while missing:
+            missing.discard(here.ch.delivery().body.decode())
+        here.status(pending=0, src_messages=0)
+        here.delete_shovel()
+
+
+@check
+def a_stream_shovel_that_is_cut_before_its_first_message_skips_none():
+    for start in "next", "last":
+        here, there, cable = Site(ours), Site(other), Cable(other.port)
+        there.queue("in", x_queue_type="stream")
+        definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out",
+                          src_consumer_args={"x-stream-offset": start}, src_queue="in")
+        here.shovel(**definition)
+
+        def times():
+            return [row["value"]["since"] for row in here.api.get(f"/parameters/shovel-offset/{here.vhost}")]
+
+        until(times, "the stored time")
+        until(lambda: time.time() > times()[0] + 1, "the end of that second")
+        cable.flows.clear()
+        for body in numbers(5):
+            there.fill("in", [body])
+        if start == "next":  # The shovel of a new definition knows only what is stored.
+            here.shovel(state="starting", reconnect_delay=1, **definition)
+        cable.cut()
+        eq(here.bodies("out", 5), numbers(5))
+        here.delete_shovel()
+        until(lambda: not here.api.get(f"/parameters/shovel-offset/{here.vhost}"))
+
+
+@check
+def a_vhost_spools_no_more_than_its_limit_and_the_node_stops_with_a_spool():
+    here, there = shovel(src_queue="in")
+    here.api.put(f"/vhost-limits/{here.vhost}/max-bytes", {"value": 70_000_000})
+    ctl(ours, "set_vm_memory_high_watermark", "0")
+    here.status(blocked_status="blocked")
+    there.fill("in", large(400))
+    until(lambda: spooled(here) >= 70_000_000)
+    until(lambda: b"a stalled link has no room" in ours.log(), "a warning", 30)
+    assert spooled(here) < 71_000_000
+    eq(ours.stop() + other.stop(), [])
+
+
+main()
