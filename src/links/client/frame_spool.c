@@ -29,7 +29,7 @@ struct chunk {
     char *data;
     size_t len;
     size_t capacity;
-    bool is_sealed; /* A worker may be reading `data`. */
+    bool is_sealed; /* The chunk is full, or a worker may be reading `data`. */
 };
 
 enum spool_job { JOB_NONE, JOB_WRITE, JOB_READ };
@@ -87,18 +87,24 @@ static struct str remove_chunk(struct frame_spool *self, struct list *link)
     return frames;
 }
 
+static struct chunk *open_chunk(struct frame_spool *self)
+{
+    if (list_is_empty(&self->chunks) || chunk_of(self->chunks.prev)->is_sealed) {
+        struct chunk *chunk = mem_alloc_zero(sizeof *chunk);
+        list_push_back(&self->chunks, &chunk->link);
+    }
+    return chunk_of(self->chunks.prev);
+}
+
 void frame_spool_add(struct frame_spool *spool, struct str frame)
 {
-    struct chunk *last = list_is_empty(&spool->chunks) ? NULL : chunk_of(spool->chunks.prev);
+    struct chunk *last = open_chunk(spool);
 
-    if (!last || last->is_sealed || last->len >= CHUNK_BYTES) {
-        last = mem_alloc_zero(sizeof *last);
-        list_push_back(&spool->chunks, &last->link);
-    }
     ARRAY_RESERVE(last->data, last->capacity, last->len + frame.len, 1);
     memcpy(last->data + last->len, frame.data, frame.len);
     last->len += frame.len;
-    if (last->len >= CHUNK_BYTES)
+    last->is_sealed = last->len >= CHUNK_BYTES;
+    if (last->is_sealed)
         last->data = mem_resize(last->data, last->len);
     spool->chunk_bytes += frame.len;
     spool->site->space->memory_bytes += frame.len;
