@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The nodes ask each other at the port for tools, and leave room there for each other and for tools. timeout: 180
+import concurrent.futures
 import contextlib
 import http.client
 import os
@@ -7,7 +8,7 @@ import signal
 import socket
 
 from cluster import Node
-from harness import check, eq, main, until
+from harness import PATIENCE, check, eq, main, until
 from management import Api
 
 few_files, many_files = (Node(name, options=["--shards=1", "--management-port=0"],
@@ -44,6 +45,17 @@ def idle_connections_leave_room():
     with connections(few_files, 100, asks=True):
         few_files.ctl("status")
         eq([node["running"] for node in Api(many_files.http_port()).get("/nodes")], [True, True])
+
+
+@check
+def reads_of_each_others_queues_do_not_wait_for_each_other():
+    """A queue's node asks the other node for its consumers while that one waits for the answer."""
+    apis = [Api(node.http_port()) for node in (few_files, many_files)]
+    for i, api in enumerate(apis):
+        api.put(f"/queues/%2f/q{i}", {"durable": True})
+    with concurrent.futures.ThreadPoolExecutor(160) as pool:
+        rows = pool.map(lambda i: apis[i].get(f"/queues/%2f/q{1 - i}"), [0, 1] * 80, timeout=PATIENCE)
+        eq([row["state"] for row in rows], ["running"] * 160)
 
 
 @check

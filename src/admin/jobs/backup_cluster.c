@@ -93,7 +93,7 @@ static json_t *ask_who_runs(const struct program_access *program, const struct n
     uint64_t until_ms = clock_mono_ms() + LAST_PATIENCE_MS;
 
     for (;;) {
-        json_t *by_name = program->read_from(program->program, NULL, BACKUP_PART_PATH);
+        json_t *by_name = program->read_from(program->program, NULL, BACKUP_PART_PATH, false);
         json_t *answers = json_array();
         uint32_t running = 1;
         const char *name;
@@ -150,7 +150,7 @@ json_t *backup_cluster_nodes(const struct program_access *program, const struct 
 bool backup_cluster_has_flag(const struct program_access *program, const char *path,
                              const char *flag)
 {
-    json_t *answers = program->read_from(program->program, NULL, path);
+    json_t *answers = program->read_from(program->program, NULL, path, false);
     bool has_flag = false;
     const char *name;
     json_t *answer;

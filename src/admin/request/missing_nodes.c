@@ -110,7 +110,7 @@ json_t *nodes_read(const struct request *request, const json_t *nodes, const cha
     const struct program_access *program = request->program;
     json_t *chosen = choose_nodes(request, nodes);
     json_t *answers = json_array_size(chosen) > 0
-                          ? program->read_from(program->program, chosen, path)
+                          ? program->read_from(program->program, chosen, path, request->is_part)
                           : json_object();
 
     /* Without this node's catalog, a name that does not answer may be any text. */

@@ -95,8 +95,9 @@ struct program_access {
      * `timeout_ms`, by name. The caller's. */
     json_t *(*send_to_each)(void *program, const json_t *nodes, const char *method,
                             const char *path, const json_t *body, uint32_t timeout_ms);
-    /* A GET like send_to_each, which waits for a long answer but gives up within 2 s on a node that hangs. */
-    json_t *(*read_from)(void *program, const json_t *nodes, const char *path);
+    /* A GET like send_to_each, which waits for a long answer but gives up within 2 s on a node that hangs.
+     * `is_nested` says that another node's request waits for this one. */
+    json_t *(*read_from)(void *program, const json_t *nodes, const char *path, bool is_nested);
     /* Open and close what enabled plugins are for, after their file has changed. `node` may be NULL. -errno, or ERR_USAGE; `reasons` as
      * above. */
     int (*follow_plugins)(void *program, struct node *node, struct lines *reasons);

@@ -34,6 +34,7 @@ struct reader {
     struct http_client
         *http; /* It is under the mutex of struct neighbours, and NULL until the first request. */
     struct read_gate gate;
+    struct read_gate nested_gate;
 };
 
 struct neighbours {
@@ -43,7 +44,7 @@ struct neighbours {
     struct reader *readers;   /* The list is under the mutex, and only grows. */
 };
 
-enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_AT_DOOR };
+enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_NESTED, ASK_AT_DOOR };
 
 struct place {
     char url[URL_MAX];
@@ -127,6 +128,7 @@ static struct reader *reader_of(struct neighbours *neighbours, struct str name)
         reader = mem_alloc(sizeof *reader);
         *reader = (struct reader){.next = neighbours->readers, .name = str_dup(name)};
         read_gate_init(&reader->gate);
+        read_gate_init(&reader->nested_gate);
         neighbours->readers = reader;
     }
     pthread_mutex_unlock(&neighbours->mutex);
@@ -152,6 +154,7 @@ void neighbours_free(struct neighbours *neighbours)
         neighbours->readers = reader->next;
         http_client_free(reader->http);
         read_gate_fini(&reader->gate);
+        read_gate_fini(&reader->nested_gate);
         str_free(reader->name);
         mem_free(reader);
     }
@@ -239,13 +242,15 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
 }
 
 static void send_read(struct neighbours *neighbours, const struct neighbour *neighbour,
-                      const struct neighbour_request *request, struct neighbour_reply *reply)
+                      const struct neighbour_request *request, bool is_nested,
+                      struct neighbour_reply *reply)
 {
     struct liveness liveness = {.neighbours = neighbours,
                                 .neighbour = neighbour,
                                 .reader = reader_of(neighbours, str_from_c(neighbour->name))};
 
-    if (!read_gate_enter(&liveness.reader->gate, &liveness.read)) {
+    if (!read_gate_enter(is_nested ? &liveness.reader->nested_gate : &liveness.reader->gate,
+                         &liveness.read)) {
         *reply = (struct neighbour_reply){.error = "the node does not answer"};
         return;
     }
@@ -281,8 +286,9 @@ static void *ask(void *arg)
 {
     const struct question *question = arg;
 
-    if (question->manner == ASK_UNLESS_HUNG)
-        send_read(question->neighbours, question->neighbour, question->request, question->reply);
+    if (question->manner != ASK_PATIENTLY)
+        send_read(question->neighbours, question->neighbour, question->request,
+                  question->manner == ASK_NESTED, question->reply);
     else
         neighbour_ask(question->neighbours, question->neighbour, question->request,
                       question->reply);
@@ -321,4 +327,11 @@ void neighbours_read(struct neighbours *neighbours, const struct neighbour *all,
                      const struct neighbour_request *request, struct neighbour_reply *replies)
 {
     ask_all(neighbours, all, count, request, ASK_UNLESS_HUNG, replies);
+}
+
+void neighbours_read_nested(struct neighbours *neighbours, const struct neighbour *all,
+                            uint32_t count, const struct neighbour_request *request,
+                            struct neighbour_reply *replies)
+{
+    ask_all(neighbours, all, count, request, ASK_NESTED, replies);
 }

@@ -55,6 +55,11 @@ void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, 
  * on a long answer has the whole timeout. */
 void neighbours_read(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
                      const struct neighbour_request *request, struct neighbour_reply *replies);
+/* This is neighbours_read for a node that is answering another node's request. Such reads have a limit of their own.
+ * With a common one, the outer reads of two nodes could take all places, and wait for each other. */
+void neighbours_read_nested(struct neighbours *neighbours, const struct neighbour *all,
+                            uint32_t count, const struct neighbour_request *request,
+                            struct neighbour_reply *replies);
 
 static inline bool neighbour_has_done(const struct neighbour_reply *reply)
 {

@@ -20,7 +20,7 @@ static bool is_among(const json_t *nodes, const char *name)
 
 /* `nodes` NULL: all others. */
 static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
-                        const struct neighbour_request *request, bool only_reads)
+                        const struct neighbour_request *request, __typeof__(neighbours_ask) *ask)
 {
     struct neighbour_reply *replies;
     json_t *answers = json_object();
@@ -36,8 +36,7 @@ static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
             others[count++] = others[i];
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     if (count > 0)
-        (only_reads ? neighbours_read : neighbours_ask)(life->neighbours, others, count, request,
-                                                        replies);
+        ask(life->neighbours, others, count, request, replies);
     for (uint32_t i = 0; i < count; i++) {
         if (replies[i].status != 0)
             json_object_set_new_nocheck(answers, others[i].name,
@@ -58,14 +57,16 @@ json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, con
     return ask_each(life, nodes,
                     &(struct neighbour_request){
                         .method = method, .path = path, .body = body, .timeout_ms = timeout_ms},
-                    false);
+                    neighbours_ask);
 }
 
-json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const char *path)
+json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const char *path,
+                          bool is_nested)
 {
     return ask_each(
         life, nodes,
-        &(struct neighbour_request){.method = "GET", .path = path, .timeout_ms = SEND_ON_MS}, true);
+        &(struct neighbour_request){.method = "GET", .path = path, .timeout_ms = SEND_ON_MS},
+        is_nested ? neighbours_read_nested : neighbours_read);
 }
 
 json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,

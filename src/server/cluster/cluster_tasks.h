@@ -18,6 +18,7 @@ json_t *cluster_send_on(struct cluster_life *life, const char *node, const char 
 json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
                              const char *path, const json_t *body, uint32_t timeout_ms);
 /* struct program_access.read_from */
-json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const char *path);
+json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const char *path,
+                          bool is_nested);
 
 #endif

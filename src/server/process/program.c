@@ -429,9 +429,9 @@ static json_t *send_on(void *context, const char *node, const char *method, cons
     return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body);
 }
 
-static json_t *read_from(void *context, const json_t *nodes, const char *path)
+static json_t *read_from(void *context, const json_t *nodes, const char *path, bool is_nested)
 {
-    return cluster_read_from(&((struct program *)context)->cluster, nodes, path);
+    return cluster_read_from(&((struct program *)context)->cluster, nodes, path, is_nested);
 }
 
 static json_t *send_to_each(void *context, const json_t *nodes, const char *method,
