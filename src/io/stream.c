@@ -181,7 +181,7 @@ int stream_open(struct stream *stream, struct shard *shard, int fd,
 
 /* ---- the queue of pieces ---- */
 
-static struct stream_piece *piece_at(struct stream *stream, uint32_t i)
+static struct stream_piece *piece_at(const struct stream *stream, uint32_t i)
 {
     return &stream->pieces[(stream->first + i) & (stream->capacity - 1)];
 }
@@ -320,6 +320,21 @@ void stream_unref_when_sent(struct stream *stream, struct block *block)
         }
     }
     block_unref(stream->shard, block, 1);
+}
+
+/* Receive blocks are left out, because many connections share them. */
+uint64_t stream_pinned_bytes(const struct stream *stream)
+{
+    const struct block *block = NULL;
+
+    for (uint32_t i = 0; i < stream->count && !block; i++)
+        block = piece_at(stream, i)->block;
+    for (uint32_t i = 0; block && !block->is_receive && i < stream->count; i++) {
+        uintptr_t offset = (uintptr_t)piece_at(stream, i)->data - (uintptr_t)block->data;
+        if (offset < block->capacity)
+            return stream->out_bytes + offset;
+    }
+    return stream->out_bytes;
 }
 
 /* ---- sending ---- */

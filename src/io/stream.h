@@ -152,6 +152,8 @@ void stream_write_block(struct stream *stream, struct block *block, const uint8_
 void stream_write_borrowed(struct stream *stream, const void *data, size_t n);
 /* ... and give that reference up. It is dropped when the borrowed bytes are sent. */
 void stream_unref_when_sent(struct stream *stream, struct block *block);
+/* Returns out_bytes plus the sent part of the oldest block, which stays in memory until its last byte is sent. */
+uint64_t stream_pinned_bytes(const struct stream *stream);
 
 /* Send what is queued; called by the shard once a turn for dirty streams. */
 void stream_send(struct stream *stream);

@@ -502,12 +502,32 @@ static void a_long_write_fills_its_chunks(void **state)
     pair_close(&pair);
 }
 
+static void a_partly_sent_block_is_pinned_as_a_whole(void **state)
+{
+    const uint32_t bytes = 16U << 20;
+    struct block *block;
+    struct pair pair;
+
+    (void)state;
+    pair_open(&pair);
+    block = block_new(pair.shard, bytes);
+    memset(block->data, 0, bytes);
+    stream_write_borrowed(&pair.stream, block->data, bytes - 1);
+    stream_write(&pair.stream, "x", 1);
+    stream_write_block(&pair.stream, block, block->data + bytes - 1, 1);
+    stream_send(&pair.stream);
+    assert_in_range(pair.stream.out_bytes, 3, bytes - 1);
+    assert_int_equal(stream_pinned_bytes(&pair.stream), bytes + 1);
+    pair_close(&pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_pieces_arrive_whole),
         cmocka_unit_test(an_idle_stream_owns_no_buffer),
         cmocka_unit_test(a_long_write_fills_its_chunks),
+        cmocka_unit_test(a_partly_sent_block_is_pinned_as_a_whole),
         cmocka_unit_test(records_are_gathered),
         cmocka_unit_test(empty_writes_leave_nothing_behind),
         cmocka_unit_test(many_small_runs_leave_in_one_turn),

@@ -153,8 +153,10 @@ void flow_recount_output(struct flow *flow, uint64_t bytes);
  * when held_output_bytes has changed. */
 static inline void flow_count_output(struct flow *flow)
 {
-    uint64_t bytes = flow->stream->out_bytes + flow->held_output_bytes;
+    uint64_t bytes = flow->held_output_bytes;
 
+    if (flow->stream->out_bytes > 0)
+        bytes += stream_pinned_bytes(flow->stream);
     if (UNLIKELY(bytes >= CONN_OUTPUT_LOW || flow->unread_bytes > 0))
         flow_recount_output(flow, bytes >= CONN_OUTPUT_LOW ? bytes : 0);
 }

@@ -25,7 +25,7 @@ uint64_t unread_output_stopped_bytes(struct connection *connection)
         return 0;
     has_stopped = stream->out_bytes > 0 && !list_is_linked(&stream->dirty) &&
                   stream->shard->now_ms >= stream->last_sent_ms + STOPPED_S * 1000ULL;
-    return (has_stopped ? stream->out_bytes : 0) +
+    return (has_stopped ? stream_pinned_bytes(stream) : 0) +
            (events->stalled_bytes ? events->stalled_bytes(connection, STOPPED_S * 1000ULL) : 0);
 }
 
