@@ -5,10 +5,12 @@
 import contextlib
 import glob
 import os
+import re
 import time
 
-from harness import check, eq, main, until
+from harness import check, eq, main, only, until
 from links import Cable, Site, ctl, numbers, start_other, start_ours
+from mount import Mount, await_reserve
 
 ours, other = start_ours(), start_other()
 SIZE = 200_000
@@ -21,6 +23,18 @@ def large(count, first=0):
 
 def expect(site, count):
     eq([(len(body), body.strip()) for body in site.bodies("out", count)], [(SIZE, each) for each in numbers(count)])
+
+
+def expect_with_duplicates(site, count):
+    site.ch.consume("out", no_ack=True)
+    missing = set(numbers(count))
+    while missing:
+        missing.discard(site.ch.delivery().body.decode().strip())
+
+
+def refuse_messages(site):
+    definition = {"max-length": 0, "overflow": "reject-publish"}
+    site.api.put(f"/policies/{site.vhost}/full", {"pattern": "", "definition": definition})
 
 
 def spool_files():
@@ -42,9 +56,9 @@ def alarm(kind):
         ctl(ours, command, off)
 
 
-def shovel(**source):
+def shovel(auto_delete=True, **source):
     here, there = Site(ours), Site(other)
-    there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    there.ch.queue("in", exclusive=False, durable=True, auto_delete=auto_delete)
     here.shovel(src_uri=there.uri, dest_uri=here.local, dest_queue="out", **source)
     return here, there
 
@@ -80,32 +94,66 @@ def deliveries_wait_in_memory_during_a_disk_alarm():
 
 
 @check
-def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
-    here, there = shovel(src_queue="in", ack_mode="no-ack", src_consumer_name="mine")
+def a_spool_gives_way_to_a_disk_alarm_unless_it_has_the_only_copies():
+    options = ["--disk-free-limit", "40MiB", "--log-segment-size", "1MiB"]
+    with Mount("tmpfs", "size=300m") as mount, start_ours(options=options, starts=False) as small:
+        small.wrapper, small.data = mount.wrapper, f"{mount.path}/data"
+        small.start()
+        await_reserve(f"{mount.outside}/data")
+        there, of_queue, of_exchange = Site(other), Site(small), Site(small)
+        there.ch.rpc("queue.bind", queue=there.queue("in"), exchange="amq.fanout")
+        sources = {of_queue: {"src_queue": "in"}, of_exchange: {"src_exchange": "amq.fanout", "src_exchange_key": ""}}
+        for here, source in sources.items():
+            refuse_messages(here)
+            here.shovel(src_uri=there.uri, dest_uri=here.local, dest_queue="out", **source)
+        there.fill("", large(1), "amq.fanout")
+        for here in sources:
+            here.status(blocked_status="flow")
+        there.fill("", large(150, 1), "amq.fanout")
+        until(lambda: all(spooled(here) > 100 * SIZE for here in sources), "two large spools")
+        mount.fill(leave=30 << 20)
+        of_queue.status(reason="the destination")
+        until(lambda: mount.free_bytes() > 40 << 20, "the room of the file")
+        mount.give_back()
+        for here in sources:
+            here.api.delete(f"/policies/{here.vhost}/full")
+        for here in sources:
+            expect_with_duplicates(here, 151)
 
-    def consumers():
-        return [(row["consumer_tag"], row["ack_required"]) for row in there.api.get(f"/consumers/{there.vhost}")]
+
+def federate(ack_mode):
+    here, there = Site(ours), Site(other)
+    here.ch.rpc("queue.bind", queue=here.queue("out"), exchange="amq.direct", routing_key="k")
+    here.set("federation-upstream", "up", uri=there.uri, ack_mode=ack_mode)
+    here.federate("^amq.direct$")
+    there.await_bindings("amq.direct", ["k"])
+    return here, there, next(name for name in there.names("queues") if not name.endswith(" L"))
+
+
+@check
+def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
+    here, there, queue = federate("no-ack")
+
+    def acknowledges():
+        return [row["ack_required"] for row in there.api.get(f"/consumers/{there.vhost}")]
 
     with alarm("memory"):
-        here.status(blocked_status="blocked")
-        there.fill("in", large(5))
-        until(lambda: consumers() == [("tokkimq-stalled-link", True)], "the substitute")
-        there.fill("in", large(20, 5))
-        until(lambda: there.ch.count("in") == 19)
-    expect(here, 25)
-    until(lambda: consumers() == [("mine", False)], "the first consumer")
-    until(lambda: there.api.get(f"/queues/{there.vhost}/in").get("messages") == 0, "the substitute's ack")
-    here.delete_shovel()
+        until(lambda: here.links(1)[0]["blocked_status"] == "blocked")
+        there.fill("k", large(50), "amq.direct")
+        until(lambda: acknowledges() == [True], "the substitute", 60)
+        there.fill("k", large(20, 50), "amq.direct")
+        left = there.ch.count(queue)
+        assert left >= 10, left
+        until(lambda: there.ch.count(queue) < left, "an ack, which prevents the consumer timeout")
+    expect(here, 70)
+    until(lambda: acknowledges() == [False], "the first consumer")
+    until(lambda: there.api.get(f"/queues/{there.vhost}")[0].get("messages") == 0, "the substitute's last ack")
+    here.api.delete(f"/policies/{here.vhost}/federate")
 
 
 @check
 def a_federated_exchange_notices_behind_a_large_backlog_that_its_queue_is_gone():
-    here, there = Site(ours), Site(other)
-    here.ch.rpc("queue.bind", queue=here.queue("out"), exchange="amq.direct", routing_key="k")
-    here.set("federation-upstream", "up", uri=there.uri, ack_mode="on-publish")
-    here.federate("^amq.direct$")
-    there.await_bindings("amq.direct", ["k"])
-    (queue,) = [name for name in there.names("queues") if not name.endswith(" L")]
+    here, there, queue = federate("on-publish")
     with alarm("memory"):
         until(lambda: here.links(1)[0]["blocked_status"] == "blocked")
         there.fill("k", large(100), "amq.direct")
@@ -116,17 +164,25 @@ def a_federated_exchange_notices_behind_a_large_backlog_that_its_queue_is_gone()
     here.api.delete(f"/policies/{here.vhost}/federate")
 
 
+class RepeatingCable(Cable):
+    """RabbitMQ repeats the close for a timeout until it has the answer."""
+
+    def relay(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(re.sub(rb"(?s)\x01.{13}PRECONDITION_FAILED - delivery.*?\xce", rb"\g<0>\g<0>", data))
+
+
 @check
 def a_consumer_timeout_does_not_delete_the_queue_of_a_source_exchange():
     """An ordinary consumer gets its message last, so the links' time is up when it is closed."""
-    source, there = Site(ours), Site(ours)
+    source, there, cable = Site(ours), Site(ours), RepeatingCable(ours.port)
     links = [Site(ours), Site(ours)]
     for site, timeout in (source, 300), (there, 1500):
         site.api.put(f"/policies/{site.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": timeout}})
-    for here, uri in zip(links, (source.uri, source.local)):
-        definition = {"max-length": 0, "overflow": "reject-publish"}
-        here.api.put(f"/policies/{here.vhost}/full", {"pattern": "", "definition": definition})
-        here.shovel(src_uri=uri, src_exchange="amq.fanout", src_exchange_key="", src_prefetch_count=5,
+    for here, uri in zip(links, (source.uri_at(cable.port), source.local)):
+        refuse_messages(here)
+        here.shovel(src_uri=uri, src_exchange="amq.fanout", src_exchange_key="", src_prefetch_count=18,
                     src_watch_length=True, dest_uri=here.local, dest_queue="out")
     source.fill("", numbers(20), "amq.fanout")
     there.channel().consume(there.queue("clock"))
@@ -137,11 +193,26 @@ def a_consumer_timeout_does_not_delete_the_queue_of_a_source_exchange():
     for here in links:
         here.api.delete(f"/policies/{here.vhost}/full")
     for here in links:
-        here.ch.consume("out", no_ack=True)
-        missing = set(numbers(20))
-        while missing:
-            missing.discard(here.ch.delivery().body.decode())
+        expect_with_duplicates(here, 20)
         here.status(pending=0, src_messages=0)
+    eq(sorted(row["prefetch_count"] for row in source.api.get(f"/consumers/{source.vhost}")), [16, 18])
+    for here in links:
+        here.delete_shovel()
+
+
+@only("tokkimq")  # RabbitMQ looks for timeouts once a minute.
+def a_consumer_timeout_drops_the_spool_only_if_the_source_still_has_its_messages():
+    links = [shovel(auto_delete, src_queue="in") for auto_delete in (True, False)]
+    with alarm("memory"):
+        for here, there in links:
+            here.status(blocked_status="blocked")
+            there.api.put(f"/policies/{there.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": 300}})
+            there.fill("in", numbers(5))
+        links[1][0].status(reason="the destination")
+        for _, there in links:
+            there.api.delete(f"/policies/{there.vhost}/p")
+    for here, _ in links:
+        expect_with_duplicates(here, 5)
         here.delete_shovel()
 
 

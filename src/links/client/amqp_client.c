@@ -248,7 +248,7 @@ static bool skips_spool(struct amqp_client *client, const struct amqp_frame *fra
 
     if (frame->type != AMQP_FRAME_METHOD)
         return frame->type == AMQP_FRAME_HEARTBEAT;
-    return (id == AMQP_CONNECTION_CLOSE || id == AMQP_CHANNEL_CLOSE || id == AMQP_BASIC_CANCEL) &&
+    return id != AMQP_BASIC_DELIVER && amqp_method_find(id) &&
            amqp_method_decode(amqp_method_find(id), &in, &args) == 0 &&
            client->events->is_urgent(client, id, &args);
 }

@@ -20,7 +20,7 @@ struct amqp_client_events {
                    const union amqp_args *args);
     /* A content header or body frame. */
     void (*content)(struct amqp_client *client, const struct amqp_frame *frame);
-    /* Returns whether this cancel or close is handled at once, before the frames in the spool. */
+    /* Returns whether this method, which is no delivery, is handled at once, before the frames in the spool. */
     bool (*is_urgent)(struct amqp_client *client, uint32_t method, const union amqp_args *args);
     /* The frames of one read from the socket or the spool have been handled or spooled. */
     void (*received)(struct amqp_client *client, size_t bytes);

@@ -9,9 +9,10 @@
 #include <stdio.h>
 
 /* A server's send returns only when much of its socket's buffer is free, so slow reading counts as none. */
-#define CHECK_MS 2000U
 #define ENOUGH_BYTES (2U << 20)
-#define FULL_CHECKS_TO_WARN 3U
+#define FULL_CHECKS_TO_WARN 2U
+/* Large spools give way to a disk alarm first, which mostly spares the small ones. */
+#define SMALL_SPOOL_ALARM_CHECKS 4U
 
 static struct shard *shard_of(const struct client_reader *self)
 {
@@ -39,7 +40,7 @@ static void update(struct client_reader *reader)
         stream_resume(reader->stream);
     if ((reader->is_paused || reader->spool) && !timer_is_running(&reader->check)) {
         reader->received_at_check = reader->stream->received_total;
-        timer_start(&shard->timers, &reader->check, shard->now_ms + CHECK_MS);
+        timer_start(&shard->timers, &reader->check, shard->now_ms + reader->period_ms);
     }
 }
 
@@ -48,7 +49,7 @@ static void drop_spool(struct client_reader *self)
     if (self->spool)
         frame_spool_free(self->spool);
     self->spool = NULL;
-    self->full_checks = 0;
+    self->full_checks = self->alarm_checks = 0;
 }
 
 static void plan_replay(struct client_reader *self)
@@ -101,16 +102,37 @@ static void warn_if_full(struct client_reader *self, uint64_t received)
                  (unsigned long long)frame_spool_bytes(self->spool));
 }
 
+/* Queues may have filled the rest of the disk. The alarm then blocks all publishers, perhaps also this link. */
+static void give_way_to_alarm(struct client_reader *self)
+{
+    uint64_t bytes = frame_spool_bytes(self->spool);
+
+    self->alarm_checks = frame_spool_causes_alarm(self->spool) ? self->alarm_checks + 1 : 0;
+    if (self->alarm_checks < (bytes > CLIENT_READER_SOCKET_BYTES ? 1 : SMALL_SPOOL_ALARM_CHECKS))
+        return;
+    if (self->has_only_copies)
+        log_warn_rarely("the messages of a stalled link keep the disk alarm on, and its source "
+                        "cannot take them back; "
+                        "free disk space, or lower disk_free_limit",
+                        "link=\"%.*s\" spooled_bytes=%llu", STR_ARG(self->title),
+                        (unsigned long long)bytes);
+    else
+        self->events->failed(self,
+                             "the node needs the disk space of this link's waiting deliveries");
+}
+
 static void on_check(struct timer *timer)
 {
     struct client_reader *self = CONTAINER_OF(timer, struct client_reader, check);
     uint64_t received = self->stream->received_total - self->received_at_check;
 
     self->fills_spool = received < ENOUGH_BYTES;
-    if (self->spool)
+    if (self->spool) {
         warn_if_full(self, received);
-    else if (self->is_paused && self->fills_spool)
+        give_way_to_alarm(self);
+    } else if (self->is_paused && self->fills_spool && self->may_spool) {
         self->spool = frame_spool_new(self->account, advance, self);
+    }
     update(self);
 }
 
@@ -143,8 +165,12 @@ void client_reader_init(struct client_reader *reader, struct stream *stream,
                         struct spool_account account, struct str title,
                         const struct client_reader_events *events)
 {
-    *reader = (struct client_reader){
-        .events = events, .stream = stream, .account = account, .title = title};
+    *reader = (struct client_reader){.events = events,
+                                     .stream = stream,
+                                     .account = account,
+                                     .title = title,
+                                     .period_ms = CLIENT_READER_PERIOD_MS,
+                                     .may_spool = true};
     timer_init(&reader->check, on_check);
     timer_init(&reader->replay, on_replay);
 }

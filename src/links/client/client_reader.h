@@ -10,6 +10,12 @@
 #include "io/input.h"
 #include "links/client/frame_spool.h"
 
+/* A spool begins after one or two periods. A no-ack link loses its spool at a stop, so it waits as long as it can. */
+#define CLIENT_READER_PERIOD_MS 2000U
+#define CLIENT_READER_NO_ACK_PERIOD_MS 10000U
+/* The buffers of an unread socket hold at most about this much. */
+#define CLIENT_READER_SOCKET_BYTES ((uint64_t)8 << 20)
+
 struct client_reader;
 
 /* Each may pause or stop the reader. */
@@ -29,7 +35,12 @@ struct client_reader {
     struct timer check;
     struct timer replay;
     uint64_t received_at_check;
-    uint32_t full_checks; /* So many checks in a row have found no room in the spool. */
+    uint32_t period_ms; /* The client's owner may change this and the next two. */
+    bool may_spool;
+    bool
+        has_only_copies; /* A failure would lose the spool's messages, so it stays even in a disk alarm. */
+    uint32_t alarm_checks; /* So many checks in a row have found that spools cause a disk alarm. */
+    uint32_t full_checks;  /* So many checks in a row have found no room in the spool. */
     bool is_paused;
     bool is_resting;
     bool fills_spool;

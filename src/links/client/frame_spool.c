@@ -21,6 +21,8 @@
 #define VHOST_LEAST_BYTES ((uint64_t)64 << 20)
 /* The message store reserves its files ahead, so spools keep this distance from the disk alarm. */
 #define DISK_MARGIN_BYTES ((uint64_t)64 << 20)
+/* Freeing this little would end a disk alarm only for a moment. */
+#define NEGLIGIBLE_BYTES ((uint64_t)16 << 20)
 /* A failed write is retried after this time. A job that takes longer means a frozen disk. */
 #define DISK_PATIENCE_MS 1000U
 
@@ -229,6 +231,16 @@ bool frame_spool_has_room(const struct frame_spool *spool)
         return has_spare_memory(spool->site);
     return spool->chunk_bytes < CHUNK_BYTES &&
            (spool->site->space->memory_bytes < NODE_BUFFER_BYTES || has_spare_memory(spool->site));
+}
+
+bool frame_spool_causes_alarm(const struct frame_spool *spool)
+{
+    const struct node *node = spool->site->broker->node;
+    uint64_t file_bytes = spool->site->space->disk_bytes;
+
+    return (node_alarms(node) & ALARMS_OF_DISK) &&
+           spool->bytes > spool->chunk_bytes + spool->loaded.len && file_bytes > NEGLIGIBLE_BYTES &&
+           node->disk_free_bytes + file_bytes > node_limits(node)->disk_free_bytes;
 }
 
 /* ---- beginning and end ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A frame spool keeps the frames that a paused link has received, in their order. They wait on the disk, or in memory
- * while the disk has no room. Both have limits that keep the spools from raising an alarm. */
+ * while the disk has no room. Spools stop growing well before an alarm. */
 #ifndef TOKKI_LINKS_CLIENT_FRAME_SPOOL_H
 #define TOKKI_LINKS_CLIENT_FRAME_SPOOL_H
 
@@ -48,5 +48,7 @@ MUST_CHECK int frame_spool_take(struct frame_spool *spool, struct str *frames);
 
 uint64_t frame_spool_bytes(const struct frame_spool *spool);
 bool frame_spool_has_room(const struct frame_spool *spool);
+/* Returns whether the spool has a file, and the node has a disk alarm that it would not have without such files. */
+bool frame_spool_causes_alarm(const struct frame_spool *spool);
 
 #endif

@@ -160,6 +160,24 @@ static void a_frozen_disk_counts_as_a_full_one(void **state)
     assert_true(frame_spool_has_room(f->spool));
 }
 
+static void a_spool_causes_only_the_alarm_that_its_file_would_end(void **state)
+{
+    struct fixture *f = *state;
+
+    while (f->space.disk_bytes < (20U << 20) && frame_spool_has_room(f->spool)) {
+        add_frame(f, FRAME_WORDS_MAX);
+        frame_spool_flush(f->spool);
+        await_jobs(f);
+    }
+    assert_false(frame_spool_causes_alarm(f->spool));
+    f->node.alarms = ALARM_DISK_FREE;
+    f->limits.disk_free_bytes = 50U << 20;
+    f->node.disk_free_bytes = 40U << 20;
+    assert_true(frame_spool_causes_alarm(f->spool));
+    f->node.disk_free_bytes = 10U << 20;
+    assert_false(frame_spool_causes_alarm(f->spool));
+}
+
 static void every_damaged_byte_of_a_file_is_noticed(void **state)
 {
     _Atomic uint64_t total_bytes = 0;
@@ -190,6 +208,7 @@ int main(void)
         TEST(frames_keep_their_order_while_the_disk_fills_and_empties),
         TEST(without_a_disk_a_spool_takes_a_quarter_of_the_watermark),
         TEST(a_frozen_disk_counts_as_a_full_one),
+        TEST(a_spool_causes_only_the_alarm_that_its_file_would_end),
         cmocka_unit_test(every_damaged_byte_of_a_file_is_noticed),
     };
 

@@ -17,7 +17,6 @@
 /* A delivery or a return whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
     uint8_t expects; /* the type of the next frame */
-    bool needs_ack;  /* It is for the substitute of a no-ack consumer. */
     uint64_t tag;
     uint64_t body_bytes;
     struct parcel parcel;
@@ -35,7 +34,8 @@ struct remote_end {
     struct remote_consumer consumer;
     struct arrival arrival;
     uint64_t tag_base; /* The owner's tags up to this one belong to channels that have timed out. */
-    bool has_timed_out; /* The channel is being reopened for its consumer. */
+    uint64_t highest_settled_tag;
+    bool has_timed_out; /* The consumer waits for its restart on a reopened channel. */
     uint32_t awaited;   /* the method that answers the request under way */
     uint16_t asked_channel;
     uint32_t opening;   /* channels without their open-ok */
@@ -74,9 +74,6 @@ static void finish_arrival(struct remote_end *self, struct str body)
 
     arrival->expects = AMQP_FRAME_METHOD;
     arrival->parcel.message.body = body;
-    if (UNLIKELY(arrival->needs_ack))
-        amqp_client_send(self->channel.client, self->channel.number, AMQP_BASIC_ACK,
-                         &(struct amqp_basic_ack){arrival->tag, false});
     if (self->end.reports_returns)
         self->end.owner.events->returned(self->end.owner.context, &arrival->parcel.message);
     else
@@ -153,6 +150,7 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
 {
     if (self->end.is_stuck)
         return;
+    remote_consumer_note_delivery(&self->consumer, deliver->consumer_tag);
     if (self->arrival.expects != AMQP_FRAME_METHOD || !self->end.owner.events->delivered)
         amqp_client_fail(self->channel.client, "unexpected basic.deliver");
     else if (self->channel.client->socket.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
@@ -160,7 +158,6 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
                          "the server delivers messages, but does not read the acks");
     else
         begin_arrival(&self->arrival, deliver);
-    self->arrival.needs_ack = remote_consumer_is_substitute(&self->consumer, deliver->consumer_tag);
 }
 
 /* A return comes before its confirm, so the source still has the message. */
@@ -191,19 +188,30 @@ static void note_timeout(struct remote_end *self)
     self->end.is_asking = false;
 }
 
+/* New deliveries would only time out behind the old ones, so the consumer waits until those are settled. */
+static void restart_if_ready(struct remote_end *self)
+{
+    if (LIKELY(!self->has_timed_out) || self->opening > 0 ||
+        (self->highest_settled_tag < self->tag_base && !self->consumer.request.no_ack))
+        return;
+    self->has_timed_out = false;
+    remote_consumer_restart(&self->consumer);
+}
+
 static void on_channel_opened(struct remote_end *self)
 {
     if (--self->opening != 0)
         return;
-    if (self->has_timed_out)
-        remote_consumer_restart(&self->consumer);
-    self->has_timed_out = false;
+    restart_if_ready(self);
     end_set_open(&self->end);
 }
 
 static void on_channel_closed(struct remote_end *self, uint16_t channel,
                               const struct amqp_channel_close *close)
 {
+    /* RabbitMQ repeats the close for a timeout, but allows only one answer. */
+    if (self->has_timed_out && self->opening > 0)
+        return;
     amqp_client_send(self->channel.client, channel, AMQP_CHANNEL_CLOSE_OK, NULL);
     self->end.is_open = false;
     self->channel.needs_close = false;
@@ -266,7 +274,10 @@ static void on_method(struct remote_channel *channel, uint16_t number, uint32_t 
         on_channel_closed(self, number, &args->channel_close);
         break;
     default:
-        on_reply(self, method, args);
+        if (self->consumer.checks_queue && number == REMOTE_CONSUMER_CHECK_CHANNEL)
+            end_fail(end, "a delivery was not acknowledged within the server's consumer timeout");
+        else
+            on_reply(self, method, args);
     }
 }
 
@@ -279,16 +290,9 @@ static void on_connected(struct remote_channel *channel)
         open_channel(remote_of(channel), COMMAND_CHANNEL);
 }
 
-/* A consumer timeout comes from the stall alone, so it must not drop what the source cannot deliver again. */
 static bool is_urgent(struct remote_channel *channel, uint32_t method, const union amqp_args *args)
 {
-    const struct remote_end *self = remote_of(channel);
-
-    if (method == AMQP_CHANNEL_CLOSE && remote_consumer_has_timed_out(&args->channel_close) &&
-        (self->end.owns_queue || self->consumer.request.no_ack))
-        return false;
-    return self->end.urgency >=
-           (method == AMQP_BASIC_CANCEL ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_CLOSE);
+    return remote_consumer_is_urgent(&remote_of(channel)->consumer, method, args);
 }
 
 static void on_received(struct remote_channel *channel)
@@ -385,13 +389,18 @@ static uint64_t remote_spooled_bytes(struct end *end)
 static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
 {
     struct remote_channel *channel = channel_of(end);
+    struct remote_end *self = remote_of(channel);
 
-    if (end->is_closed || channel->client->state != CLIENT_OPEN ||
-        tag <= remote_of(channel)->tag_base)
+    if (end->is_closed || channel->client->state != CLIENT_OPEN)
         return;
-    tag -= remote_of(channel)->tag_base;
-    if (how == QUEUE_SETTLE_ACK && multiple && remote_of(channel)->ack_batch > 0)
-        gather_acks(remote_of(channel), tag);
+    self->highest_settled_tag = MAX(self->highest_settled_tag, tag);
+    if (tag <= self->tag_base) {
+        restart_if_ready(self);
+        return;
+    }
+    tag -= self->tag_base;
+    if (how == QUEUE_SETTLE_ACK && multiple && self->ack_batch > 0)
+        gather_acks(self, tag);
     else if (how == QUEUE_SETTLE_ACK)
         amqp_client_send(channel->client, channel->number, AMQP_BASIC_ACK,
                          &(struct amqp_basic_ack){tag, multiple});
@@ -438,7 +447,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     self->arrival.expects = AMQP_FRAME_METHOD;
     self->channel = (struct remote_channel){.end = &self->end, .events = &events};
-    self->consumer.channel = &self->channel;
+    remote_consumer_init(&self->consumer, &self->channel);
     if (!remote_channel_join(&self->channel, address, title, why)) {
         mem_free(self);
         return NULL;

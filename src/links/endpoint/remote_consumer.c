@@ -3,8 +3,13 @@
 #include "links/endpoint/remote_consumer.h"
 
 #define SUBSTITUTE_TAG STR("tokkimq-stalled-link")
-/* A spool of this size holds no more than a socket would. */
-#define HARMLESS_BYTES ((uint64_t)256 << 10)
+/* The substitute acknowledges this often, so that no consumer timeout ends it. Each ack brings one more message. */
+#define SUBSTITUTE_ACK_MS 5000U
+/* A server needs a moment to delete an auto-delete queue. */
+#define DELETION_MS 1000U
+/* A destination may be too slow to take a whole prefetch within the timeout, so each timeout lowers the prefetch. */
+#define PREFETCH_DIVISOR 4
+#define PREFETCH_LEAST 16
 
 static void send_method(const struct remote_consumer *self, uint32_t method, const void *args)
 {
@@ -23,6 +28,28 @@ static void cancel(const struct remote_consumer *self, struct str tag)
                 &(struct amqp_basic_cancel){.consumer_tag = tag, .nowait = true});
 }
 
+static void start_timer(struct remote_consumer *self, uint32_t ms)
+{
+    struct shard *shard = end_shard(self->channel->end);
+
+    timer_start(&shard->timers, &self->timer, shard->now_ms + ms);
+}
+
+static void free_request(struct remote_consumer *self)
+{
+    str_free(self->request.queue);
+    str_free(self->request.consumer_tag);
+    str_free(self->request.arguments);
+}
+
+/* ---- the substitute of a no-ack consumer ---- */
+
+/* The tag 0 stands for all deliveries, even if there is none. */
+static void ack_all(const struct remote_consumer *self)
+{
+    send_method(self, AMQP_BASIC_ACK, &(struct amqp_basic_ack){.multiple = true});
+}
+
 static void begin_substitute(struct remote_consumer *self)
 {
     struct amqp_basic_consume request = self->request;
@@ -34,6 +61,7 @@ static void begin_substitute(struct remote_consumer *self)
     cancel(self, self->request.consumer_tag);
     set_prefetch(self, self->prefetch);
     self->is_substituted = true;
+    start_timer(self, SUBSTITUTE_ACK_MS);
 }
 
 static void end_substitute(struct remote_consumer *self)
@@ -49,7 +77,7 @@ void remote_consumer_follow_spool(struct remote_consumer *consumer)
 
     if (!consumer->is_running || !consumer->request.no_ack || !consumer->channel->end->is_open)
         return;
-    if (!consumer->is_substituted && bytes > HARMLESS_BYTES) {
+    if (!consumer->is_substituted && bytes > CLIENT_READER_SOCKET_BYTES) {
         begin_substitute(consumer);
     } else if (consumer->is_substituted && bytes == 0) {
         send_method(consumer, AMQP_BASIC_CONSUME, &consumer->request);
@@ -57,10 +85,23 @@ void remote_consumer_follow_spool(struct remote_consumer *consumer)
     }
 }
 
-bool remote_consumer_is_substitute(const struct remote_consumer *consumer, struct str tag)
+void remote_consumer_note_delivery(const struct remote_consumer *consumer, struct str tag)
 {
-    return consumer->request.no_ack && str_equals(tag, SUBSTITUTE_TAG);
+    if (consumer->request.no_ack && str_equals(tag, SUBSTITUTE_TAG))
+        ack_all(consumer);
 }
+
+/* TokkiMQ has no send timeout, so a no-ack link spools its deliveries only if it must notice a cancel. */
+static void spool_reluctantly(const struct remote_consumer *self)
+{
+    const struct end *end = self->channel->end;
+    struct client_reader *reader = &self->channel->client->reader;
+
+    reader->period_ms = CLIENT_READER_NO_ACK_PERIOD_MS;
+    reader->may_spool = !end->is_tokkimq || end->urgency == END_URGENT_CLOSE_AND_CANCEL;
+}
+
+/* ---- the owner's requests ---- */
 
 /* A server answers the owner's basic.cancel even if the substitute has replaced that consumer. */
 void remote_consumer_note_request(struct remote_consumer *consumer, uint32_t method,
@@ -72,7 +113,11 @@ void remote_consumer_note_request(struct remote_consumer *consumer, uint32_t met
         consumer->is_running = false;
         end_substitute(consumer);
     } else if (method == AMQP_BASIC_CONSUME) {
-        remote_consumer_fini(consumer);
+        consumer->channel->client->reader.has_only_copies =
+            args->basic_consume.no_ack || consumer->channel->end->owns_queue;
+        if (args->basic_consume.no_ack)
+            spool_reluctantly(consumer);
+        free_request(consumer);
         consumer->request = args->basic_consume;
         consumer->request.queue = str_dup(args->basic_consume.queue);
         consumer->request.consumer_tag = str_dup(args->basic_consume.consumer_tag);
@@ -97,23 +142,88 @@ bool remote_consumer_note_reply(struct remote_consumer *consumer, uint32_t metho
     return true;
 }
 
+/* ---- consumer timeouts ---- */
+
 bool remote_consumer_has_timed_out(const struct amqp_channel_close *close)
 {
     return str_starts_with(close->reply_text,
                            STR("PRECONDITION_FAILED - delivery acknowledgement on channel"));
 }
 
+/* A federated exchange's queue is never auto-delete. */
+static bool is_timeout_urgent(struct remote_consumer *self)
+{
+    const struct end *end = self->channel->end;
+
+    if (end->owns_queue || self->request.no_ack)
+        return false;
+    if (end->urgency == END_URGENT_CLOSE) {
+        self->checks_queue = true;
+        start_timer(self, DELETION_MS);
+    }
+    return end->urgency == END_URGENT_CLOSE_AND_CANCEL;
+}
+
+bool remote_consumer_is_urgent(struct remote_consumer *consumer, uint32_t method,
+                               const union amqp_args *args)
+{
+    enum end_urgency urgency = consumer->channel->end->urgency;
+
+    if (consumer->checks_queue)
+        return method == AMQP_QUEUE_DECLARE_OK;
+    if (method == AMQP_CHANNEL_CLOSE && remote_consumer_has_timed_out(&args->channel_close))
+        return is_timeout_urgent(consumer);
+    if (method == AMQP_CHANNEL_CLOSE || method == AMQP_CONNECTION_CLOSE)
+        return urgency != END_URGENT_NOTHING;
+    return method == AMQP_BASIC_CANCEL && urgency == END_URGENT_CLOSE_AND_CANCEL;
+}
+
+static void check_queue(const struct remote_consumer *self)
+{
+    const struct amqp_queue_declare declare = {.queue = self->request.queue, .passive = true};
+
+    amqp_client_send(self->channel->client, REMOTE_CONSUMER_CHECK_CHANNEL, AMQP_CHANNEL_OPEN, NULL);
+    amqp_client_send(self->channel->client, REMOTE_CONSUMER_CHECK_CHANNEL, AMQP_QUEUE_DECLARE,
+                     &declare);
+}
+
 void remote_consumer_restart(struct remote_consumer *consumer)
 {
+    int prefetch = consumer->prefetch != 0 ? consumer->prefetch : UINT16_MAX;
+
+    if (prefetch > PREFETCH_LEAST)
+        prefetch = MAX(prefetch / PREFETCH_DIVISOR, PREFETCH_LEAST);
+    consumer->prefetch = (uint16_t)prefetch;
     consumer->own_replies = 0;
     consumer->is_substituted = false;
     set_prefetch(consumer, consumer->prefetch);
     send_method(consumer, AMQP_BASIC_CONSUME, &consumer->request);
 }
 
+/* ---- beginning and end ---- */
+
+static void on_timer(struct timer *timer)
+{
+    struct remote_consumer *self = CONTAINER_OF(timer, struct remote_consumer, timer);
+
+    if (self->channel->client->state != CLIENT_OPEN)
+        return;
+    if (self->checks_queue) {
+        check_queue(self);
+    } else if (self->is_substituted) {
+        ack_all(self);
+        start_timer(self, SUBSTITUTE_ACK_MS);
+    }
+}
+
+void remote_consumer_init(struct remote_consumer *consumer, struct remote_channel *channel)
+{
+    *consumer = (struct remote_consumer){.channel = channel};
+    timer_init(&consumer->timer, on_timer);
+}
+
 void remote_consumer_fini(struct remote_consumer *consumer)
 {
-    str_free(consumer->request.queue);
-    str_free(consumer->request.consumer_tag);
-    str_free(consumer->request.arguments);
+    timer_stop(&end_shard(consumer->channel->end)->timers, &consumer->timer);
+    free_request(consumer);
 }
