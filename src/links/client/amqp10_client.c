@@ -216,7 +216,7 @@ static size_t spool_frame(struct amqp10_client *client, struct str input)
     struct frame frame;
 
     if (frame_read(input, SCREEN_FRAME_MAX, &frame) != FRAME_COMPLETE ||
-        frame.fields.kind == UNKNOWN_COMPOSITE || frame.fields.kind == AMQP10_CLOSE)
+        frame.fields.kind == UNKNOWN_COMPOSITE)
         return take_frame(client, input);
     frame_spool_add(client->reader.spool, str_of(input.data, frame.size));
     (void)take_frame(client, AMQP10_EMPTY_FRAME);

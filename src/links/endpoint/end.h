@@ -128,8 +128,9 @@ struct end_owner {
 };
 
 /* A stalled AMQP 0-9-1 source spools what its server sends. This says which failures it reports at once, which drops
- * the spool. The others wait behind the spooled deliveries. */
-enum end_urgency { END_URGENT_NOTHING, END_URGENT_CLOSE, END_URGENT_CLOSE_AND_CANCEL };
+ * the spool. The others wait behind the spooled deliveries. A link whose queue collects the messages of an exchange
+ * wants all at once, because it misses messages until it has declared that queue again. */
+enum end_urgency { END_URGENT_NOTHING, END_URGENT_CHANNEL_CLOSE, END_URGENT_ALL };
 
 /* First member of every implementation.
  * Owner: a bridge; after end_close, itself. Thread: its shard. Freed by: its implementation. */

@@ -98,7 +98,7 @@ static void spool_reluctantly(const struct remote_consumer *self)
     struct client_reader *reader = &self->channel->client->reader;
 
     reader->period_ms = CLIENT_READER_NO_ACK_PERIOD_MS;
-    reader->may_spool = !end->is_tokkimq || end->urgency == END_URGENT_CLOSE_AND_CANCEL;
+    reader->may_spool = !end->is_tokkimq || end->urgency == END_URGENT_ALL;
 }
 
 /* ---- the owner's requests ---- */
@@ -157,11 +157,11 @@ static bool is_timeout_urgent(struct remote_consumer *self)
 
     if (end->owns_queue || self->request.no_ack)
         return false;
-    if (end->urgency == END_URGENT_CLOSE) {
+    if (end->urgency == END_URGENT_CHANNEL_CLOSE) {
         self->checks_queue = true;
         start_timer(self, DELETION_MS);
     }
-    return end->urgency == END_URGENT_CLOSE_AND_CANCEL;
+    return end->urgency == END_URGENT_ALL;
 }
 
 bool remote_consumer_is_urgent(struct remote_consumer *consumer, uint32_t method,
@@ -173,9 +173,10 @@ bool remote_consumer_is_urgent(struct remote_consumer *consumer, uint32_t method
         return method == AMQP_QUEUE_DECLARE_OK;
     if (method == AMQP_CHANNEL_CLOSE && remote_consumer_has_timed_out(&args->channel_close))
         return is_timeout_urgent(consumer);
-    if (method == AMQP_CHANNEL_CLOSE || method == AMQP_CONNECTION_CLOSE)
+    if (method == AMQP_CHANNEL_CLOSE)
         return urgency != END_URGENT_NOTHING;
-    return method == AMQP_BASIC_CANCEL && urgency == END_URGENT_CLOSE_AND_CANCEL;
+    return (method == AMQP_BASIC_CANCEL || method == AMQP_CONNECTION_CLOSE) &&
+           urgency == END_URGENT_ALL;
 }
 
 static void check_queue(const struct remote_consumer *self)

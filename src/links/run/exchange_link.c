@@ -215,7 +215,7 @@ static void prepare(struct bridge *bridge)
     struct end *here = bridge->mover.destination;
 
     federation_prepare(&self->link, "exchange");
-    bridge->mover.source->urgency = END_URGENT_CLOSE_AND_CANCEL;
+    bridge->mover.source->urgency = END_URGENT_ALL;
     binding_mirror_clear(&self->mirror);
     memcpy(self->cluster_name, here->cluster_name, sizeof self->cluster_name);
     self->here = (struct hop_target){str_from_c(self->cluster_name), bridge->plan.vhost->name,

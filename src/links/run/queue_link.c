@@ -177,7 +177,7 @@ static void prepare(struct bridge *bridge)
     federation_prepare(&self->link, "queue");
     snprintf(self->tag, sizeof self->tag, "%s%.*s", tag.len > 0 ? "" : "federation-link-",
              STR_ARG(tag.len > 0 ? tag : bridge->plan.upstream));
-    bridge->mover.source->urgency = END_URGENT_CLOSE;
+    bridge->mover.source->urgency = END_URGENT_CHANNEL_CLOSE;
     self->is_consuming = false;
     self->look_ms = LOOK_FIRST_MS;
     /* Never auto-delete: the link's first pause would delete the queue there. */

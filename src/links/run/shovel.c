@@ -279,7 +279,7 @@ static void prepare_source(struct bridge *bridge)
 
     source->owns_queue = definition_bytes(definition, "src-queue").len == 0 &&
                          !definition_bytes(definition, "src-address").data;
-    source->urgency = source->owns_queue ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_CLOSE;
+    source->urgency = source->owns_queue ? END_URGENT_ALL : END_URGENT_CHANNEL_CLOSE;
     declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),

@@ -125,7 +125,7 @@ static void open_end(struct end_site *site, uint8_t mode)
         return;
     }
     end->owns_queue = mode & OWNS_QUEUE;
-    end->urgency = end->owns_queue ? END_URGENT_CLOSE_AND_CANCEL : END_URGENT_NOTHING;
+    end->urgency = end->owns_queue ? END_URGENT_ALL : END_URGENT_NOTHING;
     end_ask(end, AMQP_BASIC_QOS, &(struct amqp_basic_qos){.prefetch_count = 5}, NULL);
     end_ask(end, AMQP_BASIC_CONSUME, &(struct amqp_basic_consume){.no_ack = mode & IS_NO_ACK},
             NULL);
