@@ -175,8 +175,9 @@ bool remote_consumer_is_urgent(struct remote_consumer *consumer, uint32_t method
         return is_timeout_urgent(consumer);
     if (method == AMQP_CHANNEL_CLOSE)
         return urgency != END_URGENT_NOTHING;
-    return (method == AMQP_BASIC_CANCEL || method == AMQP_CONNECTION_CLOSE) &&
-           urgency == END_URGENT_ALL;
+    if (method == AMQP_CONNECTION_CLOSE) /* The end of the socket follows within a minute. */
+        return urgency == END_URGENT_ALL && !consumer->channel->client->reader.has_only_copies;
+    return method == AMQP_BASIC_CANCEL && urgency == END_URGENT_ALL;
 }
 
 static void check_queue(const struct remote_consumer *self)
