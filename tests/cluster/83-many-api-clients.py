@@ -10,6 +10,7 @@ import socket
 from cluster import Node
 from harness import PATIENCE, check, eq, main, until
 from management import Api
+from wire import connect
 
 few_files, many_files = (Node(name, options=["--shards=1", "--management-port=0"],
                               wrapper=["prlimit", f"--nofile={limit}"]) for name, limit in (("a", 1024), ("b", 4096)))
@@ -49,10 +50,13 @@ def idle_connections_leave_room():
 
 @check
 def reads_of_each_others_queues_do_not_wait_for_each_other():
-    """A queue's node asks the other node for its consumers while that one waits for the answer."""
+    """A queue's node asks the other node for its consumers, and that one asks back for their state."""
     apis = [Api(node.http_port()) for node in (few_files, many_files)]
     for i, api in enumerate(apis):
         api.put(f"/queues/%2f/q{i}", {"durable": True})
+    channels = [connect(port=node.port).channel() for node in (many_files, few_files)]
+    for i, channel in enumerate(channels):
+        channel.consume(f"q{i}")
     with concurrent.futures.ThreadPoolExecutor(160) as pool:
         rows = pool.map(lambda i: apis[i].get(f"/queues/%2f/q{1 - i}"), [0, 1] * 80, timeout=PATIENCE)
         eq([row["state"] for row in rows], ["running"] * 160)

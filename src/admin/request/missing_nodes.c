@@ -108,9 +108,11 @@ static json_t *choose_nodes(const struct request *request, const json_t *wanted)
 json_t *nodes_read(const struct request *request, const json_t *nodes, const char *path)
 {
     const struct program_access *program = request->program;
+    /* Nodes ask each other as tools, and do not always say that they are nodes. */
+    bool is_nested = request->is_part || request->caller.is_local;
     json_t *chosen = choose_nodes(request, nodes);
     json_t *answers = json_array_size(chosen) > 0
-                          ? program->read_from(program->program, chosen, path, request->is_part)
+                          ? program->read_from(program->program, chosen, path, is_nested)
                           : json_object();
 
     /* Without this node's catalog, a name that does not answer may be any text. */

@@ -96,7 +96,7 @@ struct program_access {
     json_t *(*send_to_each)(void *program, const json_t *nodes, const char *method,
                             const char *path, const json_t *body, uint32_t timeout_ms);
     /* A GET like send_to_each, which waits for a long answer but gives up within 2 s on a node that hangs.
-     * `is_nested` says that another node's request waits for this one. */
+     * `is_nested` says that another node's request may wait for this one. */
     json_t *(*read_from)(void *program, const json_t *nodes, const char *path, bool is_nested);
     /* Open and close what enabled plugins are for, after their file has changed. `node` may be NULL. -errno, or ERR_USAGE; `reasons` as
      * above. */

@@ -34,7 +34,6 @@ struct reader {
     struct http_client
         *http; /* It is under the mutex of struct neighbours, and NULL until the first request. */
     struct read_gate gate;
-    struct read_gate nested_gate;
 };
 
 struct neighbours {
@@ -128,7 +127,6 @@ static struct reader *reader_of(struct neighbours *neighbours, struct str name)
         reader = mem_alloc(sizeof *reader);
         *reader = (struct reader){.next = neighbours->readers, .name = str_dup(name)};
         read_gate_init(&reader->gate);
-        read_gate_init(&reader->nested_gate);
         neighbours->readers = reader;
     }
     pthread_mutex_unlock(&neighbours->mutex);
@@ -154,7 +152,6 @@ void neighbours_free(struct neighbours *neighbours)
         neighbours->readers = reader->next;
         http_client_free(reader->http);
         read_gate_fini(&reader->gate);
-        read_gate_fini(&reader->nested_gate);
         str_free(reader->name);
         mem_free(reader);
     }
@@ -249,8 +246,9 @@ static void send_read(struct neighbours *neighbours, const struct neighbour *nei
                                 .neighbour = neighbour,
                                 .reader = reader_of(neighbours, str_from_c(neighbour->name))};
 
-    if (!read_gate_enter(is_nested ? &liveness.reader->nested_gate : &liveness.reader->gate,
-                         &liveness.read)) {
+    if (is_nested) {
+        read_gate_bypass(&liveness.reader->gate, &liveness.read);
+    } else if (!read_gate_enter(&liveness.reader->gate, &liveness.read)) {
         *reply = (struct neighbour_reply){.error = "the node does not answer"};
         return;
     }

@@ -55,8 +55,8 @@ void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, 
  * on a long answer has the whole timeout. */
 void neighbours_read(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
                      const struct neighbour_request *request, struct neighbour_reply *replies);
-/* This is neighbours_read for a node that is answering another node's request. Such reads have a limit of their own.
- * With a common one, the outer reads of two nodes could take all places, and wait for each other. */
+/* This is neighbours_read for a node that is answering another node's request. It does not wait for other reads,
+ * which may be waiting for it. The limit on the outer reads bounds the nested ones too. */
 void neighbours_read_nested(struct neighbours *neighbours, const struct neighbour *all,
                             uint32_t count, const struct neighbour_request *request,
                             struct neighbour_reply *replies);

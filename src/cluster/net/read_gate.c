@@ -65,7 +65,7 @@ bool read_gate_enter(struct read_gate *gate, struct gated_read *read)
 
     pthread_cond_init(&waiter.woken, NULL);
     pthread_mutex_lock(&gate->mutex);
-    *read = (struct gated_read){.gate = gate, .earlier_hangs = gate->hangs};
+    *read = (struct gated_read){.gate = gate, .earlier_hangs = gate->hangs, .is_counted = true};
     list_push_back(&gate->waiters, &waiter.link);
     await_turn(read, &waiter);
     list_remove(&waiter.link);
@@ -78,6 +78,14 @@ bool read_gate_enter(struct read_gate *gate, struct gated_read *read)
     pthread_mutex_unlock(&gate->mutex);
     pthread_cond_destroy(&waiter.woken);
     return enters;
+}
+
+void read_gate_bypass(struct read_gate *gate, struct gated_read *read)
+{
+    pthread_mutex_lock(&gate->mutex);
+    *read = (struct gated_read){
+        .gate = gate, .earlier_hangs = gate->hangs, .started_ms = clock_mono_ms()};
+    pthread_mutex_unlock(&gate->mutex);
 }
 
 static uint64_t silent_ms(const struct gated_read *read)
@@ -130,7 +138,7 @@ void read_gate_leave(struct gated_read *read, bool is_answered)
     pthread_mutex_lock(&gate->mutex);
     if (list_is_empty(&gate->waiters))
         gate->width = MAX(gate->running, READ_GATE_WIDTH);
-    gate->running--;
+    gate->running -= read->is_counted;
     if (is_answered)
         gate->answered_ms = clock_mono_ms();
     wake_first(gate);

@@ -31,6 +31,7 @@ struct gated_read {
     struct read_gate *gate;
     uint64_t earlier_hangs;
     uint64_t started_ms;
+    bool is_counted; /* It is one of `running`. */
 };
 
 /* Sends the node a request that costs it nothing, and returns whether it answers in time. */
@@ -41,6 +42,8 @@ void read_gate_fini(struct read_gate *gate);
 
 /* Waits until the read may start. Returns false if the node is found to hang meanwhile; the read has then not entered. */
 MUST_CHECK bool read_gate_enter(struct read_gate *gate, struct gated_read *read);
+/* Starts the read at once, without taking a place. */
+void read_gate_bypass(struct read_gate *gate, struct gated_read *read);
 /* Call this repeatedly while the read waits for its answer. If the node is silent, it probes, or waits for the probe of
  * another read. Returns false if the node hangs. */
 bool read_gate_is_node_alive(struct gated_read *read, read_gate_probe *probe, void *context);
