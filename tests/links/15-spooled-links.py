@@ -1,20 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 240
+# timeout: 420
 # RabbitMQ closes a connection that is not read for 30 s, and a channel whose deliveries wait for 30 minutes. So a link
 # that waits for its destination must read all that its source sends, and must not lose its queue to a timeout.
 import contextlib
 import glob
 import os
 import re
+import socket
 import time
 
-from harness import check, eq, main, only, until
+from harness import TOKKI, check, eq, main, only, until
 from links import Cable, Site, ctl, numbers, start_other, start_ours
 from mount import Mount, await_reserve
 
 ours, other = start_ours(), start_other()
 SIZE = 200_000
+GROWTH = 90  # A spool grows only after some 20 s, so the checks are this patient.
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/queues/in"}
+
+
+class RabbitCable(Cable):
+    """Behind it, TokkiMQ looks like RabbitMQ, which also repeats the close for a timeout until it has the answer."""
+
+    def relay(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536).replace(b"tokkimq_version", b"another_version"):
+                sink.sendall(re.sub(rb"(?s)\x01.{13}PRECONDITION_FAILED - delivery.*?\xce", rb"\g<0>\g<0>", data))
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+rabbit_port = RabbitCable(other.port).port
 
 
 def large(count, first=0):
@@ -56,10 +72,10 @@ def alarm(kind):
         ctl(ours, command, off)
 
 
-def shovel(auto_delete=True, **source):
+def shovel(auto_delete=True, port=rabbit_port, **source):
     here, there = Site(ours), Site(other)
     there.ch.queue("in", exclusive=False, durable=True, auto_delete=auto_delete)
-    here.shovel(src_uri=there.uri, dest_uri=here.local, dest_queue="out", **source)
+    here.shovel(src_uri=there.uri_at(port), dest_uri=here.local, dest_queue="out", **source)
     return here, there
 
 
@@ -67,15 +83,17 @@ def spooled(site):
     return site.status().get("spooled_bytes", 0)
 
 
-def reads_everything(kind, files):
+def reads_everything(kind, files_each):
     links = [shovel(src_queue="in"), shovel(src_queue="in", ack_mode="on-publish"), shovel(**AMQP10)]
+    without_timeout = [shovel(port=other.port, **source) for source in ({"src_queue": "in"}, AMQP10) if TOKKI]
     with alarm(kind):
-        for here, there in links:
+        for here, there in without_timeout + links:
             here.status(blocked_status="blocked")
             there.fill("in", large(100))
-        until(lambda: all(spooled(here) > 100 * SIZE for here, _ in links), "all deliveries in the spools")
-        eq(len(spool_files()), files)
-    for here, there in links:
+        until(lambda: all(spooled(here) > 100 * SIZE for here, _ in links), "all deliveries in the spools", GROWTH)
+        eq([spooled(here) for here, _ in without_timeout if spooled(here) > 20 * SIZE], [])
+        eq(len(spool_files()), files_each * len(without_timeout + links))
+    for here, there in without_timeout + links:
         there.fill("in", large(5, 100))
         expect(here, 105)
         eq(spooled(here), 0)
@@ -85,7 +103,7 @@ def reads_everything(kind, files):
 
 @check
 def deliveries_wait_on_the_disk_during_a_memory_alarm():
-    reads_everything("memory", 3)
+    reads_everything("memory", 1)
 
 
 @check
@@ -105,12 +123,12 @@ def a_spool_gives_way_to_a_disk_alarm_unless_it_has_the_only_copies():
         sources = {of_queue: {"src_queue": "in"}, of_exchange: {"src_exchange": "amq.fanout", "src_exchange_key": ""}}
         for here, source in sources.items():
             refuse_messages(here)
-            here.shovel(src_uri=there.uri, dest_uri=here.local, dest_queue="out", **source)
+            here.shovel(src_uri=there.uri_at(rabbit_port), dest_uri=here.local, dest_queue="out", **source)
         there.fill("", large(1), "amq.fanout")
         for here in sources:
             here.status(blocked_status="flow")
         there.fill("", large(150, 1), "amq.fanout")
-        until(lambda: all(spooled(here) > 100 * SIZE for here in sources), "two large spools")
+        until(lambda: all(spooled(here) > 100 * SIZE for here in sources), "two large spools", GROWTH)
         mount.fill(leave=30 << 20)
         of_queue.status(reason="the destination")
         until(lambda: mount.free_bytes() > 40 << 20, "the room of the file")
@@ -121,10 +139,10 @@ def a_spool_gives_way_to_a_disk_alarm_unless_it_has_the_only_copies():
             expect_with_duplicates(here, 151)
 
 
-def federate(ack_mode):
+def federate(ack_mode, port):
     here, there = Site(ours), Site(other)
     here.ch.rpc("queue.bind", queue=here.queue("out"), exchange="amq.direct", routing_key="k")
-    here.set("federation-upstream", "up", uri=there.uri, ack_mode=ack_mode)
+    here.set("federation-upstream", "up", uri=there.uri_at(port), ack_mode=ack_mode)
     here.federate("^amq.direct$")
     there.await_bindings("amq.direct", ["k"])
     return here, there, next(name for name in there.names("queues") if not name.endswith(" L"))
@@ -132,7 +150,7 @@ def federate(ack_mode):
 
 @check
 def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
-    here, there, queue = federate("no-ack")
+    here, there, queue = federate("no-ack", rabbit_port)
 
     def acknowledges():
         return [row["ack_required"] for row in there.api.get(f"/consumers/{there.vhost}")]
@@ -140,7 +158,7 @@ def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
     with alarm("memory"):
         until(lambda: here.links(1)[0]["blocked_status"] == "blocked")
         there.fill("k", large(50), "amq.direct")
-        until(lambda: acknowledges() == [True], "the substitute", 60)
+        until(lambda: acknowledges() == [True], "the substitute", GROWTH)
         there.fill("k", large(20, 50), "amq.direct")
         left = there.ch.count(queue)
         assert left >= 10, left
@@ -153,30 +171,21 @@ def a_stalled_no_ack_link_leaves_the_backlog_at_its_source():
 
 @check
 def a_federated_exchange_notices_behind_a_large_backlog_that_its_queue_is_gone():
-    here, there, queue = federate("on-publish")
+    here, there, queue = federate("on-publish", other.port)
     with alarm("memory"):
         until(lambda: here.links(1)[0]["blocked_status"] == "blocked")
         there.fill("k", large(100), "amq.direct")
         there.ch.rpc("queue.delete", queue=queue)
-        until(lambda: queue in there.names("queues") and there.consumers(queue) == 1, "a new upstream queue")
+        until(lambda: queue in there.names("queues") and there.consumers(queue) == 1, "a new upstream queue", GROWTH)
         there.fill("k", numbers(3), "amq.direct")
     eq(here.bodies("out", 3), numbers(3))
     here.api.delete(f"/policies/{here.vhost}/federate")
 
 
-class RepeatingCable(Cable):
-    """RabbitMQ repeats the close for a timeout until it has the answer."""
-
-    def relay(self, source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(re.sub(rb"(?s)\x01.{13}PRECONDITION_FAILED - delivery.*?\xce", rb"\g<0>\g<0>", data))
-
-
 @check
 def a_consumer_timeout_does_not_delete_the_queue_of_a_source_exchange():
     """An ordinary consumer gets its message last, so the links' time is up when it is closed."""
-    source, there, cable = Site(ours), Site(ours), RepeatingCable(ours.port)
+    source, there, cable = Site(ours), Site(ours), RabbitCable(ours.port)
     links = [Site(ours), Site(ours)]
     for site, timeout in (source, 300), (there, 1500):
         site.api.put(f"/policies/{site.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": timeout}})
@@ -248,7 +257,7 @@ def a_vhost_spools_no_more_than_its_limit_and_the_node_stops_with_a_spool():
     ctl(ours, "set_vm_memory_high_watermark", "0")
     here.status(blocked_status="blocked")
     there.fill("in", large(400))
-    until(lambda: spooled(here) >= 70_000_000)
+    until(lambda: spooled(here) >= 70_000_000, "a full spool", GROWTH)
     until(lambda: b"a stalled link has no room" in ours.log(), "a warning", 30)
     assert spooled(here) < 71_000_000
     eq(ours.stop() + other.stop(), [])

@@ -185,6 +185,12 @@ static void feed_engine(struct amqp10_client *client, struct str bytes)
     }
 }
 
+static bool is_from_tokkimq(const struct frame *open)
+{
+    return amqp10_find(&open->fields.at[OPEN_PROPERTIES], STR("tokkimq_version")).type !=
+           AMQP10_NULL;
+}
+
 /* Returns the bytes that it has used. Behind our close the engine would only pile messages up. */
 static size_t take_frame(struct amqp10_client *client, struct str input)
 {
@@ -197,6 +203,8 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
         return 0;
     if (client->state == CLIENT10_CLOSING && frame.is_transfer)
         return frame.used;
+    if (frame.original.fields.kind == AMQP10_OPEN)
+        client->reader.stays_small = is_from_tokkimq(&frame.original);
     feed_engine(client, str_of(frame.head, frame.head_len));
     if (!frame.is_transfer)
         feed_engine(client, frame.payload);

@@ -8,11 +8,13 @@
 
 #include <stdio.h>
 
+#define CHECK_MS 2000U
+#define SMALL_SPOOL_BYTES (2U << 20)
+/* With the lag of the checks, this is safely below RabbitMQ's send timeout of 30 s. */
+#define PATIENCE_MS 16000U
 /* A server's send returns only when much of its socket's buffer is free, so slow reading counts as none. */
 #define ENOUGH_BYTES (2U << 20)
 #define FULL_CHECKS_TO_WARN 2U
-/* Large spools give way to a disk alarm first, which mostly spares the small ones. */
-#define SMALL_SPOOL_ALARM_CHECKS 4U
 
 static struct shard *shard_of(const struct client_reader *self)
 {
@@ -23,7 +25,10 @@ static bool may_read(const struct client_reader *self)
 {
     if (self->is_resting)
         return false;
-    return self->spool ? self->fills_spool && frame_spool_has_room(self->spool) : !self->is_paused;
+    if (!self->spool)
+        return !self->is_paused;
+    return self->fills_spool && frame_spool_has_room(self->spool) &&
+           (self->is_timeout_near || frame_spool_bytes(self->spool) < SMALL_SPOOL_BYTES);
 }
 
 static void update(struct client_reader *reader)
@@ -40,7 +45,7 @@ static void update(struct client_reader *reader)
         stream_resume(reader->stream);
     if ((reader->is_paused || reader->spool) && !timer_is_running(&reader->check)) {
         reader->received_at_check = reader->stream->received_total;
-        timer_start(&shard->timers, &reader->check, shard->now_ms + reader->period_ms);
+        timer_start(&shard->timers, &reader->check, shard->now_ms + CHECK_MS);
     }
 }
 
@@ -49,7 +54,8 @@ static void drop_spool(struct client_reader *self)
     if (self->spool)
         frame_spool_free(self->spool);
     self->spool = NULL;
-    self->full_checks = self->alarm_checks = 0;
+    self->full_checks = 0;
+    self->is_timeout_near = false;
 }
 
 static void plan_replay(struct client_reader *self)
@@ -93,7 +99,7 @@ static void on_replay(struct timer *timer)
 
 static void warn_if_full(struct client_reader *self, uint64_t received)
 {
-    if (received > 0 || frame_spool_has_room(self->spool))
+    if (received > 0 || !self->is_timeout_near || frame_spool_has_room(self->spool))
         self->full_checks = 0;
     else if (++self->full_checks == FULL_CHECKS_TO_WARN)
         log_warn("a stalled link has no room for more deliveries, so its source may disconnect it; "
@@ -102,23 +108,36 @@ static void warn_if_full(struct client_reader *self, uint64_t received)
                  (unsigned long long)frame_spool_bytes(self->spool));
 }
 
-/* Queues may have filled the rest of the disk. The alarm then blocks all publishers, perhaps also this link. */
+/* Queues may have filled the rest of the disk. The alarm then blocks all publishers, perhaps also this link.
+ * A failure can delete an auto-delete queue, so only a link that RabbitMQ would have closed without its spool fails. */
 static void give_way_to_alarm(struct client_reader *self)
 {
     uint64_t bytes = frame_spool_bytes(self->spool);
 
-    self->alarm_checks = frame_spool_causes_alarm(self->spool) ? self->alarm_checks + 1 : 0;
-    if (self->alarm_checks < (bytes > CLIENT_READER_SOCKET_BYTES ? 1 : SMALL_SPOOL_ALARM_CHECKS))
+    if (!frame_spool_causes_alarm(self->spool))
         return;
-    if (self->has_only_copies)
-        log_warn_rarely("the messages of a stalled link keep the disk alarm on, and its source "
-                        "cannot take them back; "
+    if (self->has_only_copies || bytes <= CLIENT_READER_SOCKET_BYTES)
+        log_warn_rarely("the waiting deliveries of stalled links keep the disk alarm on; "
                         "free disk space, or lower disk_free_limit",
                         "link=\"%.*s\" spooled_bytes=%llu", STR_ARG(self->title),
                         (unsigned long long)bytes);
     else
         self->events->failed(self,
                              "the node needs the disk space of this link's waiting deliveries");
+}
+
+static void note_progress(struct client_reader *self)
+{
+    self->progress_ms = shard_of(self)->now_ms;
+    self->received_at_progress = self->stream->received_total;
+}
+
+static void follow_progress(struct client_reader *self)
+{
+    if (self->stream->received_total - self->received_at_progress >= ENOUGH_BYTES)
+        note_progress(self);
+    else if (!self->stays_small && shard_of(self)->now_ms >= self->progress_ms + PATIENCE_MS)
+        self->is_timeout_near = true;
 }
 
 static void on_check(struct timer *timer)
@@ -128,10 +147,12 @@ static void on_check(struct timer *timer)
 
     self->fills_spool = received < ENOUGH_BYTES;
     if (self->spool) {
+        follow_progress(self);
         warn_if_full(self, received);
         give_way_to_alarm(self);
-    } else if (self->is_paused && self->fills_spool && self->may_spool) {
+    } else if (self->is_paused && self->fills_spool) {
         self->spool = frame_spool_new(self->account, advance, self);
+        note_progress(self);
     }
     update(self);
 }
@@ -165,12 +186,8 @@ void client_reader_init(struct client_reader *reader, struct stream *stream,
                         struct spool_account account, struct str title,
                         const struct client_reader_events *events)
 {
-    *reader = (struct client_reader){.events = events,
-                                     .stream = stream,
-                                     .account = account,
-                                     .title = title,
-                                     .period_ms = CLIENT_READER_PERIOD_MS,
-                                     .may_spool = true};
+    *reader = (struct client_reader){
+        .events = events, .stream = stream, .account = account, .title = title};
     timer_init(&reader->check, on_check);
     timer_init(&reader->replay, on_replay);
 }

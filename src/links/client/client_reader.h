@@ -3,16 +3,16 @@
  *
  * A short pause just leaves the socket unread. But RabbitMQ closes a connection that takes none of its output for 30 s,
  * which deletes exclusive and auto-delete queues, and counts a delivery for each prefetched message. So during a longer
- * pause the socket is read into a spool, whose frames the client gets afterwards. */
+ * pause the socket is read into a spool, whose frames the client gets afterwards.
+ *
+ * A spool stays small until that close is near, and serves only to notice failures. A large one draws the whole prefetch
+ * from the queue, which takes disk space and brings a slow link closer to the consumer timeout. */
 #ifndef TOKKI_LINKS_CLIENT_CLIENT_READER_H
 #define TOKKI_LINKS_CLIENT_CLIENT_READER_H
 
 #include "io/input.h"
 #include "links/client/frame_spool.h"
 
-/* A spool begins after one or two periods. A no-ack link loses its spool at a stop, so it waits as long as it can. */
-#define CLIENT_READER_PERIOD_MS 2000U
-#define CLIENT_READER_NO_ACK_PERIOD_MS 10000U
 /* The buffers of an unread socket hold at most about this much. */
 #define CLIENT_READER_SOCKET_BYTES ((uint64_t)8 << 20)
 
@@ -35,16 +35,18 @@ struct client_reader {
     struct timer check;
     struct timer replay;
     uint64_t received_at_check;
-    uint32_t period_ms; /* The client's owner may change this and the next two. */
-    bool may_spool;
-    bool
-        has_only_copies; /* A failure would lose the spool's messages, so it stays even in a disk alarm. */
-    uint32_t alarm_checks; /* So many checks in a row have found that spools cause a disk alarm. */
-    uint32_t full_checks;  /* So many checks in a row have found no room in the spool. */
+    uint64_t progress_ms;          /* The socket had last been read enough at this time, ... */
+    uint64_t received_at_progress; /* ... and had received this much. */
+    uint32_t full_checks;          /* So many checks in a row have found no room in the spool. */
     bool is_paused;
     bool is_resting;
     bool fills_spool;
+    bool is_timeout_near; /* This stays set until the spool is dropped. */
     bool is_stopped;
+
+    /* The client or its owner may set these two. */
+    bool stays_small;     /* The server has no send timeout. */
+    bool has_only_copies; /* A failure would lose the spool's messages. */
 };
 
 /* `title` names the link in the log, and is borrowed until the stop. */

@@ -199,8 +199,6 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
     self->client.sender.settled = amqp10_end_take_outcome;
     self->client.sender.is_presettled = self->is_presettled;
     self->client.reader.has_only_copies = self->is_presettled || self->is_exchange;
-    if (self->is_presettled)
-        self->client.reader.period_ms = CLIENT_READER_NO_ACK_PERIOD_MS;
     self->additions = amqp10_additions_of(definition);
     owner->site->outside_ends++;
     return &self->end;

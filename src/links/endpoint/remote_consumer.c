@@ -91,17 +91,18 @@ void remote_consumer_note_delivery(const struct remote_consumer *consumer, struc
         ack_all(consumer);
 }
 
-/* TokkiMQ has no send timeout, so a no-ack link spools its deliveries only if it must notice a cancel. */
-static void spool_reluctantly(const struct remote_consumer *self)
+/* ---- the owner's requests ---- */
+
+/* TokkiMQ has no send timeout, but a federated exchange must notice a cancel behind any backlog. */
+static void configure_spool(const struct remote_consumer *self)
 {
     const struct end *end = self->channel->end;
     struct client_reader *reader = &self->channel->client->reader;
 
-    reader->period_ms = CLIENT_READER_NO_ACK_PERIOD_MS;
-    reader->may_spool = !end->is_tokkimq || end->urgency == END_URGENT_ALL;
+    reader->has_only_copies = self->request.no_ack || end->owns_queue;
+    reader->stays_small =
+        end->is_tokkimq && (end->urgency != END_URGENT_ALL || reader->has_only_copies);
 }
-
-/* ---- the owner's requests ---- */
 
 /* A server answers the owner's basic.cancel even if the substitute has replaced that consumer. */
 void remote_consumer_note_request(struct remote_consumer *consumer, uint32_t method,
@@ -113,10 +114,6 @@ void remote_consumer_note_request(struct remote_consumer *consumer, uint32_t met
         consumer->is_running = false;
         end_substitute(consumer);
     } else if (method == AMQP_BASIC_CONSUME) {
-        consumer->channel->client->reader.has_only_copies =
-            args->basic_consume.no_ack || consumer->channel->end->owns_queue;
-        if (args->basic_consume.no_ack)
-            spool_reluctantly(consumer);
         free_request(consumer);
         consumer->request = args->basic_consume;
         consumer->request.queue = str_dup(args->basic_consume.queue);
@@ -124,6 +121,7 @@ void remote_consumer_note_request(struct remote_consumer *consumer, uint32_t met
         consumer->request.arguments = str_dup(args->basic_consume.arguments);
         consumer->request.nowait = true;
         consumer->is_running = args->basic_consume.consumer_tag.len > 0;
+        configure_spool(consumer);
     }
 }
 
