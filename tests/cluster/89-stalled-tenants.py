@@ -38,7 +38,9 @@ def consumer(node, queue, arguments=None):
 
 
 def unread_mib():
-    return sum(each.get("send_pend", 0) for each in a.api.get("/connections")) // MIB
+    """The node also counts the beginning of a large message, of which a socket takes up to 4 MiB."""
+    unsent = [each.get("send_pend", 0) for each in a.api.get("/connections")]
+    return sum(each + 4 * MIB * (each > 2 * MIB) for each in unsent) // MIB
 
 
 @contextlib.contextmanager

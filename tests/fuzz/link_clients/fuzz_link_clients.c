@@ -139,7 +139,8 @@ static struct end_site *the_site(void)
     static struct node node = {.limits = &limits};
     static struct broker_shard broker = {.node = &node};
     static struct spool_space space;
-    static struct end_site site = {.broker = &broker, .spools = {&broker, &space}};
+    static struct end_site site = {.broker = &broker,
+                                   .spools = {.broker = &broker, .space = &space}};
 
     broker.shard = idle_shard();
     if (!node.shards)
