@@ -10,7 +10,8 @@
 
 #define CHECK_MS 2000U
 #define SMALL_SPOOL_BYTES (2U << 20)
-/* With the lag of the checks, this is safely below RabbitMQ's send timeout of 30 s. */
+/* A spool may grow beyond SMALL_SPOOL_BYTES once the socket has hardly been read for this long. Noticing that takes a few
+ * times CHECK_MS more, and the sum must stay below RabbitMQ's send timeout of 30 s. */
 #define PATIENCE_MS 16000U
 /* A server's send returns only when much of its socket's buffer is free, so slow reading counts as none. */
 #define ENOUGH_BYTES (2U << 20)
@@ -76,7 +77,7 @@ static void replay_some(struct client_reader *self)
         str_free(frames);
         plan_replay(self);
     } else if (rc != ERR_AGAIN) {
-        snprintf(reason, sizeof reason, "cannot read its spool file: %s", err_text(rc));
+        snprintf(reason, sizeof reason, "cannot read the link's temporary file: %s", err_text(rc));
         self->events->failed(self, reason);
     }
 }
@@ -122,8 +123,8 @@ static void give_way_to_alarm(struct client_reader *self)
                         "link=\"%.*s\" spooled_bytes=%llu", STR_ARG(self->title),
                         (unsigned long long)bytes);
     else
-        self->events->failed(self,
-                             "the node needs the disk space of this link's waiting deliveries");
+        self->events->failed(
+            self, "disconnected to clear the disk alarm that its buffered deliveries cause");
 }
 
 static void note_progress(struct client_reader *self)

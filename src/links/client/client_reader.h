@@ -53,7 +53,7 @@ struct client_reader {
 void client_reader_init(struct client_reader *reader, struct stream *stream,
                         struct spool_account account, struct str title,
                         const struct client_reader_events *events);
-/* Drops the spool, and leaves the socket to the client from now on. */
+/* Call this when the connection closes. It discards the spooled frames, and the reader no longer pauses or resumes the socket. */
 void client_reader_stop(struct client_reader *reader);
 
 /* Frames that were read already may still come during a pause. */

@@ -11,7 +11,7 @@
 #include "io/call.h"
 #include "links/client/spool_file.h"
 
-/* A chunk takes no further frame once it has this size. */
+/* Frames are gathered into chunks of about this size. Each disk write or read moves one chunk. */
 #define CHUNK_BYTES (256U * 1024U)
 /* Even during a memory alarm, the spools of a node may have this much on its way to the disk. */
 #define NODE_BUFFER_BYTES (4U << 20)
@@ -36,7 +36,8 @@ struct chunk {
 
 enum spool_job { JOB_NONE, JOB_WRITE, JOB_READ };
 
-/* Owner: a client_reader; after frame_spool_free, itself. Freed by: close_file. */
+/* Owner: a client_reader, until it calls frame_spool_free. The struct outlives that call while a worker still uses its
+ * file. Freed by: close_file. */
 struct frame_spool {
     struct spool_site *site;
     struct share *share;

@@ -70,7 +70,7 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
     pn_delivery_t *delivery = pn_link_current(self->link);
 
     if (!end_admits(&self->end, self->end.partial_bytes + payload.len)) {
-        /* The engine would keep all that follows. */
+        /* The message is too large. Reading stops, because Proton would keep each later delivery in memory. */
         client_reader_pause(&self->client.reader, true);
     } else if (!delivery || pn_link_credit(self->link) <= -EXCESS_MAX) {
         amqp10_client_fail(&self->client, "the server sent a message without credit");
