@@ -37,6 +37,7 @@ sources += files(
   'run/admission.c',
   'run/binding_mirror.c',
   'run/bridge.c',
+  'run/bridge_ends.c',
   'run/bridges.c',
   'run/component.c',
   'run/destination_room.c',

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* These functions open the ends that a bridge's definition names. */
+#ifndef TOKKI_LINKS_RUN_BRIDGE_ENDS_H
+#define TOKKI_LINKS_RUN_BRIDGE_ENDS_H
+
+#include "links/run/bridge.h"
+
+/* Returns the name of the bridge in the log, which is also that of its connections. */
+struct str bridge_title(const struct bridge *bridge, char text[BRIDGE_TITLE_MAX]);
+/* Returns the URI whose turn it is. */
+struct str bridge_uri(const struct bridge *bridge, bool is_source);
+/* The bridge is the context of the events. */
+struct end_owner bridge_end_owner(struct bridge *bridge, const struct end_events *events);
+/* Opens an end at a broker. If it returns NULL, `why` says what is wrong. */
+MUST_CHECK struct end *bridge_open_address(const struct bridge *bridge,
+                                           const struct end_owner *owner, struct address *address,
+                                           bool is_source, char why[END_ERROR_MAX]);
+
+#endif
