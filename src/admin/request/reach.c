@@ -115,6 +115,11 @@ static json_t *send_as(const struct admin_operation *operation, const struct req
         return NULL;
     if (strcmp(operation->method, "GET") == 0)
         return read_answers(request, node, path);
+    /* An older node serves only 64 requests at once, and a larger burst can lock its port until it is restarted. */
+    if (request->node && !request->caller.is_local &&
+        peers_have_older(request->node, PEER_VERSION_0_12))
+        return program->send_in_turn(program->program, node, operation->method, path,
+                                     request->body);
     return program->send_on(program->program, node, operation->method, path, request->body);
 }
 

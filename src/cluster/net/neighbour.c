@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/net/neighbour.h"
 
+#include "base/bug.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -34,6 +35,7 @@ struct reader {
     struct http_client
         *http; /* It is under the mutex of struct neighbours, and NULL until the first request. */
     struct read_gate gate;
+    struct read_gate changes; /* This gate limits the requests of neighbours_ask_in_turn. */
 };
 
 struct neighbours {
@@ -43,7 +45,7 @@ struct neighbours {
     struct reader *readers;   /* The list is under the mutex, and only grows. */
 };
 
-enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_NESTED, ASK_AT_DOOR };
+enum manner { ASK_PATIENTLY, ASK_IN_TURN, ASK_UNLESS_HUNG, ASK_NESTED, ASK_AT_DOOR };
 
 struct place {
     char url[URL_MAX];
@@ -127,6 +129,7 @@ static struct reader *reader_of(struct neighbours *neighbours, struct str name)
         reader = mem_alloc(sizeof *reader);
         *reader = (struct reader){.next = neighbours->readers, .name = str_dup(name)};
         read_gate_init(&reader->gate);
+        read_gate_init(&reader->changes);
         neighbours->readers = reader;
     }
     pthread_mutex_unlock(&neighbours->mutex);
@@ -152,6 +155,7 @@ void neighbours_free(struct neighbours *neighbours)
         neighbours->readers = reader->next;
         http_client_free(reader->http);
         read_gate_fini(&reader->gate);
+        read_gate_fini(&reader->changes);
         str_free(reader->name);
         mem_free(reader);
     }
@@ -268,6 +272,19 @@ void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour
     send_request(neighbours, neighbour, request, ASK_AT_DOOR, NULL, reply);
 }
 
+/* A change must not be given up early, so nobody probes through this gate. */
+static void send_in_turn(struct neighbours *neighbours, const struct neighbour *neighbour,
+                         const struct neighbour_request *request, struct neighbour_reply *reply)
+{
+    struct gated_read turn;
+    bool has_entered =
+        read_gate_enter(&reader_of(neighbours, str_from_c(neighbour->name))->changes, &turn);
+
+    BUG_ON(!has_entered, "a gate without probes has found that %s hangs", neighbour->name);
+    neighbour_ask(neighbours, neighbour, request, reply);
+    read_gate_leave(&turn, reply->status != 0);
+}
+
 /* ---- many ---- */
 
 struct question {
@@ -284,7 +301,9 @@ static void *ask(void *arg)
 {
     const struct question *question = arg;
 
-    if (question->manner != ASK_PATIENTLY)
+    if (question->manner == ASK_IN_TURN)
+        send_in_turn(question->neighbours, question->neighbour, question->request, question->reply);
+    else if (question->manner != ASK_PATIENTLY)
         send_read(question->neighbours, question->neighbour, question->request,
                   question->manner == ASK_NESTED, question->reply);
     else
@@ -319,6 +338,13 @@ void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, 
                     const struct neighbour_request *request, struct neighbour_reply *replies)
 {
     ask_all(neighbours, all, count, request, ASK_PATIENTLY, replies);
+}
+
+void neighbours_ask_in_turn(struct neighbours *neighbours, const struct neighbour *all,
+                            uint32_t count, const struct neighbour_request *request,
+                            struct neighbour_reply *replies)
+{
+    ask_all(neighbours, all, count, request, ASK_IN_TURN, replies);
 }
 
 void neighbours_read(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,

@@ -70,10 +70,13 @@ json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const 
 }
 
 json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,
-                        const char *path, const json_t *body)
+                        const char *path, const json_t *body, bool takes_turns)
 {
+    const struct neighbour_request request = {
+        .method = method, .path = path, .body = body, .timeout_ms = SEND_ON_MS};
     json_t *nodes = node ? json_pack("[o]", json_string_nocheck(node)) : NULL;
-    json_t *by_name = cluster_send_to_each(life, nodes, method, path, body, SEND_ON_MS);
+    json_t *by_name =
+        ask_each(life, nodes, &request, takes_turns ? neighbours_ask_in_turn : neighbours_ask);
     json_t *answers = json_values_of(by_name);
 
     json_decref(by_name);

@@ -11,9 +11,9 @@ int cluster_task_run(struct cluster_life *life, enum cluster_task task, struct n
                      const json_t *order, int (*erase)(void *context),
                      struct cluster_answer *answer);
 
-/* struct program_access.send_on */
+/* struct program_access.send_on and send_in_turn */
 json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,
-                        const char *path, const json_t *body);
+                        const char *path, const json_t *body, bool takes_turns);
 /* struct program_access.send_to_each */
 json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
                              const char *path, const json_t *body, uint32_t timeout_ms);

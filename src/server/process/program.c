@@ -426,7 +426,13 @@ static int run_cluster_task(void *context, enum cluster_task task, struct node *
 static json_t *send_on(void *context, const char *node, const char *method, const char *path,
                        const json_t *body)
 {
-    return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body);
+    return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body, false);
+}
+
+static json_t *send_in_turn(void *context, const char *node, const char *method, const char *path,
+                            const json_t *body)
+{
+    return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body, true);
 }
 
 static json_t *read_from(void *context, const json_t *nodes, const char *path, bool is_nested)
@@ -591,6 +597,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         .follow_plugins = follow_plugins,
         .cluster = run_cluster_task,
         .send_on = send_on,
+        .send_in_turn = send_in_turn,
         .read_from = read_from,
         .send_to_each = send_to_each,
     };
