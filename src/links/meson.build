@@ -65,6 +65,7 @@ sources += files(
   'run/retry_targets.c',
   'run/seal.c',
   'run/shovel.c',
+  'run/source_keeper.c',
   'run/static_shovels.c',
   'run/stream_offset.c',
   'run/stricter_limit.c',

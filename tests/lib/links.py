@@ -93,6 +93,16 @@ class Site:
     def bodies(self, queue, count):
         return [message.body.decode() for message in self.take(queue, count)]
 
+    def expect_with_duplicates(self, queue, bodies):
+        """Takes messages until each of these bodies has come, apart from its padding. Returns all that came."""
+        channel, missing, got = self.channel(), set(bodies), []
+        channel.consume(queue, no_ack=True)
+        while missing:
+            got.append(channel.delivery().body.decode().strip())
+            missing.discard(got[-1])
+        channel.c.end()
+        return got
+
     def consumers(self, queue):
         return self.ch.rpc("queue.declare", queue=queue, passive=True).consumer_count
 
@@ -157,6 +167,7 @@ class Cable:
     """A TCP relay to a port. While `flows` is clear it passes nothing on; `cut` ends its connections."""
 
     latency = 0  # It holds each piece for this many seconds.
+    is_plugged = True
 
     def __init__(self, port):
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -168,6 +179,8 @@ class Cable:
         while True:
             near = self.listener.accept()[0]
             try:
+                if not self.is_plugged:
+                    raise ConnectionRefusedError
                 far = socket.create_connection(("127.0.0.1", port))
             except OSError:
                 near.close()
@@ -184,6 +197,16 @@ class Cable:
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)
+
+    @contextlib.contextmanager
+    def unplugged(self):
+        """Ends its connections, and closes new ones at once."""
+        self.is_plugged = False
+        self.cut()
+        try:
+            yield
+        finally:
+            self.is_plugged = True
 
     def cut(self):
         while self.sockets:

@@ -113,10 +113,7 @@ def messages_that_go_back_twice_are_fetched_one_at_a_time():
         there.fill("in", numbers(20, 20))
         until(lambda: (here.ch.count("out"), there.ch.count("in")) == (30, 0), "the configured prefetch")
         set_room(100)
-        here.ch.consume("out", no_ack=True)
-        missing = set(numbers(40))
-        while missing:
-            missing.discard(here.ch.delivery().body.decode())
+        here.expect_with_duplicates("out", numbers(40))
         here.delete_shovel()
 
 

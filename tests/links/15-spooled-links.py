@@ -41,13 +41,6 @@ def expect(site, count):
     eq([(len(body), body.strip()) for body in site.bodies("out", count)], [(SIZE, each) for each in numbers(count)])
 
 
-def expect_with_duplicates(site, count):
-    site.ch.consume("out", no_ack=True)
-    missing = set(numbers(count))
-    while missing:
-        missing.discard(site.ch.delivery().body.decode().strip())
-
-
 def refuse_messages(site):
     definition = {"max-length": 0, "overflow": "reject-publish"}
     site.api.put(f"/policies/{site.vhost}/full", {"pattern": "", "definition": definition})
@@ -136,7 +129,7 @@ def a_spool_gives_way_to_a_disk_alarm_unless_it_has_the_only_copies():
         for here in sources:
             here.api.delete(f"/policies/{here.vhost}/full")
         for here in sources:
-            expect_with_duplicates(here, 151)
+            here.expect_with_duplicates("out", numbers(151))
 
 
 def federate(ack_mode, port):
@@ -202,7 +195,7 @@ def a_consumer_timeout_does_not_delete_the_queue_of_a_source_exchange():
     for here in links:
         here.api.delete(f"/policies/{here.vhost}/full")
     for here in links:
-        expect_with_duplicates(here, 20)
+        here.expect_with_duplicates("out", numbers(20))
         here.status(pending=0, src_messages=0)
     eq(sorted(row["prefetch_count"] for row in source.api.get(f"/consumers/{source.vhost}")), [16, 18])
     for here in links:
@@ -221,7 +214,7 @@ def a_consumer_timeout_drops_the_spool_only_if_the_source_still_has_its_messages
         for _, there in links:
             there.api.delete(f"/policies/{there.vhost}/p")
     for here, _ in links:
-        expect_with_duplicates(here, 5)
+        here.expect_with_duplicates("out", numbers(5))
         here.delete_shovel()
 
 

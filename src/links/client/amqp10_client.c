@@ -185,10 +185,14 @@ static void feed_engine(struct amqp10_client *client, struct str bytes)
     }
 }
 
-static bool is_from_tokkimq(const struct frame *open)
+static void note_product(struct amqp10_client *client, const struct frame *open)
 {
-    return amqp10_find(&open->fields.at[OPEN_PROPERTIES], STR("tokkimq_version")).type !=
-           AMQP10_NULL;
+    const struct amqp10_value *properties = &open->fields.at[OPEN_PROPERTIES];
+    struct amqp10_value product = amqp10_find(properties, STR("product"));
+    bool is_tokkimq = amqp10_find(properties, STR("tokkimq_version")).type != AMQP10_NULL;
+
+    client->reader.stays_small = is_tokkimq;
+    client->is_rabbitmq = is_tokkimq || str_equals(amqp10_text(&product), STR("RabbitMQ"));
 }
 
 /* Returns the bytes that it has used. Behind our close the engine would only pile messages up. */
@@ -204,7 +208,7 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
     if (client->state == CLIENT10_CLOSING && frame.is_transfer)
         return frame.used;
     if (frame.original.fields.kind == AMQP10_OPEN)
-        client->reader.stays_small = is_from_tokkimq(&frame.original);
+        note_product(client, &frame.original);
     feed_engine(client, str_of(frame.head, frame.head_len));
     if (!frame.is_transfer)
         feed_engine(client, frame.payload);

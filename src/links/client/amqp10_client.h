@@ -51,6 +51,7 @@ struct amqp10_client {
     struct timer timer; /* heartbeats, then the wait for the server's close */
     struct deferred work;
     bool has_work;
+    bool is_rabbitmq; /* The server's open has named RabbitMQ or TokkiMQ. */
 };
 
 /* Connect, in zeroed storage. The owner may use driver.connection at once. ERR_USAGE: `why` says what is wrong. */

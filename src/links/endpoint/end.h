@@ -11,6 +11,8 @@
 #include "proto/amqp091/codec.h"
 
 #define END_ERROR_MAX 400U
+/* The address of a queue has up to three bytes for each of its name. */
+#define END_AMQP10_DEFINITION_MAX 800U
 /* An end holds about this many bytes of messages before it stops taking more. */
 #define END_BUFFER_BYTES (1024U * 1024U)
 
@@ -154,12 +156,15 @@ struct end {
     const char *trouble;  /* what it retries by itself; NULL: nothing */
     /* The owner of a local source may set this before it consumes (divided_balance_adopt). */
     bool follows_sharding;
+    bool
+        gives_no_credit; /* If its owner sets this, the consumer of a local source gets no messages. */
     /* The owner of a source may set these two. */
     enum end_urgency urgency;
     bool owns_queue; /* The queue and its messages go when the end is closed. */
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];
+    bool is_rabbitmq; /* The other broker calls itself RabbitMQ, as TokkiMQ does too. */
     bool is_tokkimq;
     bool stores_amqp10; /* The other broker keeps messages of AMQP 1.0 in their own format. */
 };
@@ -175,6 +180,9 @@ MUST_CHECK struct end *end_open_remote(const struct end_owner *owner, const stru
 MUST_CHECK struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
                                        struct str title, struct str definition,
                                        char why[END_ERROR_MAX]);
+/* Returns the definition for an end at this queue of RabbitMQ 4 or TokkiMQ. It lies in `room`. */
+struct str end_amqp10_definition(struct str queue, bool is_source,
+                                 char room[END_AMQP10_DEFINITION_MAX]);
 /* This end can only be a source. */
 MUST_CHECK struct end *end_open_stream(const struct end_owner *owner, const struct address *address,
                                        char why[END_ERROR_MAX]);

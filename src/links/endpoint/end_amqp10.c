@@ -3,6 +3,7 @@
 #include "links/endpoint/end_amqp10.h"
 
 #include "base/mem.h"
+#include "base/percent.h"
 
 #include <stdio.h>
 
@@ -27,6 +28,13 @@ static void on_attached(struct amqp10_end *self)
         end_answer(&self->end, &(struct end_reply){0});
 }
 
+static void on_connected(struct amqp10_end *self)
+{
+    self->end.is_rabbitmq = self->client.is_rabbitmq;
+    self->end.owns_queue = self->is_exchange && self->end.is_rabbitmq;
+    pn_session_open(pn_link_session(self->link));
+}
+
 static void on_event(struct amqp10_client *client, pn_event_t *event)
 {
     struct amqp10_end *self = of_client(client);
@@ -35,7 +43,7 @@ static void on_event(struct amqp10_client *client, pn_event_t *event)
     if (link && link != self->link)
         amqp10_client_fail(client, "the server opens a link of its own");
     else if (pn_event_type(event) == PN_CONNECTION_REMOTE_OPEN)
-        pn_session_open(pn_link_session(self->link));
+        on_connected(self);
     else if (pn_event_type(event) == PN_SESSION_REMOTE_OPEN && pn_link_is_receiver(self->link))
         end_set_open(&self->end);
     else if (pn_event_type(event) == PN_SESSION_REMOTE_OPEN)
@@ -83,8 +91,9 @@ static void set_stream_offset(pn_link_t *link, struct str arguments)
     struct table_value offset;
 
     if (!table_find(arguments, STR("x-stream-offset"), &offset) ||
-        (offset.tag != 'S' && !table_tag_is_integer(offset.tag)))
+        (offset.tag != 'S' && offset.tag != 'T' && !table_tag_is_integer(offset.tag)))
         return;
+    pn_data_clear(filters);
     pn_data_put_map(filters);
     pn_data_enter(filters);
     pn_data_put_symbol(filters, pn_bytes(name.len, name.data));
@@ -93,6 +102,8 @@ static void set_stream_offset(pn_link_t *link, struct str arguments)
     pn_data_put_symbol(filters, pn_bytes(name.len, name.data));
     if (offset.tag == 'S')
         pn_data_put_string(filters, pn_bytes(offset.bytes.len, offset.bytes.data));
+    else if (offset.tag == 'T')
+        pn_data_put_timestamp(filters, (pn_timestamp_t)(offset.timestamp * 1000));
     else
         pn_data_put_long(filters, offset.integer);
     pn_data_rewind(filters);
@@ -155,7 +166,7 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
     pn_session_t *session = pn_session(self->client.driver.connection);
     const char *name = pn_connection_get_container(self->client.driver.connection);
     pn_terminus_t *terminus;
-    char text[UINT8_MAX + 1];
+    char text[END_AMQP10_DEFINITION_MAX];
 
     snprintf(text, sizeof text, "%.*s", STR_ARG(definition_bytes(definition, "src-consumer-name")));
     self->link = is_source ? pn_receiver(session, text[0] ? text : name) : pn_sender(session, name);
@@ -169,6 +180,20 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
                           (!is_source && definition_says(definition, "ack-mode", "on-publish"));
     pn_link_set_snd_settle_mode(self->link,
                                 self->is_presettled ? PN_SND_SETTLED : PN_SND_UNSETTLED);
+}
+
+struct str end_amqp10_definition(struct str queue, bool is_source,
+                                 char room[END_AMQP10_DEFINITION_MAX])
+{
+    char text[END_AMQP10_DEFINITION_MAX];
+    struct writer address = writer_of(text, sizeof text);
+    struct writer w = writer_of(room, END_AMQP10_DEFINITION_MAX);
+
+    writer_str(&address, STR("/queues/"));
+    percent_encode(&address, queue);
+    table_put_longstr(&w, is_source ? STR("src-address") : STR("dest-address"),
+                      writer_text(&address));
+    return writer_text(&w);
 }
 
 struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,

@@ -130,6 +130,7 @@ static void consume(struct local_end *self, const struct amqp_basic_consume *arg
             args->consumer_tag.len > 0 ? args->consumer_tag : name_generate(STR("amq.ctag-"), tag),
         .arguments = args->arguments,
         .no_ack = args->no_ack,
+        .needs_credit = self->end.gives_no_credit,
         .prefetch = session->prefetch,
     };
 

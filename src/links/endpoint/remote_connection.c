@@ -42,6 +42,7 @@ struct remote_connection {
     bool is_blocked;
     bool is_full;
     bool is_closed;
+    bool is_rabbitmq;
     bool is_tokkimq;
     bool stores_amqp10;
     char cluster_name[CLUSTER_NAME_MAX + 1];
@@ -79,6 +80,7 @@ static void connect_channel(struct remote_connection *self, struct remote_channe
     self->taken_slots++;
     channel->number = (uint16_t)(i + 1);
     memcpy(end->cluster_name, self->cluster_name, sizeof end->cluster_name);
+    end->is_rabbitmq = self->is_rabbitmq;
     end->is_tokkimq = self->is_tokkimq;
     end->stores_amqp10 = self->stores_amqp10;
     end->is_blocked = self->is_blocked;
@@ -186,6 +188,9 @@ static void on_greeted(struct amqp_client *client, struct str properties)
     if (table_find_longstr(properties, STR("cluster_name"), &text))
         snprintf(self->cluster_name, sizeof self->cluster_name, "%.*s", STR_ARG(text));
     self->is_tokkimq = table_find_longstr(properties, STR("tokkimq_version"), &text);
+    self->is_rabbitmq =
+        self->is_tokkimq || (table_find_longstr(properties, STR("product"), &text) &&
+                             str_equals(text, STR("RabbitMQ")));
     self->stores_amqp10 =
         self->is_tokkimq || (table_find_longstr(properties, STR("version"), &text) &&
                              !str_starts_with(text, STR("3.")));

@@ -109,6 +109,8 @@ static void finish_stop(struct bridge *bridge)
 
     wind_down_end(bridge);
     redelivery_end_wait(bridge);
+    if (why != BRIDGE_RESTARTS)
+        source_keeper_stop(bridge);
     if (bridge->plan.kind->stopping)
         bridge->plan.kind->stopping(bridge);
     mover_close(&bridge->mover);
@@ -246,12 +248,17 @@ static void set_error(struct bridge *bridge, bool at_source, const char *reason,
     memcpy(bridge->error, error, sizeof error);
 }
 
-/* While the destination is out of reach, other consumers of the source may have its messages. */
+/* While the destination is out of reach, other consumers of the source may have its messages. A no-ack source
+ * would go on delivering messages that its close loses. */
 static bool source_outlives_destination(const struct bridge *bridge)
 {
-    return bridge->mover.mode == ACK_ON_CONFIRM && bridge->state != BRIDGE_STARTING &&
-           (bridge->state == BRIDGE_RUNNING ||
-            (bridge->mover.has_source && bridge->mover.source->owns_queue));
+    const struct mover *mover = &bridge->mover;
+
+    if (!mover->has_source || bridge->state == BRIDGE_STARTING)
+        return false;
+    return mover->source->owns_queue ||
+           (mover->mode != ACK_NEVER &&
+            (bridge->state == BRIDGE_RUNNING || source_keeper_needs_time(bridge)));
 }
 
 static void fail(struct bridge *bridge, bool at_source, const char *reason)
@@ -269,6 +276,12 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
     set_error(bridge, at_source, reason, pause_ms > 0);
     if (at_source)
         redelivery_note_failure(bridge);
+    if (pause_ms == 0)
+        source_keeper_stop(bridge);
+    else if (at_source)
+        source_keeper_note_source_failure(bridge);
+    else
+        source_keeper_await_destination(bridge);
     if (pause_ms == 0 || bridge->plan.kind->drops_copies)
         mover_close(&bridge->mover);
     else if (!at_source && source_outlives_destination(bridge))
@@ -450,6 +463,7 @@ static void open_source(struct bridge *bridge)
 
     set_state(bridge, BRIDGE_STARTING);
     wind_down_end(bridge);
+    source_keeper_note_destination(bridge);
     if (!(source = open_end(bridge, true, why))) {
         fail(bridge, true, why);
         return;
@@ -464,6 +478,7 @@ static void on_destination_ready(void *context, const struct end_reply *reply)
     struct bridge *bridge = context;
 
     if (bridge->mover.has_source) {
+        source_keeper_note_destination(bridge);
         bridge_run(bridge, reply);
     } else if (bridge->mover.pending > 0 && !bridge->plan.kind->runs_while_probing &&
                !bridge->redelivery.starts_idle) {
@@ -480,6 +495,7 @@ static void open_destination(struct bridge *bridge)
     struct end *destination;
 
     set_state(bridge, BRIDGE_OPENING);
+    source_keeper_await_destination(bridge);
     address_show(bridge_uri(bridge, true), bridge->source_uri);
     address_show(bridge_uri(bridge, false), bridge->destination_uri);
     if (!(destination = open_end(bridge, false, why))) {
@@ -534,6 +550,7 @@ void bridge_activate(void *context, const struct end_reply *reply)
     struct bridge *bridge = context;
 
     bridge->mover.is_source_idle = false;
+    source_keeper_release(bridge);
     if (bridge->state == BRIDGE_STARTING)
         bridge_run(bridge, reply);
     else

@@ -9,6 +9,7 @@
 #include "links/endpoint/rewrite.h"
 #include "links/run/mover.h"
 #include "links/run/redelivery.h"
+#include "links/run/source_keeper.h"
 #include "links/run/wind_down.h"
 
 #define BRIDGE_PREFETCH 1000
@@ -112,6 +113,7 @@ struct bridge {
     struct mover mover;
     struct wind_down wind_down;
     struct redelivery redelivery;
+    struct source_keeper keeper;
     struct rewrite rewrite;
     struct timer timer; /* the next attempt, the kind's tick, or a timeout */
     struct deferred end;

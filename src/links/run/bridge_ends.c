@@ -62,6 +62,16 @@ static uint64_t sharing_key(const struct bridge *bridge, const struct address *a
     return str_hash(bridge_uri(bridge, is_source), group) | 1;
 }
 
+/* Without a name in the open frame, the server would take its default vhost, which need not be "/". */
+struct end *bridge_open_as_amqp10(const struct end_owner *owner, struct address *address,
+                                  struct str title, struct str definition, char why[END_ERROR_MAX])
+{
+    if (strcmp(address->uri.vhost, "/") == 0)
+        snprintf(address->hostname, sizeof address->hostname, "vhost:/");
+    address_add_defaults(address, &owner->site->settings->amqp091_tls);
+    return end_open_amqp10(owner, address, title, definition, why);
+}
+
 struct end *bridge_open_address(const struct bridge *bridge, const struct end_owner *owner,
                                 struct address *address, bool is_source, char why[END_ERROR_MAX])
 {
@@ -72,10 +82,8 @@ struct end *bridge_open_address(const struct bridge *bridge, const struct end_ow
 
     if (shared_title && !(is_source && bridge->reads_alone))
         address->sharing_key = sharing_key(bridge, address, is_source);
-    if (bridge->amqp10_definition.len > 0 && !address_is_local(address)) {
-        address_add_defaults(address, &owner->site->settings->amqp091_tls);
-        return end_open_amqp10(owner, address, title, bridge->amqp10_definition, why);
-    }
+    if (bridge->amqp10_definition.len > 0 && !address_is_local(address))
+        return bridge_open_as_amqp10(owner, address, title, bridge->amqp10_definition, why);
     if (definition_says(plan->definition, is_source ? "src-protocol" : "dest-protocol", "amqp10")) {
         if (peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_AMQP10)) {
             snprintf(why, END_ERROR_MAX, "upgrade all nodes of the cluster first");

@@ -15,5 +15,9 @@ struct end_owner bridge_end_owner(struct bridge *bridge, const struct end_events
 MUST_CHECK struct end *bridge_open_address(const struct bridge *bridge,
                                            const struct end_owner *owner, struct address *address,
                                            bool is_source, char why[END_ERROR_MAX]);
+/* The same, but it speaks AMQP 1.0 at a remote address that was written for AMQP 0-9-1. */
+MUST_CHECK struct end *bridge_open_as_amqp10(const struct end_owner *owner, struct address *address,
+                                             struct str title, struct str definition,
+                                             char why[END_ERROR_MAX]);
 
 #endif

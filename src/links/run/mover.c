@@ -109,6 +109,9 @@ static void send_transfer(struct mover *mover, uint64_t number)
     mover->credit -= mover->credit > 0;
     *RING_PUSH(&mover->publishes, uint64_t) = number;
     mover->destination->ops->publish(mover->destination, transfer->copy);
+    if (mover->mode != ACK_ON_CONFIRM) /* No confirm will come, so the publish counts as one. */
+        end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
+                    QUEUE_SETTLE_ACK);
 }
 
 static bool is_held(const struct mover *mover)
@@ -210,13 +213,20 @@ void mover_discard(struct mover *mover, uint64_t tag)
         mover->source->ops->settle(mover->source, tag, false, QUEUE_SETTLE_ACK);
 }
 
+/* Without confirms, a delivery is copied only if it has to wait for a new destination. */
 static void forward_unconfirmed(struct mover *mover, const struct parcel *parcel, uint64_t tag)
 {
-    mover->destination->ops->publish(mover->destination, parcel);
-    if (mover->destination->is_closed)
-        return;
-    mover->forwarded++;
-    mover_discard(mover, tag);
+    bool has_turn = mover->window > 0 && mover->unsent == 0;
+
+    if (has_turn)
+        mover->destination->ops->publish(mover->destination, parcel);
+    if (has_turn && mover->has_destination) {
+        mover->forwarded++;
+        mover_discard(mover, tag);
+    } else if (mover->has_source) {
+        add_transfer(mover, parcel, tag);
+        mover_update_flow(mover);
+    }
 }
 
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag)
@@ -300,8 +310,8 @@ static void finish_transfer(struct mover *mover, uint64_t number, enum queue_set
     mover->rest_ms = 0;
     /* Without an active source, the transfer is the probe. */
     mover->forwarded += mover_has_active_source(mover) && how == QUEUE_SETTLE_ACK;
-    if (mover_has_active_source(mover) && transfer->tag != MOVER_PART_TAG &&
-        !pass_tag_back(mover, number)) {
+    if (mover_has_active_source(mover) && mover->mode != ACK_NEVER &&
+        transfer->tag != MOVER_PART_TAG && !pass_tag_back(mover, number)) {
         if (how == QUEUE_SETTLE_ACK && number == mover->finished && mover->handed_over == 0 &&
             !mover->acks_singly) {
             *last_ack = transfer->tag;
@@ -469,7 +479,7 @@ void mover_close_ends(struct mover *mover)
     mover->has_source = false;
     mover->handed_over = mover->handed_over_bytes = 0;
     mover_close_destination(mover);
-    keep_oldest(mover, 1);
+    keep_oldest(mover, mover->mode == ACK_ON_CONFIRM);
 }
 
 void mover_close(struct mover *mover)

@@ -2,7 +2,6 @@
 /* The shovel counts its queue regularly, and reopens its ends to change direction or protocol. */
 #include "links/run/queue_move.h"
 
-#include "base/percent.h"
 #include "links/endpoint/amqp10_parcel.h"
 #include "links/endpoint/stream_batch.h"
 #include "links/run/destination_room.h"
@@ -73,7 +72,7 @@ struct queue_move {
     uint64_t forwarded_other_way;
     uint64_t raw_entries; /* of a stream, which were copied as the body of a message */
     char exchange[sizeof MIGRATION_NAME + 17]; /* on the other broker, bound to this queue only */
-    uint8_t amqp10_definition[2 * UINT8_MAX];
+    char amqp10_definition[END_AMQP10_DEFINITION_MAX];
 };
 
 static struct queue_move *move_of(struct bridge *bridge)
@@ -204,22 +203,6 @@ static void reserve_turn(struct queue_move *self)
     bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
-/* Returns an empty definition if the queue's address is too long. */
-static struct str write_amqp10_definition(struct queue_move *self)
-{
-    char text[UINT8_MAX];
-    struct writer address = writer_of(text, sizeof text);
-    struct writer w = writer_of(self->amqp10_definition, sizeof self->amqp10_definition);
-
-    writer_str(&address, STR("/queues/"));
-    percent_encode(&address, self->queue);
-    if (!address.failed)
-        table_put_longstr(&w,
-                          self->choice.is_source_local ? STR("dest-address") : STR("src-address"),
-                          writer_text(&address));
-    return writer_text(&w);
-}
-
 /* An MQTT message converts better to AMQP 0-9-1. */
 static void prepare_choice(struct queue_move *self)
 {
@@ -243,7 +226,7 @@ static void prepare_choice(struct queue_move *self)
     choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
     choice->hides_amqp10 = !choice->is_source_local && self->bridge.stream_port == 0 &&
                            (stores_amqp10 || choice->is_stream);
-    choice->may_switch = queue && stores_amqp10 && write_amqp10_definition(self).len > 0;
+    choice->may_switch = queue && stores_amqp10;
     choice->can_use_amqp10 = choice->may_switch && (choice->is_stream || effective.ttl_ms > 0);
     if (!choice->can_use_amqp10)
         choice->conversion = CONVERSION_TRUSTED;
@@ -721,7 +704,8 @@ static void on_stopping(struct bridge *bridge)
     } else if (bridge->stop == BRIDGE_SWITCHES && self->awaits_turn &&
                bridge->host->amqp10_moves < AMQP10_MOVES_MAX) {
         if (self->choice.wants_amqp10)
-            bridge->amqp10_definition = write_amqp10_definition(self);
+            bridge->amqp10_definition = end_amqp10_definition(
+                self->queue, !self->choice.is_source_local, self->amqp10_definition);
         else
             bridge->reads_alone = self->has_reserved_turn = true;
         bridge->host->amqp10_moves++;

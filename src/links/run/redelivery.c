@@ -54,7 +54,7 @@ static void poll_in(struct bridge *bridge, uint32_t ms)
     timer_start(&shard->timers, &bridge->redelivery.poll, shard->now_ms + ms);
 }
 
-/* A waiting link declares its source queue passively at each poll. That restarts the queue's x-expires time, and the
+/* A waiting link declares its source queue passively at each poll. That shows whether the queue is gone, and the
  * reply keeps the link's setup from timing out (check_progress in bridge.c). */
 static void on_poll(struct timer *timer)
 {
@@ -82,6 +82,7 @@ void redelivery_await_destination(struct bridge *bridge, struct str queue,
 {
     struct redelivery *self = &bridge->redelivery;
 
+    source_keeper_note_source(bridge, queue);
     if (!bridge->mover.is_source_idle) {
         consume(bridge);
         return;

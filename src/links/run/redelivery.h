@@ -41,7 +41,7 @@ void redelivery_note_failure(struct bridge *bridge);
 void redelivery_note_delivery(struct bridge *bridge, bool is_repeated);
 
 /* Calls `consume` at once if the source is not idle, and otherwise when the destination has taken the probe and has room.
- * Meanwhile it keeps `queue` from expiring. That name is borrowed, and may be empty. */
+ * Meanwhile it watches `queue`. That name must stay valid as long as the bridge, and may be empty. */
 void redelivery_await_destination(struct bridge *bridge, struct str queue,
                                   void (*consume)(struct bridge *bridge));
 bool redelivery_is_waiting(const struct bridge *bridge);

@@ -172,7 +172,7 @@ static void consume(struct shovel *self)
         .arguments = stream_offset_begin(&self->offset, bridge),
     };
 
-    bridge->redelivery.reads_stream = self->offset.arguments.data != NULL;
+    bridge->redelivery.reads_stream = self->offset.arguments.data && !self->offset.is_presumed;
     check_limit(bridge);
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
@@ -217,7 +217,10 @@ static void on_source_ready(void *context, const struct end_reply *reply)
 
     (void)reply;
     if (!can_declare && bridge->mover.is_source_idle)
-        end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &(struct amqp_basic_consume){0}, NULL);
+        end_ask(bridge->mover.source, AMQP_BASIC_CONSUME,
+                &(struct amqp_basic_consume){
+                    .arguments = stream_offset_begin(&shovel_of(bridge)->offset, bridge)},
+                NULL);
     redelivery_await_destination(
         bridge, can_declare ? str_from_c(shovel_of(bridge)->queue) : STR(""), measure_and_consume);
 }
@@ -232,8 +235,8 @@ static void on_source_declared(void *context, const struct end_reply *reply)
         snprintf(self->queue, sizeof self->queue, "%.*s", STR_ARG(reply->queue));
 }
 
-/* `methods` were encoded by static_shovels.c, each behind its length. */
-static void declare_all(struct end *end, struct str methods, end_replied *then)
+/* `methods` were encoded by static_shovels.c, each behind its length. A source consumes from `queue`. */
+static void declare_all(struct end *end, struct str methods, struct str queue, end_replied *then)
 {
     struct cursor all = cursor_of_str(methods);
 
@@ -241,10 +244,13 @@ static void declare_all(struct end *end, struct str methods, end_replied *then)
         struct cursor in = cursor_of_str(cursor_longstr(&all));
         const struct amqp_method *method = amqp_method_find(cursor_u32(&in));
         union amqp_args args;
-        if (method && amqp_method_decode(method, &in, &args) == 0)
-            end_ask(end, method->id, &args, then);
-        else
+        if (!method || amqp_method_decode(method, &in, &args) != 0) {
             end_fail(end, "a declaration is malformed");
+            return;
+        }
+        end->owns_queue |= method->id == AMQP_QUEUE_DECLARE && args.queue_declare.exclusive &&
+                           queue.len > 0 && str_equals(args.queue_declare.queue, queue);
+        end_ask(end, method->id, &args, then);
     }
 }
 
@@ -279,8 +285,9 @@ static void prepare_source(struct bridge *bridge)
 
     source->owns_queue = definition_bytes(definition, "src-queue").len == 0 &&
                          !definition_bytes(definition, "src-address").data;
+    declare_all(source, definition_bytes(definition, "src-declarations"),
+                definition_bytes(definition, "src-queue"), on_source_declared);
     source->urgency = source->owns_queue ? END_URGENT_ALL : END_URGENT_CHANNEL_CLOSE;
-    declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),
                   expects_queue(bridge, "src-predeclared"));
@@ -297,6 +304,11 @@ static void prepare_source(struct bridge *bridge)
 static void on_stopping(struct bridge *bridge)
 {
     stream_offset_stop(&shovel_of(bridge)->offset, bridge);
+}
+
+static void on_failed(struct bridge *bridge)
+{
+    stream_offset_note_failure(&shovel_of(bridge)->offset, bridge);
 }
 
 static void fini(struct bridge *bridge)
@@ -349,6 +361,7 @@ static void prepare(struct bridge *bridge)
     read_definition(self, definition);
     self->length = -1;
     self->has_skipped = false;
+    self->offset.detects_streams = true;
     if (definition_flag(definition, "dest-add-forward-headers"))
         sign(bridge);
     prepare_source(bridge);
@@ -359,7 +372,7 @@ static void prepare_destination(struct bridge *bridge)
     struct end *destination = bridge->mover.destination;
     struct str definition = bridge->plan.definition;
 
-    declare_all(destination, definition_bytes(definition, "dest-declarations"), NULL);
+    declare_all(destination, definition_bytes(definition, "dest-declarations"), STR(""), NULL);
     declare_queue(destination, definition_bytes(definition, "dest-queue"),
                   definition_bytes(definition, "dest-queue-args"),
                   expects_queue(bridge, "dest-predeclared"));
@@ -453,6 +466,7 @@ const struct bridge_kind shovel_kind = {
     .prepare_destination = prepare_destination,
     .confirmed = on_progress,
     .stopping = on_stopping,
+    .failed = on_failed,
     .tick = tick,
     .finished = shovel_delete_parameter,
     .fini = fini,

@@ -15,6 +15,7 @@
 #define NAME_ROOM 256
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
+#define MARK_PATIENCE_MS 10000U
 
 /* ---- the parameter ---- */
 
@@ -23,7 +24,8 @@ static int64_t source_hash(struct str definition)
 {
     struct table_value start = {0};
     char text[ADDRESS_SHOWN_MAX];
-    uint64_t hash = str_hash(definition_text(definition, "src-queue", STR("")), 0);
+    struct str address = definition_text(definition, "src-address", STR(""));
+    uint64_t hash = str_hash(definition_text(definition, "src-queue", address), 0);
 
     address_show(definition_uri(definition, "src-uri", 0), text);
     hash = str_hash(str_from_c(text), hash);
@@ -143,19 +145,18 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
 
 /* ---- a stream that was deleted and declared again ---- */
 
-/* Returns 0 unless the source is a queue of this cluster. */
-static int64_t find_incarnation(const struct bridge *bridge)
+/* Returns NULL unless the source is a queue of this cluster. */
+static const struct queue_record *find_local_source(const struct bridge *bridge)
 {
     const struct end *source = bridge->mover.source;
     const struct vhost *vhost = NULL;
-    const struct queue_record *stream = NULL;
 
     if (source->is_local)
         vhost = catalog_find_vhost(bridge_broker(bridge)->node->catalog, str_from_c(source->vhost));
-    if (vhost)
-        stream = view_find_queue(catalog_view(vhost),
-                                 definition_text(bridge->plan.definition, "src-queue", STR("")));
-    return stream ? (int64_t)stream->ref.incarnation : 0;
+    if (!vhost)
+        return NULL;
+    return view_find_queue(catalog_view(vhost),
+                           definition_text(bridge->plan.definition, "src-queue", STR("")));
 }
 
 /* All messages of the new stream came after those that were moved, whatever starting point the shovel has. */
@@ -171,7 +172,8 @@ static void begin_anew(struct stream_offset *offset, const struct bridge *bridge
 
 static void follow_incarnation(struct stream_offset *offset, const struct bridge *bridge)
 {
-    int64_t stream = find_incarnation(bridge);
+    const struct queue_record *record = find_local_source(bridge);
+    int64_t stream = record ? (int64_t)record->ref.incarnation : 0;
 
     if (stream != 0 && offset->stream != 0 && stream != offset->stream && offset->next > 0)
         begin_anew(offset, bridge);
@@ -212,9 +214,14 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
 
 /* ---- a shovel that begins at the end ---- */
 
+static bool has_offset(struct str arguments)
+{
+    return table_find(arguments, OFFSET, &(struct table_value){0});
+}
+
 static bool begins_at_end(struct str arguments)
 {
-    return definition_says(arguments, "x-stream-offset", "next") ||
+    return !has_offset(arguments) || definition_says(arguments, "x-stream-offset", "next") ||
            definition_says(arguments, "x-stream-offset", "last");
 }
 
@@ -238,6 +245,77 @@ static void follow_start_time(struct stream_offset *offset, struct bridge *bridg
         bridge_tick_in(bridge, STORE_MS / 4);
 }
 
+/* ---- a definition without x-stream-offset ---- */
+
+/* A wrong presumption can cost a reconnection, at which a no-ack link would lose messages. */
+static bool may_be_stream(const struct stream_offset *offset, const struct bridge *bridge)
+{
+    const struct queue_record *record = find_local_source(bridge);
+    const struct end *source = bridge->mover.source;
+
+    if (!offset->detects_streams || offset->is_refuted || source->owns_queue ||
+        bridge->mover.mode == ACK_NEVER)
+        return false;
+    return source->is_local ? record && record->ref.type == QUEUE_STREAM : source->is_rabbitmq;
+}
+
+static bool declares_stream(const struct bridge *bridge)
+{
+    return definition_says(definition_bytes(bridge->plan.definition, "src-queue-args"),
+                           "x-queue-type", "stream");
+}
+
+/* Call this when the source has turned out to be no stream. */
+static void forget(struct stream_offset *offset, struct bridge *bridge)
+{
+    if (!offset->arguments.data)
+        return;
+    str_free(offset->arguments);
+    *offset = (struct stream_offset){
+        .next = -1, .stored = -1, .detects_streams = true, .is_refuted = offset->is_refuted};
+    if (find_stored(bridge))
+        store(bridge, offset, on_stored);
+}
+
+/* A queue may ignore the offset over AMQP 1.0, or before RabbitMQ 4. Its first delivery is then no repetition, even if it
+ * looks like the mark. */
+static bool is_offset_followed(const struct stream_offset *offset, const struct bridge *bridge)
+{
+    return !offset->is_presumed || bridge->mover.source->stores_amqp10;
+}
+
+/* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Silence proves
+ * too little to read the whole stream again, so the shovel goes on from the time of its last progress. */
+static void await_mark(struct stream_offset *offset, struct bridge *bridge)
+{
+    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+    const struct end *source = bridge->mover.source;
+
+    if (source->is_paused || source->partial_bytes > 0 ||
+        end_spooled_bytes(bridge->mover.source) > 0)
+        offset->mark_due_ms = now_ms + MARK_PATIENCE_MS;
+    if (!timer_is_running(&bridge->timer))
+        bridge_tick_in(bridge, STORE_MS / 4);
+    if (now_ms < MAX(offset->mark_due_ms, bridge->since_ms + MARK_PATIENCE_MS))
+        return;
+    log_warn("the source stream of a shovel has no message at the shovel's offset; it goes on with "
+             "newer messages",
+             "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
+    offset->since_s = offset->stored_s != 0 ? offset->stored_s : (int64_t)bridge->since_s;
+    offset->next = offset->mark.offset = -1;
+    offset->mark_due_ms = 0;
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+}
+
+void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
+{
+    if (!offset->is_presumed || !strstr(bridge->error, "invalid arg 'x-stream-offset'"))
+        return;
+    offset->is_refuted = true;
+    forget(offset, bridge);
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+}
+
 /* ---- following the messages ---- */
 
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
@@ -246,8 +324,12 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     size_t room = given.len + OFFSET_ENTRY_BYTES;
     struct writer w;
 
-    if (!table_find(given, OFFSET, &(struct table_value){0}))
+    if (!has_offset(given) && !may_be_stream(offset, bridge)) {
+        forget(offset, bridge);
+        bridge->mover.needs_delivery = false;
         return given;
+    }
+    offset->is_presumed = !has_offset(given) && !bridge->mover.source->is_local;
     if (!offset->arguments.data)
         load(offset, bridge);
     follow_incarnation(offset, bridge);
@@ -258,7 +340,12 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     else if (offset->since_s != 0)
         table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
     offset->settles_ms = 0;
-    bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
+    bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given) &&
+                                   (!offset->is_presumed || declares_stream(bridge));
+    offset->mark_due_ms = 0;
+    if (offset->is_presumed && offset->next > 0 && offset->mark.offset >= 0 &&
+        !bridge->mover.source->is_tokkimq)
+        offset->mark_due_ms = bridge_broker(bridge)->shard->now_ms + MARK_PATIENCE_MS;
     rewrite_keep_others(&w, given);
     str_free(offset->arguments);
     offset->arguments = writer_text(&w);
@@ -292,7 +379,11 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         table_find_integer(props.headers, OFFSET, &mark.offset)) {
         mark.offset = MIN(mark.offset, INT64_MAX - 1);
         mark.fingerprint = fingerprint_of(bridge, parcel->message.body, &props);
+    } else if (offset->is_presumed) {
+        forget(offset, bridge);
+        return true;
     }
+    offset->mark_due_ms = 0;
     if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
         end_fail(bridge->mover.source, "the stream was deleted and declared again");
@@ -301,7 +392,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     parcel->mark = offset->delivered = mark;
     /* A consumer that begins within an unreadable batch gets that batch again. */
     if (!is_first || (offset->is_same_stream && !parcel->is_raw_entry) || mark.offset < 0 ||
-        mark.offset >= offset->next)
+        mark.offset >= offset->next || !is_offset_followed(offset, bridge))
         return true;
     offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);
@@ -326,15 +417,24 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     advance(offset, bridge);
     if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING)
         follow_start_time(offset, bridge);
+    if (offset->mark_due_ms != 0 && bridge->state == BRIDGE_RUNNING)
+        await_mark(offset, bridge);
     if (offset->next == offset->stored)
         return;
     if (now_ms >= offset->next_store_ms) {
         offset->next_store_ms = now_ms + STORE_MS;
         offset->stored = offset->next;
+        offset->stored_s = (int64_t)clock_wall_s();
         store(bridge, offset, on_stored);
     } else if (!timer_is_running(&bridge->timer)) {
         bridge_tick_in(bridge, STORE_MS);
     }
+}
+
+static bool knows_position(const struct stream_offset *offset)
+{
+    return offset->arguments.data &&
+           (!offset->is_presumed || offset->next >= 0 || offset->since_s != 0);
 }
 
 void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
@@ -345,7 +445,7 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
     advance(offset, bridge);
     if (bridge->stop == BRIDGE_SWITCHES ||
         (bridge->plan.vhost && catalog_view(bridge->plan.vhost)->deleted) ||
-        !(offset->arguments.data || (is_over && find_stored(bridge))))
+        !(knows_position(offset) || (is_over && find_stored(bridge))))
         return;
     offset->stored = offset->next = is_over ? -1 : offset->next;
     offset->since_s = is_over ? 0 : offset->since_s;

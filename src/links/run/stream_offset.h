@@ -21,6 +21,15 @@ struct stream_offset {
      * first consumer started, in seconds since 1970. Otherwise this is 0. */
     int64_t since_s;
     uint64_t settles_ms; /* If this is not 0, `since_s` is rounded up then. */
+
+    /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
+     * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
+     * them too, and therefore a wrong presumption must lose nothing. */
+    bool detects_streams; /* The owner may set this. */
+    bool is_presumed;
+    bool is_refuted;      /* The server has refused an offset. */
+    int64_t stored_s;     /* The offset was last stored at this time, in seconds since 1970. */
+    uint64_t mark_due_ms; /* If this is not 0, the first delivery should have come by then. */
 };
 
 /* A new consumer starts. Returns its arguments. */
@@ -34,6 +43,8 @@ MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
+/* bridge_kind.failed */
+void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge);
 /* bridge_kind.stopping */
 void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge);
 void stream_offset_fini(struct stream_offset *offset);

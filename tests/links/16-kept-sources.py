@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 300
+# A shovel that cannot move messages must not let its source queue vanish, whatever makes that queue temporary.
+import itertools
+
+from harness import check, eq, main, only, until
+from links import Cable, Site, numbers, start_other, start_ours, start_static
+
+ours, other = start_ours(), start_other()
+AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
+EXPIRES = 9000
+FULL = {"max-length": 0, "overflow": "reject-publish"}
+
+
+def wait_for_expiry():
+    """An unused queue shows that the expiry time has passed."""
+    clock = Site(other)
+    clock.queue("clock", x_expires=EXPIRES + 3000)
+    until(lambda: not clock.names("queues"), "an expiry", 40)
+
+
+def shovel(cable, there, is_local=False, **values):
+    here = there if is_local else Site(ours)
+    here.shovel(src_uri=there.local if is_local else there.uri, dest_uri=here.uri_at(cable.port), dest_queue="out",
+                reconnect_delay=1, **values)
+    return here
+
+
+def finish(here, count):
+    here.status(state="running")
+    eq(here.bodies("out", count), numbers(count))
+    here.delete_shovel()
+
+
+@check
+def temporary_queues_outlast_an_unreachable_destination():
+    cable, links = Cable(ours.port), []
+    queues = [{"auto_delete": True}, {"auto_delete": True, "durable": False}, {"arguments": {"x-expires": EXPIRES}},
+              {"arguments": {"x-expires": EXPIRES, "x-queue-type": "quorum", "x-delivery-limit": 2}}]
+    sources = [{"src_queue": "in", **more} for more in ({}, {"ack_mode": "on-publish"}, {"is_local": True})] + [AMQP10]
+    for queue, source in itertools.product(queues, sources):
+        there = Site(ours if "is_local" in source else other)
+        there.ch.queue("in", **{"exclusive": False, "durable": True, **queue})
+        links.append((shovel(cable, there, **source), there))
+    with cable.unplugged():
+        for here, _ in links:
+            here.status(reason="destination")
+        for _, there in links:
+            there.fill("in", numbers(5))
+        wait_for_expiry()
+        for _, there in links:
+            until(lambda: there.ch.count("in") == 5, "messages for other consumers")
+    for here, there in links:
+        here.status(state="running")
+        until(lambda: there.consumers("in") == 1, "the end of the placeholder")
+        eq(list(dict.fromkeys(here.expect_with_duplicates("out", numbers(5)))), numbers(5))
+        here.delete_shovel()
+
+
+@check
+def a_new_shovel_keeps_its_queue_from_expiring_without_a_lasting_consumer():
+    cable, names = Cable(ours.port), {Site(other): name for name in ("in", "주문/" * 30)}
+    for there, name in names.items():
+        there.fill(there.queue(name, x_expires=EXPIRES), numbers(3))
+    with cable.unplugged():
+        links = [shovel(cable, there, src_queue=name, state="terminated") for there, name in names.items()]
+        wait_for_expiry()
+        until(lambda: next(iter(names)).consumers("in") == 0, "no consumer")
+    for here in links:
+        finish(here, 3)
+
+
+@check
+def an_idle_link_keeps_a_quorum_queue_from_expiring():
+    here, there, cable = Site(ours), Site(other), Cable(other.port)
+    here.ch.bind(here.queue("out"), "amq.direct", "k")
+    here.api.put(f"/policies/{here.vhost}/full", {"pattern": "^out$", "definition": FULL})
+    here.set("federation-upstream", "up", uri=there.uri_at(cable.port), queue_type="quorum", expires=EXPIRES)
+    here.federate("^amq.direct$")
+    there.await_bindings("amq.direct", ["k"])
+    there.fill("k", numbers(5), "amq.direct")
+    until(lambda: here.links(1)[0]["blocked_status"] == "flow")
+    cable.cut()
+    until(lambda: cable.sockets, "a new connection")
+    wait_for_expiry()
+    here.api.delete(f"/policies/{here.vhost}/full")
+    here.expect_with_duplicates("out", numbers(5))
+    here.api.delete(f"/policies/{here.vhost}/federate")
+
+
+@check
+def a_connection_limit_does_not_keep_the_shovel_out():
+    cable, there = Cable(ours.port), Site(other)
+    there.fill(there.queue("in"), numbers(3))
+    with cable.unplugged():
+        here = shovel(cable, there, state="terminated", **AMQP10)
+        until(lambda: there.consumers("in") == 1, "the placeholder")
+        there.api.put(f"/vhost-limits/{there.vhost}/max-connections", {"value": 2})
+    finish(here, 3)
+
+
+STATIC = """[{rabbitmq_shovel, [{shovels, [{s, [
+  {source, [{uris, ["%s"]}, {queue, <<"own">>}, {declarations, [{'queue.declare', [{queue, <<"own">>}, exclusive]},
+                                                 {'queue.bind', [{exchange, <<"amq.fanout">>}, {queue, <<"own">>}]}]}]},
+  {destination, [{uris, ["%s"]}, {publish_fields, [{exchange, <<>>}, {routing_key, <<"out">>}]}]}]}]}]}]."""
+
+
+@check
+def the_queue_of_a_source_exchange_stays_in_each_ack_mode():
+    cable, there, target = Cable(ours.port), Site(other), Site(ours)
+    sources = ({"src_exchange": "amq.fanout", "src_exchange_key": ""},
+               {"src_protocol": "amqp10", "src_address": "/exchange/amq.fanout/k"})
+    links = [shovel(cable, there, ack_mode=mode, src_prefetch_count=3, **source)
+             for source in sources for mode in ("on-confirm", "on-publish", "no-ack")]
+    target.queue("out")
+    with start_static(STATIC % (there.uri, target.uri_at(cable.port))):
+        until(lambda: len(there.api.get(f"/consumers/{there.vhost}")) == 7)
+        with cable.unplugged():
+            for here in links:
+                here.status(reason="destination")
+            there.fill("", numbers(20), "amq.fanout")
+            wait_for_expiry()
+        for here in *links, target:
+            eq(here.bodies("out", 20), numbers(20))
+    for here in links:
+        here.delete_shovel()
+
+
+@check
+def deliveries_behind_a_failed_publish_wait_for_the_next_destination():
+    """A local destination fails within the publish, while the source is handing over further deliveries."""
+    for mode in "on-publish", "no-ack":
+        here, there, cable = Site(ours), Site(other), Cable(other.port)
+        here.shovel(src_uri=there.uri_at(cable.port), src_exchange="amq.fanout", src_exchange_key="", ack_mode=mode,
+                    dest_uri=here.local, dest_queue="out")
+        here.ch.rpc("queue.delete", queue="out")
+        cable.flows.clear()
+        there.fill("", numbers(50), "amq.fanout")
+        cable.flows.set()
+        here.status(forwarded=50)
+        eq(here.bodies("out", 50), numbers(50))
+        here.delete_shovel()
+
+
+@only("tokkimq")  # RabbitMQ looks for timeouts once a minute.
+def an_auto_delete_queue_outlasts_the_consumer_timeout():
+    here, there = Site(ours), Site(other)
+    there.fill(there.ch.queue("in", exclusive=False, durable=True, auto_delete=True), numbers(20))
+    there.api.put(f"/policies/{there.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": 20000}})
+    here.api.put(f"/policies/{here.vhost}/p", {"pattern": "", "definition": FULL})
+    here.shovel(src_uri=there.uri, src_queue="in", src_prefetch_count=5, dest_uri=here.local, dest_queue="out")
+    until(lambda: there.ch.count("in") == 15, "the prefetch")
+    until(lambda: there.ch.count("in") == 20, "the timeout", 60)
+    here.api.delete(f"/policies/{here.vhost}/p")
+    here.expect_with_duplicates("out", numbers(20))
+    here.delete_shovel()
+
+
+@check
+def a_node_stops_cleanly_during_an_outage():
+    cable, there = Cable(ours.port), Site(other)
+    there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    with cable.unplugged():
+        shovel(cable, there, src_queue="in", state="terminated")
+        until(lambda: there.consumers("in") == 1, "the placeholder")
+        eq(ours.stop() + other.stop(), [])
+
+
+main()

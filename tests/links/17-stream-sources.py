@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# A shovel finds out by itself that its source is a stream, and then skips nothing when it reconnects.
+from harness import check, eq, main, until
+from links import Cable, Site, numbers, start_other, start_ours
+
+ours, other = start_ours(), start_other()
+SOURCES = {"src_queue": "in", "src_predeclared": True}, {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
+
+
+def shovel(queue_type, source):
+    here, there, cable = Site(ours), Site(other), Cable(other.port)
+    there.queue("in", x_queue_type=queue_type)
+    definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out", **source)
+    here.shovel(**definition)
+    return here, there, cable, definition
+
+
+def stored(site, key="offset"):
+    return [row["value"].get(key) for row in site.api.get(f"/parameters/shovel-offset/{site.vhost}")]
+
+
+def move(here, there, bodies, offset, **props):
+    there.fill("in", bodies, **props)
+    eq(here.bodies("out", len(bodies)), bodies)
+    until(lambda: stored(here) == [offset], "the stored offset")
+
+
+@check
+def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
+    for source in SOURCES:
+        here, there, cable, definition = shovel("stream", source)
+        move(here, there, numbers(3), 3)
+        for first in 3, 6:
+            with cable.unplugged():
+                there.fill("in", numbers(3, first))
+                if first == 6:
+                    here.shovel(state="terminated", reconnect_delay=1, **definition)
+            got = here.expect_with_duplicates("out", numbers(3, first))
+            assert got in (numbers(3, first), numbers(4, first - 1)), got
+            until(lambda: stored(here) == [first + 3])
+        here.delete_shovel()
+        until(lambda: not stored(here))
+
+
+@check
+def a_local_or_declared_stream_skips_nothing_before_its_first_message():
+    for is_local in True, False:
+        here, cable = Site(ours), Cable(ours.port)
+        here.queue("in", x_queue_type="stream")
+        source = {"src_uri": here.local} if is_local else {"src_uri": here.uri,
+                                                           "src_queue_args": {"x-queue-type": "stream"}}
+        definition = dict(src_queue="in", dest_uri=here.uri_at(cable.port), dest_queue="out", **source)
+        here.shovel(**definition)
+        until(lambda: stored(here, "since"), "the stored time")
+        with cable.unplugged():
+            here.shovel(state="terminated", reconnect_delay=1, **definition)
+            until(lambda: not here.has_reader("in"))
+            here.fill("in", numbers(3))
+        eq(here.bodies("out", 3), numbers(3))
+        here.delete_shovel()
+
+
+@check
+def a_shorter_stream_of_the_same_name_is_read():
+    for source in SOURCES:
+        here, there, cable, _ = shovel("stream", source)
+        move(here, there, numbers(30), 30)
+        with cable.unplugged():
+            there.ch.rpc("queue.delete", queue="in")
+            there.fill(there.queue("in", x_queue_type="stream"), ["a"])
+        here.status(state="running")
+        if "src_queue" in source:
+            there.fill("in", ["b"])
+        until(lambda: here.ch.count("out"), "the new stream", 60)
+        eq(here.ch.get("out").body, b"a")
+        here.delete_shovel()
+
+
+@check
+def a_queue_whose_messages_have_offsets_loses_none():
+    headers = {"x-stream-offset": 7}
+    for source in SOURCES:
+        here, there, cable, _ = shovel("classic", source)
+        move(here, there, ["same"], 8, headers=headers)
+        with cable.unplugged():
+            there.fill("in", ["same"], headers=headers)
+            there.fill("in", ["plain"])
+        eq(here.bodies("out", 2), ["same", "plain"])
+        until(lambda: not stored(here), "no offset")
+        here.delete_shovel()
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + other.stop(), [])
+
+
+main()
