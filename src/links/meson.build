@@ -57,6 +57,7 @@ sources += files(
   'run/mover.c',
   'run/own_policies.c',
   'run/plans.c',
+  'run/queue_lifetime.c',
   'run/queue_link.c',
   'run/protocol_choice.c',
   'run/queue_move.c',

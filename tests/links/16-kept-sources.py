@@ -7,7 +7,6 @@ from harness import check, eq, main, only, until
 from links import Cable, Site, numbers, start_other, start_ours, start_static
 
 ours, other = start_ours(), start_other()
-AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 EXPIRES = 9000
 FULL = {"max-length": 0, "overflow": "reject-publish"}
 
@@ -26,22 +25,20 @@ def shovel(cable, there, is_local=False, **values):
     return here
 
 
-def finish(here, count):
-    here.status(state="running")
-    eq(here.bodies("out", count), numbers(count))
-    here.delete_shovel()
-
-
 @check
 def temporary_queues_outlast_an_unreachable_destination():
     cable, links = Cable(ours.port), []
     queues = [{"auto_delete": True}, {"auto_delete": True, "durable": False}, {"arguments": {"x-expires": EXPIRES}},
               {"arguments": {"x-expires": EXPIRES, "x-queue-type": "quorum", "x-delivery-limit": 2}}]
-    sources = [{"src_queue": "in", **more} for more in ({}, {"ack_mode": "on-publish"}, {"is_local": True})] + [AMQP10]
+    sources = {"src_queue": "in"}, {"src_queue": "in", "is_local": True}
     for queue, source in itertools.product(queues, sources):
         there = Site(ours if "is_local" in source else other)
         there.ch.queue("in", **{"exclusive": False, "durable": True, **queue})
         links.append((shovel(cable, there, **source), there))
+    here = Site(ours)
+    here.queue("in", x_queue_type="quorum")
+    here.api.put(f"/policies/{here.vhost}/p", {"pattern": "^in$", "definition": {"expires": EXPIRES}})
+    links.append((shovel(cable, here, is_local=True, src_queue="in", ack_mode="on-publish"), here))
     with cable.unplugged():
         for here, _ in links:
             here.status(reason="destination")
@@ -58,16 +55,37 @@ def temporary_queues_outlast_an_unreachable_destination():
 
 
 @check
-def a_new_shovel_keeps_its_queue_from_expiring_without_a_lasting_consumer():
-    cable, names = Cable(ours.port), {Site(other): name for name in ("in", "주문/" * 30)}
-    for there, name in names.items():
-        there.fill(there.queue(name, x_expires=EXPIRES), numbers(3))
+def a_new_shovel_prevents_expiry_and_causes_no_auto_delete():
+    cable, sources = Cable(ours.port), {name: Site(other) for name in ("in", "주문/" * 30)}
+    quorum = {"x-queue-type": "quorum", "x-expires": EXPIRES}
     with cable.unplugged():
-        links = [shovel(cable, there, src_queue=name, state="terminated") for there, name in names.items()]
+        links = []
+        for name, there in sources.items():
+            arguments = {"x-expires": EXPIRES} if name == "in" else quorum
+            there.ch.queue(name, exclusive=False, durable=True, auto_delete=name == "in", arguments=arguments)
+            there.fill(name, numbers(3))
+            links.append(shovel(cable, there, src_queue=name, src_queue_args=arguments, state="terminated"))
         wait_for_expiry()
-        until(lambda: next(iter(names)).consumers("in") == 0, "no consumer")
-    for here in links:
-        finish(here, 3)
+        for here in links:
+            here.delete_shovel()
+    for name, there in sources.items():
+        eq(there.bodies(name, 3), numbers(3))
+
+
+@check
+def an_ordinary_queue_gets_one_connection_and_no_consumer():
+    cable, to_source, there, here = Cable(ours.port), Cable(other.port), Site(other), Site(ours)
+    there.queue("in", x_queue_type="quorum")
+    with cable.unplugged():
+        here.shovel(state="terminated", src_uri=there.uri_at(to_source.port), src_queue="in",
+                    dest_uri=here.uri_at(cable.port), dest_queue="out", reconnect_delay=1)
+        wait_for_expiry()
+        eq((len(to_source.sockets) // 2, there.consumers("in")), (1, 0))
+        there.fill("in", numbers(3))
+        there.api.put(f"/vhost-limits/{there.vhost}/max-connections", {"value": 2})
+    here.status(state="running")
+    eq(here.bodies("out", 3), numbers(3))
+    here.delete_shovel()
 
 
 @check
@@ -86,17 +104,6 @@ def an_idle_link_keeps_a_quorum_queue_from_expiring():
     here.api.delete(f"/policies/{here.vhost}/full")
     here.expect_with_duplicates("out", numbers(5))
     here.api.delete(f"/policies/{here.vhost}/federate")
-
-
-@check
-def a_connection_limit_does_not_keep_the_shovel_out():
-    cable, there = Cable(ours.port), Site(other)
-    there.fill(there.queue("in"), numbers(3))
-    with cable.unplugged():
-        here = shovel(cable, there, state="terminated", **AMQP10)
-        until(lambda: there.consumers("in") == 1, "the placeholder")
-        there.api.put(f"/vhost-limits/{there.vhost}/max-connections", {"value": 2})
-    finish(here, 3)
 
 
 STATIC = """[{rabbitmq_shovel, [{shovels, [{s, [
@@ -142,6 +149,19 @@ def deliveries_behind_a_failed_publish_wait_for_the_next_destination():
         here.delete_shovel()
 
 
+@check
+def without_confirms_a_refused_message_does_not_block_the_others():
+    here = Site(ours)
+    here.ch.bind(here.queue("out"), "amq.topic", "#")
+    here.api.put(f"/topic-permissions/{here.vhost}/guest", {"exchange": "amq.topic", "write": "^good", "read": ""})
+    here.shovel(src_uri=here.local, src_exchange="amq.fanout", src_exchange_key="", ack_mode="on-publish",
+                dest_uri=f"amqp://guest@/{here.vhost}", dest_exchange="amq.topic")
+    for key in "bad", "good":
+        here.fill(key, [key], "amq.fanout")
+    eq(here.bodies("out", 1), ["good"])
+    here.delete_shovel()
+
+
 @only("tokkimq")  # RabbitMQ looks for timeouts once a minute.
 def an_auto_delete_queue_outlasts_the_consumer_timeout():
     here, there = Site(ours), Site(other)
@@ -160,9 +180,9 @@ def an_auto_delete_queue_outlasts_the_consumer_timeout():
 def a_node_stops_cleanly_during_an_outage():
     cable, there = Cable(ours.port), Site(other)
     there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    shovel(cable, there, src_queue="in")
     with cable.unplugged():
-        shovel(cable, there, src_queue="in", state="terminated")
-        until(lambda: there.consumers("in") == 1, "the placeholder")
+        until(lambda: "x-priority" in str(there.api.get(f"/consumers/{there.vhost}")), "the placeholder")
         eq(ours.stop() + other.stop(), [])
 
 

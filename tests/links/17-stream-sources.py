@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
 # A shovel finds out by itself that its source is a stream, and then skips nothing when it reconnects.
-from harness import check, eq, main, until
+from harness import TOKKI, check, eq, main, until
 from links import Cable, Site, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
-SOURCES = {"src_queue": "in", "src_predeclared": True}, {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
+AMQP091 = {"src_queue": "in", "src_predeclared": True}
+AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 
 
 def shovel(queue_type, source):
     here, there, cable = Site(ours), Site(other), Cable(other.port)
-    there.queue("in", x_queue_type=queue_type)
+    there.queue(source.get("src_queue", "in"), x_queue_type=queue_type)
     definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out", **source)
     here.shovel(**definition)
     return here, there, cable, definition
@@ -20,15 +21,15 @@ def stored(site, key="offset"):
     return [row["value"].get(key) for row in site.api.get(f"/parameters/shovel-offset/{site.vhost}")]
 
 
-def move(here, there, bodies, offset, **props):
-    there.fill("in", bodies, **props)
+def move(here, there, bodies, offset):
+    there.fill("in", bodies)
     eq(here.bodies("out", len(bodies)), bodies)
     until(lambda: stored(here) == [offset], "the stored offset")
 
 
 @check
 def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
-    for source in SOURCES:
+    for source in AMQP091, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
         here, there, cable, definition = shovel("stream", source)
         move(here, there, numbers(3), 3)
         for first in 3, 6:
@@ -36,8 +37,7 @@ def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
                 there.fill("in", numbers(3, first))
                 if first == 6:
                     here.shovel(state="terminated", reconnect_delay=1, **definition)
-            got = here.expect_with_duplicates("out", numbers(3, first))
-            assert got in (numbers(3, first), numbers(4, first - 1)), got
+            eq(here.bodies("out", 3), numbers(3, first))
             until(lambda: stored(here) == [first + 3])
         here.delete_shovel()
         until(lambda: not stored(here))
@@ -63,32 +63,52 @@ def a_local_or_declared_stream_skips_nothing_before_its_first_message():
 
 @check
 def a_shorter_stream_of_the_same_name_is_read():
-    for source in SOURCES:
-        here, there, cable, _ = shovel("stream", source)
-        move(here, there, numbers(30), 30)
-        with cable.unplugged():
-            there.ch.rpc("queue.delete", queue="in")
-            there.fill(there.queue("in", x_queue_type="stream"), ["a"])
-        here.status(state="running")
-        if "src_queue" in source:
-            there.fill("in", ["b"])
-        until(lambda: here.ch.count("out"), "the new stream", 60)
-        eq(here.ch.get("out").body, b"a")
-        here.delete_shovel()
+    here, there, cable, definition = shovel("stream", AMQP091)
+    move(here, there, numbers(30), 30)
+    with cable.unplugged():
+        there.ch.rpc("queue.delete", queue="in")
+        there.fill(there.queue("in", x_queue_type="stream"), ["a"])
+        here.shovel(state="terminated", reconnect_delay=1, **definition)
+    here.status(state="running")
+    there.fill("in", ["b"])
+    until(lambda: here.ch.count("out"), "the new stream", 60)
+    eq(here.bodies("out", 2), ["a", "b"])
+    here.delete_shovel()
 
 
 @check
 def a_queue_whose_messages_have_offsets_loses_none():
-    headers = {"x-stream-offset": 7}
-    for source in SOURCES:
-        here, there, cable, _ = shovel("classic", source)
-        move(here, there, ["same"], 8, headers=headers)
-        with cable.unplugged():
-            there.fill("in", ["same"], headers=headers)
-            there.fill("in", ["plain"])
-        eq(here.bodies("out", 2), ["same", "plain"])
-        until(lambda: not stored(here), "no offset")
-        here.delete_shovel()
+    for source in AMQP091, {"src_queue": "주문" * 35}, AMQP10:
+        for next_offset in 7, 3:
+            here, there, cable, _ = shovel("classic", {**source, "reconnect_delay": 1})
+            queue = source.get("src_queue", "in")
+            there.fill(queue, ["same"], headers={"x-stream-offset": 7})
+            eq(here.bodies("out", 1), ["same"])
+            if TOKKI:  # RabbitMQ does not count the acks of AMQP 1.0.
+                until(lambda: there.api.get(f"/queues/{there.vhost}")[0].get("message_stats", {}).get("ack"))
+            with cable.unplugged():
+                until(lambda: there.consumers(queue) == 0)
+                there.fill(queue, ["same"], headers={"x-stream-offset": next_offset})
+            eq(here.bodies("out", 1), ["same"])
+            until(lambda: not stored(here), "no offset")
+            here.delete_shovel()
+
+
+@check
+def an_offset_that_nobody_asked_for_is_not_exported():
+    here, there, _, _ = shovel("stream", AMQP091)
+    move(here, there, ["a"], 1)
+    eq([row["component"] for row in here.api.get(f"/definitions/{here.vhost}")["parameters"]], ["shovel"])
+    here.delete_shovel()
+
+
+@check
+def an_amqp10_source_takes_no_other_consumer_argument():
+    here = Site(ours)
+    for arguments in {"x-priority": 1}, {"x-stream-offset": True}:
+        refusal = here.set("shovel", "s", 400, src_uri=here.uri, dest_uri=here.local, dest_queue="out",
+                           src_consumer_args=arguments, **AMQP10)
+        assert "takes only 'x-stream-offset'" in refusal["reason"], refusal
 
 
 @check

@@ -98,6 +98,15 @@ static bool is_of_migration(const struct setting_set *settings, const struct set
            definition_says(definition, "internal_owner", "import-from");
 }
 
+/* Nobody has asked for this offset. RabbitMQ would refuse it, and each import would move its shovel back. */
+static bool is_detected_offset(const struct setting *setting, enum setting_kind kind)
+{
+    return (kind == SETTING_PARAMETER || kind == SETTING_GLOBAL_PARAMETER) &&
+           str_starts_with(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
+           definition_number(definition_bytes(setting->value, "value"), SHOVEL_OFFSET_DETECTED,
+                             0) != 0;
+}
+
 /* `vhost` NULL: of the node, or the reader knows it. */
 static void add_settings(json_t *rows, const struct setting_set *settings, enum setting_kind kind,
                          const struct str *vhost, describe_setting *describe)
@@ -106,7 +115,8 @@ static void add_settings(json_t *rows, const struct setting_set *settings, enum 
 
     for (size_t i = 0; i < sorted.count; i++) {
         const struct setting *setting = (const struct setting *)sorted.all[i];
-        json_t *row = kind == SETTING_PARAMETER && is_of_migration(settings, setting)
+        json_t *row = (kind == SETTING_PARAMETER && is_of_migration(settings, setting)) ||
+                              is_detected_offset(setting, kind)
                           ? NULL
                           : describe(setting);
         if (!row)

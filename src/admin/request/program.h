@@ -95,7 +95,7 @@ struct program_access {
      * `timeout_ms`, by name. The caller's. */
     json_t *(*send_to_each)(void *program, const json_t *nodes, const char *method,
                             const char *path, const json_t *body, uint32_t timeout_ms);
-    /* This is send_on, but each node gets only a few such requests at once. No other node may be waiting for the caller. */
+    /* This is send_on, but such requests to one node take turns, as reads do. No other node may be waiting for the caller. */
     json_t *(*send_in_turn)(void *program, const char *node, const char *method, const char *path,
                             const json_t *body);
     /* A GET like send_to_each, which waits for a long answer but gives up within 2 s on a node that hangs.

@@ -60,7 +60,7 @@ void neighbours_read(struct neighbours *neighbours, const struct neighbour *all,
 void neighbours_read_nested(struct neighbours *neighbours, const struct neighbour *all,
                             uint32_t count, const struct neighbour_request *request,
                             struct neighbour_reply *replies);
-/* This is neighbours_ask, but each node gets only a few such requests at once. No other node may be waiting for the caller. */
+/* This is neighbours_ask, but such requests to one node take turns, as reads do. No other node may be waiting for the caller. */
 void neighbours_ask_in_turn(struct neighbours *neighbours, const struct neighbour *all,
                             uint32_t count, const struct neighbour_request *request,
                             struct neighbour_reply *replies);

@@ -83,6 +83,29 @@ bool end_admits(struct end *end, uint64_t body_bytes)
     return !end->is_stuck;
 }
 
+const struct vhost_view *end_local_view(const struct end *end)
+{
+    const struct vhost *vhost = NULL;
+
+    if (end->is_local)
+        vhost = catalog_find_vhost(end->owner.site->broker->node->catalog, str_from_c(end->vhost));
+    return vhost ? catalog_view(vhost) : NULL;
+}
+
+static bool is_ascii(struct str text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if ((uint8_t)text.data[i] >= 0x80)
+            return false;
+    return true;
+}
+
+bool end_can_refuse(const struct end *end, struct str queue)
+{
+    return end->is_local || end->is_tokkimq ||
+           (is_ascii(queue) && is_ascii(str_from_c(end->vhost)));
+}
+
 /* ---- requests ---- */
 
 static struct end_request *first_request(const struct end *end)

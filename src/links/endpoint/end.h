@@ -11,7 +11,7 @@
 #include "proto/amqp091/codec.h"
 
 #define END_ERROR_MAX 400U
-/* The address of a queue has up to three bytes for each of its name. */
+/* Percent-encoding can triple the length of a queue's name. */
 #define END_AMQP10_DEFINITION_MAX 800U
 /* An end holds about this many bytes of messages before it stops taking more. */
 #define END_BUFFER_BYTES (1024U * 1024U)
@@ -156,8 +156,7 @@ struct end {
     const char *trouble;  /* what it retries by itself; NULL: nothing */
     /* The owner of a local source may set this before it consumes (divided_balance_adopt). */
     bool follows_sharding;
-    bool
-        gives_no_credit; /* If its owner sets this, the consumer of a local source gets no messages. */
+    bool gives_no_credit; /* Its owner sets this for a placeholder (run/source_keeper.h). */
     /* The owner of a source may set these two. */
     enum end_urgency urgency;
     bool owns_queue; /* The queue and its messages go when the end is closed. */
@@ -166,6 +165,7 @@ struct end {
     char vhost[256];
     bool is_rabbitmq; /* The other broker calls itself RabbitMQ, as TokkiMQ does too. */
     bool is_tokkimq;
+    bool refuses_queue_offsets; /* Only its streams accept a consumer with x-stream-offset. */
     bool stores_amqp10; /* The other broker keeps messages of AMQP 1.0 in their own format. */
 };
 
@@ -194,6 +194,9 @@ MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str v
 struct connection_names;
 uint16_t end_local_names(const struct end *end, struct connection_names *out);
 
+/* Returns the catalog of the end's vhost, or NULL if the end is remote or the vhost is gone. */
+const struct vhost_view *end_local_view(const struct end *end);
+
 /* Returns the threads for HTTP requests, or NULL if none can start. */
 struct workers *end_site_http_workers(struct end_site *site);
 
@@ -202,6 +205,8 @@ struct workers *end_site_http_workers(struct end_site *site);
 void end_ask(struct end *end, uint32_t method, const void *args, end_replied *then);
 /* The same, but `then` gets a refusal, too. It resets the channel, so try before basic.qos and confirm.select. */
 void end_try(struct end *end, uint32_t method, const void *args, end_replied *then);
+/* Returns false if a refusal that names this queue may crash RabbitMQ's connection, as it does for names outside ASCII. */
+bool end_can_refuse(const struct end *end, struct str queue);
 /* Declare a queue or an exchange, unless one of this name exists, with whatever arguments. As early as end_try. */
 void end_ensure(struct end *end, uint32_t method, const void *args, end_replied *then);
 /* Ask for the numbers of ready messages and of consumers of a queue, which must exist. */

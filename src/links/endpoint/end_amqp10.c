@@ -109,6 +109,21 @@ static void set_stream_offset(pn_link_t *link, struct str arguments)
     pn_data_rewind(filters);
 }
 
+static void set_priority(pn_link_t *link, struct str arguments)
+{
+    const struct str name = STR("rabbitmq:priority");
+    pn_data_t *properties = pn_link_properties(link);
+    int64_t priority;
+
+    if (!table_find_integer(arguments, STR("x-priority"), &priority))
+        return;
+    pn_data_put_map(properties);
+    pn_data_enter(properties);
+    pn_data_put_symbol(properties, pn_bytes(name.len, name.data));
+    pn_data_put_int(properties, (int32_t)priority);
+    pn_data_rewind(properties);
+}
+
 static void request(struct end *end, uint32_t method, const union amqp_args *args)
 {
     struct amqp10_end *self = amqp10_end_of(end);
@@ -119,6 +134,8 @@ static void request(struct end *end, uint32_t method, const union amqp_args *arg
         return;
     }
     if (method == AMQP_BASIC_CONSUME) {
+        if (end->gives_no_credit)
+            set_priority(self->link, args->basic_consume.arguments);
         set_stream_offset(self->link, args->basic_consume.arguments);
         pn_link_open(self->link);
         amqp10_client_wake(&self->client);

@@ -44,6 +44,7 @@ struct remote_connection {
     bool is_closed;
     bool is_rabbitmq;
     bool is_tokkimq;
+    bool refuses_queue_offsets;
     bool stores_amqp10;
     char cluster_name[CLUSTER_NAME_MAX + 1];
 };
@@ -82,6 +83,7 @@ static void connect_channel(struct remote_connection *self, struct remote_channe
     memcpy(end->cluster_name, self->cluster_name, sizeof end->cluster_name);
     end->is_rabbitmq = self->is_rabbitmq;
     end->is_tokkimq = self->is_tokkimq;
+    end->refuses_queue_offsets = self->refuses_queue_offsets;
     end->stores_amqp10 = self->stores_amqp10;
     end->is_blocked = self->is_blocked;
     end->is_full = self->is_full;
@@ -194,6 +196,10 @@ static void on_greeted(struct amqp_client *client, struct str properties)
     self->stores_amqp10 =
         self->is_tokkimq || (table_find_longstr(properties, STR("version"), &text) &&
                              !str_starts_with(text, STR("3.")));
+    self->refuses_queue_offsets =
+        self->is_rabbitmq &&
+        (self->stores_amqp10 || (table_find_longstr(properties, STR("version"), &text) &&
+                                 str_starts_with(text, STR("3.13."))));
 }
 
 /* An end that finds no free channel gets another connection when its link tries again. */

@@ -248,8 +248,7 @@ static void set_error(struct bridge *bridge, bool at_source, const char *reason,
     memcpy(bridge->error, error, sizeof error);
 }
 
-/* While the destination is out of reach, other consumers of the source may have its messages. A no-ack source
- * would go on delivering messages that its close loses. */
+/* While the destination is out of reach, other consumers of the source may have its messages. */
 static bool source_outlives_destination(const struct bridge *bridge)
 {
     const struct mover *mover = &bridge->mover;
@@ -257,7 +256,7 @@ static bool source_outlives_destination(const struct bridge *bridge)
     if (!mover->has_source || bridge->state == BRIDGE_STARTING)
         return false;
     return mover->source->owns_queue ||
-           (mover->mode != ACK_NEVER &&
+           (mover->mode == ACK_ON_CONFIRM &&
             (bridge->state == BRIDGE_RUNNING || source_keeper_needs_time(bridge)));
 }
 
@@ -278,9 +277,7 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
         redelivery_note_failure(bridge);
     if (pause_ms == 0)
         source_keeper_stop(bridge);
-    else if (at_source)
-        source_keeper_note_source_failure(bridge);
-    else
+    else if (!at_source)
         source_keeper_await_destination(bridge);
     if (pause_ms == 0 || bridge->plan.kind->drops_copies)
         mover_close(&bridge->mover);

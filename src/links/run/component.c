@@ -152,10 +152,19 @@ static void forbid(struct str definition, struct str keys, const char *why,
 
 static void check_amqp10_source(struct str definition, struct mistakes *mistakes)
 {
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
     forbid(definition,
-           STR("src-queue src-queue-args src-exchange src-exchange-key src-consumer-args "
-               "src-watch-length"),
+           STR("src-queue src-queue-args src-exchange src-exchange-key src-watch-length"),
            "is not for the protocol amqp10", mistakes);
+    table_iter_init(&iter, definition_bytes(definition, "src-consumer-args"));
+    while (table_next(&iter, &name, &value))
+        if (!str_equals(name, STR("x-stream-offset")) ||
+            (value.tag != 'S' && value.tag != 'T' && !table_tag_is_integer(value.tag)))
+            definition_complain(mistakes, "With the protocol amqp10, 'src-consumer-args' takes "
+                                          "only 'x-stream-offset', as a text or an integer");
     if (!has(definition, "src-address"))
         definition_complain(mistakes, "Must specify 'src-address'");
     if (definition_says(definition, "src-delete-after", "queue-length"))
@@ -268,6 +277,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER("since", 0, UINT32_MAX),
                                                  NUMBER("source", 0, INT64_MAX),
                                                  NUMBER("stream", 0, INT64_MAX),
+                                                 NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
                                                  NUMBER("mark", 0, INT64_MAX),
                                                  NUMBER("fingerprint", INT64_MIN, INT64_MAX),
                                                  {0}};

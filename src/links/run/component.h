@@ -7,6 +7,8 @@
 
 #define COMPONENT_SHOVEL "shovel"
 #define COMPONENT_SHOVEL_OFFSET "shovel-offset" /* stream_offset.h */
+/* The offset has this key if its shovel has recognised the stream by itself. */
+#define SHOVEL_OFFSET_DETECTED "detected"
 #define COMPONENT_UPSTREAM "federation-upstream"
 #define COMPONENT_UPSTREAM_SET "federation-upstream-set"
 

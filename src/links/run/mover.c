@@ -100,6 +100,22 @@ static bool hand_over(struct mover *mover, struct transfer *transfer, enum mover
 
 /* ---- publishing ---- */
 
+/* No confirm will come, so the publish counts as one. A message that has made the destination fail is given up, as these
+ * ack modes allow, because it would block all later ones. */
+static void finish_unconfirmed(struct mover *mover, uint64_t number)
+{
+    if (mover->has_destination) {
+        end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
+                    QUEUE_SETTLE_ACK);
+    } else if (mover->has_source) {
+        uint64_t tag = transfer_at(mover, number)->tag;
+
+        drop_copy(mover, transfer_at(mover, number));
+        forget_finished(mover);
+        mover_discard(mover, tag);
+    }
+}
+
 static void send_transfer(struct mover *mover, uint64_t number)
 {
     struct transfer *transfer = transfer_at(mover, number);
@@ -109,9 +125,8 @@ static void send_transfer(struct mover *mover, uint64_t number)
     mover->credit -= mover->credit > 0;
     *RING_PUSH(&mover->publishes, uint64_t) = number;
     mover->destination->ops->publish(mover->destination, transfer->copy);
-    if (mover->mode != ACK_ON_CONFIRM) /* No confirm will come, so the publish counts as one. */
-        end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
-                    QUEUE_SETTLE_ACK);
+    if (mover->mode != ACK_ON_CONFIRM)
+        finish_unconfirmed(mover, number);
 }
 
 static bool is_held(const struct mover *mover)

@@ -15,7 +15,8 @@
 #define NAME_ROOM 256
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
-#define MARK_PATIENCE_MS 10000U
+#define MARK_POLL_MS 900U
+#define MARK_POLLS 10U
 
 /* ---- the parameter ---- */
 
@@ -78,7 +79,9 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         !is_owned_by_move(bridge))
         value = STR("");
     offset->next = offset->stored = definition_number(value, "offset", -1);
-    offset->since_s = offset->next < 0 ? definition_number(value, "since", 0) : 0;
+    offset->stored_s = definition_number(value, "since", 0);
+    offset->since_s = offset->next < 0 ? offset->stored_s : 0;
+    offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
     offset->stream = definition_number(value, "stream", 0);
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
@@ -115,7 +118,7 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    uint8_t value[6 * OFFSET_ENTRY_BYTES];
+    uint8_t value[8 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -129,6 +132,10 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("offset"), offset->next);
     else
         table_put_i64(&w, STR("since"), offset->since_s);
+    if (offset->detected_at != 0)
+        table_put_i64(&w, STR(SHOVEL_OFFSET_DETECTED), offset->detected_at);
+    if (offset->is_presumed && offset->next >= 0)
+        table_put_i64(&w, STR("since"), offset->stored_s);
     if (offset->stream != 0)
         table_put_i64(&w, STR("stream"), offset->stream);
     if (offset->mark.offset >= 0) {
@@ -148,15 +155,11 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
 /* Returns NULL unless the source is a queue of this cluster. */
 static const struct queue_record *find_local_source(const struct bridge *bridge)
 {
-    const struct end *source = bridge->mover.source;
-    const struct vhost *vhost = NULL;
+    const struct vhost_view *view = end_local_view(bridge->mover.source);
 
-    if (source->is_local)
-        vhost = catalog_find_vhost(bridge_broker(bridge)->node->catalog, str_from_c(source->vhost));
-    if (!vhost)
-        return NULL;
-    return view_find_queue(catalog_view(vhost),
-                           definition_text(bridge->plan.definition, "src-queue", STR("")));
+    return view ? view_find_queue(view,
+                                  definition_text(bridge->plan.definition, "src-queue", STR("")))
+                : NULL;
 }
 
 /* All messages of the new stream came after those that were moved, whatever starting point the shovel has. */
@@ -247,16 +250,33 @@ static void follow_start_time(struct stream_offset *offset, struct bridge *bridg
 
 /* ---- a definition without x-stream-offset ---- */
 
-/* A wrong presumption can cost a reconnection, at which a no-ack link would lose messages. */
+/* An older node would run the shovel without updating the offset, and its messages would be moved again afterwards. */
 static bool may_be_stream(const struct stream_offset *offset, const struct bridge *bridge)
 {
     const struct queue_record *record = find_local_source(bridge);
     const struct end *source = bridge->mover.source;
 
-    if (!offset->detects_streams || offset->is_refuted || source->owns_queue ||
-        bridge->mover.mode == ACK_NEVER)
+    if (offset->is_refuted || source->owns_queue || bridge->mover.mode == ACK_NEVER ||
+        peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
         return false;
-    return source->is_local ? record && record->ref.type == QUEUE_STREAM : source->is_rabbitmq;
+    return source->is_local ? record && record->ref.type == QUEUE_STREAM
+                            : source->refuses_queue_offsets;
+}
+
+/* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
+static void follow_cluster(struct stream_offset *offset, const struct bridge *bridge)
+{
+    struct str definition = bridge->plan.definition;
+    bool has_one_uri = str_equals(definition_uri(definition, "src-uri", 0),
+                                  definition_uri(definition, "src-uri", 1));
+    const struct end *source = bridge->mover.source;
+    uint64_t hash =
+        str_hash(str_from_c(source->cluster_name), str_hash(str_from_c(source->vhost), 0));
+    int64_t cluster = has_one_uri ? 1 : (int64_t)(hash >> 11 | 1);
+
+    if (cluster != offset->detected_at)
+        offset->next = offset->mark.offset = -1;
+    offset->detected_at = cluster;
 }
 
 static bool declares_stream(const struct bridge *bridge)
@@ -268,48 +288,58 @@ static bool declares_stream(const struct bridge *bridge)
 /* Call this when the source has turned out to be no stream. */
 static void forget(struct stream_offset *offset, struct bridge *bridge)
 {
-    if (!offset->arguments.data)
-        return;
     str_free(offset->arguments);
     *offset = (struct stream_offset){
         .next = -1, .stored = -1, .detects_streams = true, .is_refuted = offset->is_refuted};
+    bridge->mover.needs_delivery = false;
     if (find_stored(bridge))
         store(bridge, offset, on_stored);
 }
 
-/* A queue may ignore the offset over AMQP 1.0, or before RabbitMQ 4. Its first delivery is then no repetition, even if it
- * looks like the mark. */
-static bool is_offset_followed(const struct stream_offset *offset, const struct bridge *bridge)
-{
-    return !offset->is_presumed || bridge->mover.source->stores_amqp10;
-}
-
-/* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Silence proves
- * too little to read the whole stream again, so the shovel goes on from the time of its last progress. */
+/* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
+ * tell that from a silent network. It proves too little to read the whole stream again, so the shovel goes on from the
+ * time at which it last stored an offset. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 {
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+    struct end *source = bridge->mover.source;
+
+    if (!timer_is_running(&bridge->timer))
+        bridge_tick_in(bridge, MARK_POLL_MS / 2);
+    if (source->is_asking || source->is_paused || now_ms < offset->next_poll_ms)
+        return;
+    offset->next_poll_ms = now_ms + MARK_POLL_MS;
+    if (--offset->polls_left > 0) {
+        end_count(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
+        return;
+    }
+    log_warn(
+        "the source stream of a shovel delivers nothing at the shovel's offset; it goes on with "
+        "newer messages",
+        "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
+    offset->since_s = offset->stored_s;
+    offset->next = offset->mark.offset = -1;
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+}
+
+static void begin_presumed(struct stream_offset *offset, struct bridge *bridge)
+{
     const struct end *source = bridge->mover.source;
 
-    if (source->is_paused || source->partial_bytes > 0 ||
-        end_spooled_bytes(bridge->mover.source) > 0)
-        offset->mark_due_ms = now_ms + MARK_PATIENCE_MS;
-    if (!timer_is_running(&bridge->timer))
-        bridge_tick_in(bridge, STORE_MS / 4);
-    if (now_ms < MAX(offset->mark_due_ms, bridge->since_ms + MARK_PATIENCE_MS))
-        return;
-    log_warn("the source stream of a shovel has no message at the shovel's offset; it goes on with "
-             "newer messages",
-             "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
-    offset->since_s = offset->stored_s != 0 ? offset->stored_s : (int64_t)bridge->since_s;
-    offset->next = offset->mark.offset = -1;
-    offset->mark_due_ms = 0;
-    bridge_stop(bridge, BRIDGE_RESTARTS);
+    bridge->mover.needs_delivery &= declares_stream(bridge);
+    offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
+    offset->may_crash_server =
+        (offset->next >= 0 || offset->since_s != 0) &&
+        !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
 }
 
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
 {
-    if (!offset->is_presumed || !strstr(bridge->error, "invalid arg 'x-stream-offset'"))
+    bool has_crashed = offset->may_crash_server && bridge_has_remote_crashed(bridge);
+
+    offset->may_crash_server = false;
+    if (!offset->is_presumed ||
+        !(has_crashed || strstr(bridge->error, "invalid arg 'x-stream-offset'")))
         return;
     offset->is_refuted = true;
     forget(offset, bridge);
@@ -324,14 +354,17 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     size_t room = given.len + OFFSET_ENTRY_BYTES;
     struct writer w;
 
+    if (!has_offset(given) && !offset->detects_streams)
+        return given;
     if (!has_offset(given) && !may_be_stream(offset, bridge)) {
         forget(offset, bridge);
-        bridge->mover.needs_delivery = false;
         return given;
     }
     offset->is_presumed = !has_offset(given) && !bridge->mover.source->is_local;
     if (!offset->arguments.data)
         load(offset, bridge);
+    if (!has_offset(given))
+        follow_cluster(offset, bridge);
     follow_incarnation(offset, bridge);
     offset->delivered.offset = -1;
     w = writer_of(mem_alloc(room), room);
@@ -340,12 +373,10 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     else if (offset->since_s != 0)
         table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
     offset->settles_ms = 0;
-    bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given) &&
-                                   (!offset->is_presumed || declares_stream(bridge));
-    offset->mark_due_ms = 0;
-    if (offset->is_presumed && offset->next > 0 && offset->mark.offset >= 0 &&
-        !bridge->mover.source->is_tokkimq)
-        offset->mark_due_ms = bridge_broker(bridge)->shard->now_ms + MARK_PATIENCE_MS;
+    offset->polls_left = 0;
+    bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
+    if (offset->is_presumed)
+        begin_presumed(offset, bridge);
     rewrite_keep_others(&w, given);
     str_free(offset->arguments);
     offset->arguments = writer_text(&w);
@@ -370,9 +401,9 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
 
     if (!offset->arguments.data)
         return true;
+    offset->since_s = 0;
     if (bridge->mover.needs_delivery) {
         bridge->mover.needs_delivery = false;
-        offset->since_s = 0;
         mover_update_flow(&bridge->mover);
     }
     if (content_props_parse(parcel->message.properties, &props) == 0 &&
@@ -383,7 +414,8 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         forget(offset, bridge);
         return true;
     }
-    offset->mark_due_ms = 0;
+    offset->polls_left = 0;
+    offset->may_crash_server = false;
     if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
         end_fail(bridge->mover.source, "the stream was deleted and declared again");
@@ -392,7 +424,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     parcel->mark = offset->delivered = mark;
     /* A consumer that begins within an unreadable batch gets that batch again. */
     if (!is_first || (offset->is_same_stream && !parcel->is_raw_entry) || mark.offset < 0 ||
-        mark.offset >= offset->next || !is_offset_followed(offset, bridge))
+        mark.offset >= offset->next)
         return true;
     offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);
@@ -417,7 +449,7 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     advance(offset, bridge);
     if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING)
         follow_start_time(offset, bridge);
-    if (offset->mark_due_ms != 0 && bridge->state == BRIDGE_RUNNING)
+    if (offset->polls_left > 0 && bridge->state == BRIDGE_RUNNING)
         await_mark(offset, bridge);
     if (offset->next == offset->stored)
         return;

@@ -24,12 +24,16 @@ struct stream_offset {
 
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
-     * them too, and therefore a wrong presumption must lose nothing. */
+     * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset. */
     bool detects_streams; /* The owner may set this. */
     bool is_presumed;
-    bool is_refuted;      /* The server has refused an offset. */
-    int64_t stored_s;     /* The offset was last stored at this time, in seconds since 1970. */
-    uint64_t mark_due_ms; /* If this is not 0, the first delivery should have come by then. */
+    bool is_refuted;       /* The server has refused an offset. */
+    bool may_crash_server; /* That refusal would come as an internal error (end_can_refuse). */
+    int64_t
+        detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
+    int64_t stored_s;    /* A new offset was last stored at this time, in seconds since 1970. */
+    uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
+    uint64_t next_poll_ms;
 };
 
 /* A new consumer starts. Returns its arguments. */

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A server compares `durable` first, then `auto_delete` and `x-expires`, and names only the first difference. */
+#include "links/run/queue_lifetime.h"
+
+#include "base/text.h"
+#include "links/run/bridge.h"
+
+#define DIFFERS_IN(name) STR("PRECONDITION_FAILED - inequivalent arg '" name "'")
+/* Long names push the value out of a refusal. */
+#define ASSUMED_EXPIRY_MS 60000U
+
+static void finish(struct bridge *bridge, bool is_auto_delete, uint64_t expires_ms)
+{
+    struct queue_lifetime *self = &bridge->keeper.lifetime;
+
+    self->is_known = true;
+    self->needs_consumer = is_auto_delete && self->has_consumer;
+    self->expires_ms = is_auto_delete ? 0 : expires_ms;
+    self->then(bridge, NULL);
+}
+
+/* The current value is the last quoted number. */
+static uint64_t expiry_in(struct str refusal)
+{
+    uint64_t expires_ms = ASSUMED_EXPIRY_MS;
+    uint64_t number;
+
+    while (refusal.len > 0)
+        if (text_to_number(text_cut(&refusal, '\''), INT64_MAX, &number))
+            expires_ms = number;
+    return expires_ms;
+}
+
+static struct str defined_arguments(const struct bridge *bridge)
+{
+    return definition_bytes(bridge->plan.definition, "src-queue-args");
+}
+
+static void compare(struct bridge *bridge, bool is_durable, end_replied *then)
+{
+    const struct amqp_queue_declare declare = {.queue = bridge->keeper.queue,
+                                               .durable = is_durable,
+                                               .arguments = defined_arguments(bridge)};
+
+    end_try(bridge->keeper.watcher, AMQP_QUEUE_DECLARE, &declare, then);
+}
+
+static void on_compared(void *bridge, const struct end_reply *reply)
+{
+    finish(bridge, str_starts_with(reply->text, DIFFERS_IN("auto_delete")),
+           str_starts_with(reply->text, DIFFERS_IN("x-expires"))
+               ? expiry_in(reply->text)
+               : table_number(defined_arguments(bridge), STR("x-expires")));
+}
+
+static void on_compared_with_durable(void *bridge, const struct end_reply *reply)
+{
+    if (str_starts_with(reply->text, DIFFERS_IN("durable")))
+        compare(bridge, false, on_compared);
+    else
+        on_compared(bridge, reply);
+}
+
+static void read_catalog(struct bridge *bridge)
+{
+    const struct vhost_view *view = end_local_view(bridge->keeper.watcher);
+    const struct queue_record *queue = view ? view_find_queue(view, bridge->keeper.queue) : NULL;
+    uint64_t expires_ms = QUEUE_NO_TTL;
+
+    if (queue)
+        expires_ms = policy_queue_effective(&bridge_broker(bridge)->policies, view, queue->name,
+                                            queue->arguments)
+                         .expires_ms;
+    finish(bridge, queue && queue->auto_delete, expires_ms == QUEUE_NO_TTL ? 0 : expires_ms);
+}
+
+/* A federated exchange has declared its queue itself. A server-named queue cannot be declared, but is mostly auto-delete.
+ * The reply has another name if the source is a sharded exchange. */
+static void on_found(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    struct source_keeper *keeper = &bridge->keeper;
+
+    keeper->lifetime.has_consumer = reply->consumer_count > 0;
+    if (keeper->watcher->is_local)
+        read_catalog(bridge);
+    else if (bridge->plan.kind == &exchange_link_kind)
+        finish(bridge, false, (uint64_t)definition_number(bridge->plan.definition, "expires", 0));
+    else if (str_starts_with(keeper->queue, STR("amq.gen-")))
+        finish(bridge, true, 0);
+    else if (str_equals(reply->queue, keeper->queue) &&
+             end_can_refuse(keeper->watcher, keeper->queue))
+        compare(bridge, true, on_compared_with_durable);
+    else
+        on_compared(bridge, reply);
+}
+
+void queue_lifetime_find(struct bridge *bridge, end_replied *then)
+{
+    bridge->keeper.lifetime = (struct queue_lifetime){.then = then};
+    end_count(bridge->keeper.watcher, bridge->keeper.queue, on_found);
+}
