@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
 # A shovel finds out by itself that its source is a stream, and then skips nothing when it reconnects.
+import json
+import pathlib
+
 from harness import TOKKI, check, eq, main, until
 from links import Cable, Site, numbers, start_other, start_ours
 
@@ -100,6 +103,28 @@ def an_offset_that_nobody_asked_for_is_not_exported():
     move(here, there, ["a"], 1)
     eq([row["component"] for row in here.api.get(f"/definitions/{here.vhost}")["parameters"]], ["shovel"])
     here.delete_shovel()
+
+
+@check
+def a_definitions_file_does_not_move_an_offset_back():
+    with start_ours() as broker:
+        here, static = Site(broker), "/global-parameters/shovel-offset:node:s"
+        here.shovel(src_uri=here.local, src_queue=here.queue("in", x_queue_type="stream"), dest_uri=here.local,
+                    dest_queue="out", src_consumer_args={"x-stream-offset": "first"})
+        move(here, here, ["a"], 1)
+        here.api.put(static, {"value": {"offset": 1}})
+        here.queue("restored")
+        export, config = (pathlib.Path(broker.directory, name) for name in ("export.json", "boot.conf"))
+        export.write_text(json.dumps(here.api.get("/definitions")))
+        config.write_text(f"load_definitions = {export}\n")
+        move(here, here, ["b"], 2)
+        here.api.put(static, {"value": {"offset": 2}})
+        here.ch.rpc("queue.delete", queue="restored")
+        eq(broker.halt(), [])
+        broker.wrapper = ["env", f"RABBITMQ_CONFIG_FILE={config}"]
+        broker.start()
+        move(here, here, ["c"], 3)
+        eq((here.api.get(static)["value"], here.names("queues")), ({"offset": 2}, ["in", "out", "restored"]))
 
 
 @check

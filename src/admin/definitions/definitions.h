@@ -42,6 +42,10 @@ MUST_CHECK int definitions_import(struct definitions *definitions, struct node *
 bool definitions_have_changed(struct definitions *definitions, const struct node *node,
                               const json_t *const *documents, size_t count);
 
+/* Returns whether this entry of "parameters" or "global_parameters" is the offset of a shovel for which the node has one.
+ * Any thread that is no shard. */
+bool definitions_replace_offset(const struct node *node, const json_t *entry);
+
 /* Only the broker makes queues and exchanges with such a name, so they are neither imported nor exported. */
 static inline bool definitions_name_is_reserved(struct str name)
 {

@@ -224,10 +224,15 @@ static int import(struct definitions *definitions, size_t files, const char *wha
 
 /* A shovel that ran before its queues and bindings exist would declare classic queues in their place, and move
  * messages to exchanges that drop them. */
-enum part { THE_REST, QUEUES_AND_BINDINGS, SHOVELS };
+enum part { THE_REST, QUEUES_AND_BINDINGS, SHOVELS, ALL_PARTS };
 
-/* The caller's. */
-static json_t *parameters_of_part(const json_t *parameters, enum part part)
+static bool includes(enum part part, enum part other)
+{
+    return part == other || part == ALL_PARTS;
+}
+
+/* The result is the caller's. An exported offset must not move its shovel back at each start, so it is left out. */
+static json_t *parameters_of_part(const json_t *parameters, enum part part, const struct node *node)
 {
     json_t *chosen = json_array();
 
@@ -235,10 +240,31 @@ static json_t *parameters_of_part(const json_t *parameters, enum part part)
         json_t *parameter = json_array_get(parameters, i);
         const char *component = json_string_value(json_object_get(parameter, "component"));
 
-        if (part == (component && strcmp(component, "shovel") == 0 ? SHOVELS : THE_REST))
+        if (includes(part, component && strcmp(component, "shovel") == 0 ? SHOVELS : THE_REST) &&
+            !definitions_replace_offset(node, parameter))
             json_array_append(chosen, parameter);
     }
     return chosen;
+}
+
+static bool has_parameters(const char *key)
+{
+    return strcmp(key, "parameters") == 0 || strcmp(key, "global_parameters") == 0;
+}
+
+static bool replaces_offsets(const struct definitions_file *self, const struct node *node)
+{
+    const char *key;
+    json_t *value;
+
+    for (size_t i = 0; i < self->count; i++)
+        json_object_foreach(self->documents[i], key, value)
+        {
+            for (size_t k = 0; has_parameters(key) && k < json_array_size(value); k++)
+                if (definitions_replace_offset(node, json_array_get(value, k)))
+                    return true;
+        }
+    return false;
 }
 
 static void read_part(const struct definitions_file *self, enum part part, const struct node *node,
@@ -254,9 +280,9 @@ static void read_part(const struct definitions_file *self, enum part part, const
         json_object_foreach(self->documents[i], key, value)
         {
             bool is_late = strcmp(key, "queues") == 0 || strcmp(key, "bindings") == 0;
-            if (strcmp(key, "parameters") == 0)
-                json_object_set_new(parts[i], key, parameters_of_part(value, part));
-            else if (part == (is_late ? QUEUES_AND_BINDINGS : THE_REST))
+            if (has_parameters(key) && json_is_array(value))
+                json_object_set_new(parts[i], key, parameters_of_part(value, part, node));
+            else if (includes(part, is_late ? QUEUES_AND_BINDINGS : THE_REST))
                 json_object_set(parts[i], key, value);
         }
     }
@@ -320,6 +346,10 @@ int definitions_file_import(struct definitions_file *self, struct node *node, st
     }
     if (self->count == 0)
         return 0;
+    if (replaces_offsets(self, node)) {
+        definitions_fini(&self->definitions);
+        read_part(self, ALL_PARTS, node, &self->definitions);
+    }
     if (self->skips_unchanged &&
         !definitions_have_changed(&self->definitions, node, documents, self->count)) {
         log_info("definitions were imported before and have not changed", "files=%zu", self->count);
