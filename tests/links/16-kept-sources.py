@@ -134,6 +134,17 @@ def the_queue_of_a_source_exchange_stays_in_each_ack_mode():
 
 
 @check
+def a_static_shovel_does_not_own_a_named_queue_that_it_has_declared_last():
+    cable, there = Cable(ours.port), Site(other)
+    config = STATIC.replace('{queue, <<"own">>}, {decl', "{queue, <<>>}, {decl").replace("exclusive", "durable")
+    there.queue("own")
+    with start_static(config % (there.uri, Site(ours).uri_at(cable.port))):
+        until(lambda: there.consumers("own") > 0)
+        with cable.unplugged():
+            until(lambda: there.consumers("own") == 0, "room for other consumers")
+
+
+@check
 def deliveries_behind_a_failed_publish_wait_for_the_next_destination():
     """A local destination fails within the publish, while the source is handing over further deliveries."""
     for mode in "on-publish", "no-ack":
@@ -150,15 +161,14 @@ def deliveries_behind_a_failed_publish_wait_for_the_next_destination():
 
 
 @check
-def without_confirms_a_refused_message_does_not_block_the_others():
+def without_confirms_refused_messages_do_not_block_later_ones():
     here = Site(ours)
     here.ch.bind(here.queue("out"), "amq.topic", "#")
     here.api.put(f"/topic-permissions/{here.vhost}/guest", {"exchange": "amq.topic", "write": "^good", "read": ""})
     here.shovel(src_uri=here.local, src_exchange="amq.fanout", src_exchange_key="", ack_mode="on-publish",
                 dest_uri=f"amqp://guest@/{here.vhost}", dest_exchange="amq.topic")
-    for key in "bad", "good":
-        here.fill(key, [key], "amq.fanout")
-    eq(here.bodies("out", 1), ["good"])
+    here.fill("bad", numbers(100), "amq.fanout")
+    until(lambda: here.fill("good", ["x"], "amq.fanout") or here.ch.count("out"), "a later message")
     here.delete_shovel()
 
 

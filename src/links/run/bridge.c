@@ -248,16 +248,18 @@ static void set_error(struct bridge *bridge, bool at_source, const char *reason,
     memcpy(bridge->error, error, sizeof error);
 }
 
-/* While the destination is out of reach, other consumers of the source may have its messages. */
-static bool source_outlives_destination(const struct bridge *bridge)
+/* While the destination is out of reach, other consumers of the source may have its messages. Without confirms, a message
+ * is in flight only if its retry has made the destination fail, and it must not block the link for ever. */
+static bool source_outlives_destination(struct bridge *bridge)
 {
     const struct mover *mover = &bridge->mover;
 
     if (!mover->has_source || bridge->state == BRIDGE_STARTING)
         return false;
-    return mover->source->owns_queue ||
-           (mover->mode == ACK_ON_CONFIRM &&
-            (bridge->state == BRIDGE_RUNNING || source_keeper_needs_time(bridge)));
+    if (mover->mode != ACK_ON_CONFIRM)
+        return mover->source->owns_queue && mover_in_flight(mover) == 0;
+    return mover->source->owns_queue || bridge->state == BRIDGE_RUNNING ||
+           source_keeper_delay_close(bridge);
 }
 
 static void fail(struct bridge *bridge, bool at_source, const char *reason)

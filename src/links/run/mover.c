@@ -100,22 +100,6 @@ static bool hand_over(struct mover *mover, struct transfer *transfer, enum mover
 
 /* ---- publishing ---- */
 
-/* No confirm will come, so the publish counts as one. A message that has made the destination fail is given up, as these
- * ack modes allow, because it would block all later ones. */
-static void finish_unconfirmed(struct mover *mover, uint64_t number)
-{
-    if (mover->has_destination) {
-        end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
-                    QUEUE_SETTLE_ACK);
-    } else if (mover->has_source) {
-        uint64_t tag = transfer_at(mover, number)->tag;
-
-        drop_copy(mover, transfer_at(mover, number));
-        forget_finished(mover);
-        mover_discard(mover, tag);
-    }
-}
-
 static void send_transfer(struct mover *mover, uint64_t number)
 {
     struct transfer *transfer = transfer_at(mover, number);
@@ -125,8 +109,9 @@ static void send_transfer(struct mover *mover, uint64_t number)
     mover->credit -= mover->credit > 0;
     *RING_PUSH(&mover->publishes, uint64_t) = number;
     mover->destination->ops->publish(mover->destination, transfer->copy);
-    if (mover->mode != ACK_ON_CONFIRM)
-        finish_unconfirmed(mover, number);
+    if (mover->mode != ACK_ON_CONFIRM) /* No confirm will come, so the publish counts as one. */
+        end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
+                    QUEUE_SETTLE_ACK);
 }
 
 static bool is_held(const struct mover *mover)
@@ -484,7 +469,7 @@ void mover_close_destination(struct mover *mover)
     mover_update_flow(mover);
 }
 
-void mover_close_ends(struct mover *mover)
+static void close_source(struct mover *mover)
 {
     mover_release_acks(mover);
     if (mover->has_source) {
@@ -493,6 +478,17 @@ void mover_close_ends(struct mover *mover)
     }
     mover->has_source = false;
     mover->handed_over = mover->handed_over_bytes = 0;
+}
+
+void mover_close_source(struct mover *mover)
+{
+    close_source(mover);
+    keep_oldest(mover, 1);
+}
+
+void mover_close_ends(struct mover *mover)
+{
+    close_source(mover);
     mover_close_destination(mover);
     keep_oldest(mover, mover->mode == ACK_ON_CONFIRM);
 }

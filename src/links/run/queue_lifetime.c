@@ -9,12 +9,14 @@
 /* Long names push the value out of a refusal. */
 #define ASSUMED_EXPIRY_MS 60000U
 
+/* A federated queue's link consumes only now and then, so it cannot keep an auto-delete queue anyway. */
 static void finish(struct bridge *bridge, bool is_auto_delete, uint64_t expires_ms)
 {
     struct queue_lifetime *self = &bridge->keeper.lifetime;
 
     self->is_known = true;
-    self->needs_consumer = is_auto_delete && self->has_consumer;
+    self->needs_consumer =
+        is_auto_delete && self->has_consumer && bridge->plan.kind == &shovel_kind;
     self->expires_ms = is_auto_delete ? 0 : expires_ms;
     self->then(bridge, NULL);
 }
@@ -45,12 +47,27 @@ static void compare(struct bridge *bridge, bool is_durable, end_replied *then)
     end_try(bridge->keeper.watcher, AMQP_QUEUE_DECLARE, &declare, then);
 }
 
+/* Without a comparison, only the definition of a quorum queue shows that the queue is not auto-delete. */
+static void trust_definition(struct bridge *bridge)
+{
+    struct str arguments = defined_arguments(bridge);
+
+    finish(bridge, false,
+           definition_says(arguments, "x-queue-type", "quorum")
+               ? table_number(arguments, STR("x-expires"))
+               : 0);
+}
+
 static void on_compared(void *bridge, const struct end_reply *reply)
 {
-    finish(bridge, str_starts_with(reply->text, DIFFERS_IN("auto_delete")),
-           str_starts_with(reply->text, DIFFERS_IN("x-expires"))
-               ? expiry_in(reply->text)
-               : table_number(defined_arguments(bridge), STR("x-expires")));
+    if (reply->code != 0 && reply->code != AMQP_PRECONDITION_FAILED)
+        trust_definition(bridge);
+    else if (str_starts_with(reply->text, DIFFERS_IN("auto_delete")))
+        finish(bridge, true, 0);
+    else if (str_starts_with(reply->text, DIFFERS_IN("x-expires")))
+        finish(bridge, false, expiry_in(reply->text));
+    else
+        finish(bridge, false, table_number(defined_arguments(bridge), STR("x-expires")));
 }
 
 static void on_compared_with_durable(void *bridge, const struct end_reply *reply)
@@ -92,7 +109,7 @@ static void on_found(void *context, const struct end_reply *reply)
              end_can_refuse(keeper->watcher, keeper->queue))
         compare(bridge, true, on_compared_with_durable);
     else
-        on_compared(bridge, reply);
+        trust_definition(bridge);
 }
 
 void queue_lifetime_find(struct bridge *bridge, end_replied *then)

@@ -235,6 +235,16 @@ static void on_source_declared(void *context, const struct end_reply *reply)
         snprintf(self->queue, sizeof self->queue, "%.*s", STR_ARG(reply->queue));
 }
 
+/* If `queue` is empty, the last declaration counts. A server-named queue is never found again. */
+static void note_declaration(struct end *source, struct str queue,
+                             const struct amqp_queue_declare *declare)
+{
+    if (queue.len == 0)
+        source->owns_queue = declare->queue.len == 0 || declare->exclusive || declare->auto_delete;
+    else if (str_equals(declare->queue, queue))
+        source->owns_queue |= declare->exclusive;
+}
+
 /* `methods` were encoded by static_shovels.c, each behind its length. A source consumes from `queue`. */
 static void declare_all(struct end *end, struct str methods, struct str queue, end_replied *then)
 {
@@ -248,8 +258,8 @@ static void declare_all(struct end *end, struct str methods, struct str queue, e
             end_fail(end, "a declaration is malformed");
             return;
         }
-        end->owns_queue |= method->id == AMQP_QUEUE_DECLARE && args.queue_declare.exclusive &&
-                           queue.len > 0 && str_equals(args.queue_declare.queue, queue);
+        if (method->id == AMQP_QUEUE_DECLARE && end->owner.events->delivered)
+            note_declaration(end, queue, &args.queue_declare);
         end_ask(end, method->id, &args, then);
     }
 }

@@ -283,6 +283,23 @@ static void release_if_safe(struct bridge *bridge)
     }
 }
 
+static bool needs_time(const struct bridge *bridge)
+{
+    const struct source_keeper *self = &bridge->keeper;
+
+    return self->outage_ms != 0 && !self->placeholder && may_be_auto_delete(self) &&
+           is_useful(bridge) && now_ms(bridge) < self->outage_ms + SETUP_MS;
+}
+
+/* A probe is sent only without a source, so the destination of a link that has one is not started during an outage. */
+static void close_source_if_due(struct bridge *bridge)
+{
+    if (!bridge->keeper.owes_close || !bridge->mover.has_source || needs_time(bridge))
+        return;
+    mover_close_source(&bridge->mover);
+    redelivery_end_wait(bridge);
+}
+
 static void on_timer(struct timer *timer)
 {
     struct bridge *bridge = CONTAINER_OF(timer, struct bridge, keeper.timer);
@@ -294,6 +311,7 @@ static void on_timer(struct timer *timer)
     if (keeps_up(bridge))
         release_if_safe(bridge);
     self->forwarded = bridge->mover.forwarded;
+    close_source_if_due(bridge);
     if (is_needed(bridge) && !keeps_placeholder(bridge))
         watch(bridge);
     else
@@ -326,6 +344,7 @@ void source_keeper_await_destination(struct bridge *bridge)
 void source_keeper_note_destination(struct bridge *bridge)
 {
     bridge->keeper.outage_ms = 0;
+    bridge->keeper.owes_close = false;
     close_end(&bridge->keeper.watcher);
 }
 
@@ -341,12 +360,10 @@ void source_keeper_note_source(struct bridge *bridge, struct str queue)
     self->lifetime = (struct queue_lifetime){0};
 }
 
-bool source_keeper_needs_time(const struct bridge *bridge)
+bool source_keeper_delay_close(struct bridge *bridge)
 {
-    const struct source_keeper *self = &bridge->keeper;
-
-    return self->outage_ms != 0 && !self->placeholder && may_be_auto_delete(self) &&
-           is_useful(bridge) && now_ms(bridge) < self->outage_ms + SETUP_MS;
+    bridge->keeper.owes_close = needs_time(bridge);
+    return bridge->keeper.owes_close;
 }
 
 void source_keeper_release(struct bridge *bridge)

@@ -27,6 +27,7 @@ struct source_keeper {
     uint64_t outage_ms;
     uint64_t progress_ms; /* The link was last seen to keep up with its source at this time. */
     uint64_t forwarded;   /* This is the mover's count at the last look. */
+    bool owes_close;      /* source_keeper_delay_close has returned true in this outage. */
     bool checks_consumer; /* A request of the keeper is under way on the link's source. */
 
     /* Each of the three ends may be NULL. */
@@ -47,8 +48,9 @@ void source_keeper_await_destination(struct bridge *bridge);
 void source_keeper_note_destination(struct bridge *bridge);
 /* Call this when a new source has declared `queue`. That name must stay valid as long as the bridge. */
 void source_keeper_note_source(struct bridge *bridge, struct str queue);
-/* Returns whether the link should keep its consumer a little longer, because the keeper is not ready to take over. */
-bool source_keeper_needs_time(const struct bridge *bridge);
+/* Call this before the source is closed because of an outage. It returns true if the keeper is not ready to take over,
+ * and will close the source itself when it is. */
+MUST_CHECK bool source_keeper_delay_close(struct bridge *bridge);
 /* Closes the keeper's connections. Call this when the link has a new consumer. */
 void source_keeper_release(struct bridge *bridge);
 /* Call this when the link will not reconnect by itself. */

@@ -296,9 +296,29 @@ static void forget(struct stream_offset *offset, struct bridge *bridge)
         store(bridge, offset, on_stored);
 }
 
+/* A missing mark proves too little to read the whole stream again, so the shovel goes on from the time at which it last
+ * stored an offset. */
+static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
+{
+    log_warn(
+        "the source stream of a shovel delivers nothing at the shovel's offset; it goes on with "
+        "newer messages",
+        "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
+    offset->since_s = offset->stored_s;
+    offset->next = offset->mark.offset = -1;
+    offset->polls_left = 0;
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+}
+
+/* The mark has passed the filter before. So if it is missing, the stream may be a new one that has outgrown the offset. */
+static bool is_mark_filtered_out(const struct stream_offset *offset, int64_t first)
+{
+    return offset->polls_left > 0 && first > offset->mark.offset &&
+           table_find(offset->arguments, STR("x-stream-filter"), &(struct table_value){0});
+}
+
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
- * tell that from a silent network. It proves too little to read the whole stream again, so the shovel goes on from the
- * time at which it last stored an offset. */
+ * tell that from a silent network. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 {
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
@@ -313,19 +333,16 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
         end_count(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
         return;
     }
-    log_warn(
-        "the source stream of a shovel delivers nothing at the shovel's offset; it goes on with "
-        "newer messages",
-        "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
-    offset->since_s = offset->stored_s;
-    offset->next = offset->mark.offset = -1;
-    bridge_stop(bridge, BRIDGE_RESTARTS);
+    resume_by_time(offset, bridge);
 }
 
 static void begin_presumed(struct stream_offset *offset, struct bridge *bridge)
 {
     const struct end *source = bridge->mover.source;
 
+    if (offset->next < 0 && offset->since_s == 0 &&
+        find_stored(bridge)) /* It is of another source. */
+        store(bridge, offset, on_stored);
     bridge->mover.needs_delivery &= declares_stream(bridge);
     offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
     offset->may_crash_server =
@@ -413,6 +430,10 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     } else if (offset->is_presumed) {
         forget(offset, bridge);
         return true;
+    }
+    if (is_mark_filtered_out(offset, mark.offset)) {
+        resume_by_time(offset, bridge);
+        return false;
     }
     offset->polls_left = 0;
     offset->may_crash_server = false;
