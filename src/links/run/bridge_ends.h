@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* These functions open the ends that a bridge's definition names. */
+/* These functions connect a shovel or federation link to its source or destination. */
 #ifndef TOKKI_LINKS_RUN_BRIDGE_ENDS_H
 #define TOKKI_LINKS_RUN_BRIDGE_ENDS_H
 

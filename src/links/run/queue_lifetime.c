@@ -6,7 +6,7 @@
 #include "links/run/bridge.h"
 
 #define DIFFERS_IN(name) STR("PRECONDITION_FAILED - inequivalent arg '" name "'")
-/* Long names push the value out of a refusal. */
+/* A reply text has at most 255 bytes, so long names can cut off the value of x-expires. This one is then assumed. */
 #define ASSUMED_EXPIRY_MS 60000U
 
 /* A federated queue's link consumes only now and then, so it cannot keep an auto-delete queue anyway. */

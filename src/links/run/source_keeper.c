@@ -340,7 +340,7 @@ void source_keeper_await_destination(struct bridge *bridge)
     look_at(bridge, self->outage_ms);
 }
 
-/* The watcher leaves, so that a connection limit at the source does not keep the link out. */
+/* The keeper's polling connection is closed first, so that max-connections at the source cannot refuse the link's own. */
 void source_keeper_note_destination(struct bridge *bridge)
 {
     bridge->keeper.outage_ms = 0;

@@ -310,7 +310,8 @@ static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
     bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
-/* The mark has passed the filter before. So if it is missing, the stream may be a new one that has outgrown the offset. */
+/* A shovel resumes at a message that it has received before, and that therefore matches its x-stream-filter. If the first
+ * delivery has a higher offset, the stream may have been deleted and declared again. */
 static bool is_mark_filtered_out(const struct stream_offset *offset, int64_t first)
 {
     return offset->polls_left > 0 && first > offset->mark.offset &&
