@@ -42,8 +42,14 @@ MUST_CHECK int definitions_import(struct definitions *definitions, struct node *
 bool definitions_have_changed(struct definitions *definitions, const struct node *node,
                               const json_t *const *documents, size_t count);
 
-/* Returns whether this entry of "parameters" or "global_parameters" is the offset of a shovel for which the node has one.
- * Any thread that is no shard. */
+/* An export has a stream shovel's offset in this member of the shovel's entry. RabbitMQ ignores a member that it does not
+ * know, but would refuse the whole file for a parameter of that component. Exports before 0.12.0 have such parameters. */
+#define DEFINITIONS_SHOVEL_OFFSET "stream_offset"
+
+bool definitions_entry_is_shovel(const json_t *entry);
+
+/* Returns whether this entry of "parameters" or "global_parameters" is or contains the offset of a shovel for which the node
+ * has one. Any thread that is no shard. */
 bool definitions_replace_offset(const struct node *node, const json_t *entry);
 
 /* Only the broker makes queues and exchanges with such a name, so they are neither imported nor exported. */

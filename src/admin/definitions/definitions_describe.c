@@ -81,28 +81,19 @@ static int compare_bindings(const void *left, const void *right)
 
 typedef json_t *describe_setting(const struct setting *setting);
 
-/* The shovels of import-from and export-to, and their offsets, are no part of the system. RabbitMQ would refuse them. */
-static bool is_of_migration(const struct setting_set *settings, const struct setting *parameter)
+/* The shovels of import-from and export-to are no part of the system. RabbitMQ would refuse them. */
+static bool is_of_migration(const struct setting *shovel)
 {
-    const struct setting *shovel = NULL;
-    struct str definition;
+    struct str definition = definition_bytes(shovel->value, "value");
 
-    if (str_has_word(STR(COMPONENT_SHOVEL " " COMPONENT_SHOVEL_OFFSET), parameter->name))
-        shovel =
-            settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL), parameter->second);
-    if (!shovel)
-        return str_equals(parameter->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
-               shovel_is_of_move(parameter->second);
-    definition = definition_bytes(shovel->value, "value");
     return definition_text(definition, "migration", STR("")).len > 0 ||
            definition_says(definition, "internal_owner", "import-from");
 }
 
-/* Nobody has asked for this offset. RabbitMQ would refuse it, and each import would move its shovel back. */
-static bool is_detected_offset(const struct setting *setting, enum setting_kind kind)
+/* Nobody has asked for this offset, and each import would move its shovel back. */
+static bool is_detected_offset(const struct setting *setting)
 {
-    return (kind == SETTING_PARAMETER || kind == SETTING_GLOBAL_PARAMETER) &&
-           str_starts_with(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
+    return str_starts_with(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
            definition_number(definition_bytes(setting->value, "value"), SHOVEL_OFFSET_DETECTED,
                              0) != 0;
 }
@@ -114,11 +105,7 @@ static void add_settings(json_t *rows, const struct setting_set *settings, enum 
     struct sorted sorted = sort(&settings->kinds[kind].entries, compare_settings);
 
     for (size_t i = 0; i < sorted.count; i++) {
-        const struct setting *setting = (const struct setting *)sorted.all[i];
-        json_t *row = (kind == SETTING_PARAMETER && is_of_migration(settings, setting)) ||
-                              is_detected_offset(setting, kind)
-                          ? NULL
-                          : describe(setting);
+        json_t *row = describe((const struct setting *)sorted.all[i]);
         if (!row)
             continue;
         if (vhost)
@@ -189,7 +176,7 @@ static json_t *value_of(const struct setting *setting)
 
 static json_t *describe_global_parameter(const struct setting *setting)
 {
-    if (definitions_parameter_is_internal(setting->name))
+    if (definitions_parameter_is_internal(setting->name) || is_detected_offset(setting))
         return NULL;
     return json_pack("{s:o, s:o}", "name", json_of_text(setting->name), "value", value_of(setting));
 }
@@ -213,6 +200,10 @@ static json_t *describe_operator_policy(const struct setting *setting)
 /* The author is exported too, or an import would free a link from its author's permissions. */
 static json_t *describe_parameter(const struct setting *setting)
 {
+    if (str_equals(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) ||
+        (str_equals(setting->name, STR(COMPONENT_SHOVEL)) && is_of_migration(setting)))
+        return NULL;
+
     json_t *table = json_of_table(setting->value);
     json_t *row =
         new_parameter(setting->name, setting->second, json_incref(json_object_get(table, "value")));
@@ -222,6 +213,20 @@ static json_t *describe_parameter(const struct setting *setting)
         json_object_set(row, COMPONENT_AUTHOR, author);
     json_decref(table);
     return row;
+}
+
+/* The rows from `first` on are those of the vhost that has `settings`. */
+static void add_shovel_offsets(json_t *parameters, size_t first, const struct setting_set *settings)
+{
+    for (size_t i = first; i < json_array_size(parameters); i++) {
+        json_t *row = json_array_get(parameters, i);
+        const struct setting *offset =
+            settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL_OFFSET),
+                          json_text(json_object_get(row, "name")));
+
+        if (offset && definitions_entry_is_shovel(row) && !is_detected_offset(offset))
+            json_object_set_new(row, DEFINITIONS_SHOVEL_OFFSET, value_of(offset));
+    }
 }
 
 static json_t *describe_policy(const struct setting *setting)
@@ -374,12 +379,14 @@ static void add_queues(const struct rows *rows, const struct vhost_view *view)
 static void add_vhost(const struct rows *rows, const struct vhost_view *view)
 {
     json_t *parameters = json_object_get(rows->document, "parameters");
+    size_t first = json_array_size(parameters);
 
     add_settings(parameters, view->settings, SETTING_OPERATOR_POLICY, rows->vhost,
                  describe_operator_policy);
     add_settings(parameters, view->settings, SETTING_VHOST_LIMITS, rows->vhost,
                  describe_vhost_limits);
     add_settings(parameters, view->settings, SETTING_PARAMETER, rows->vhost, describe_parameter);
+    add_shovel_offsets(parameters, first, view->settings);
     add_settings(json_object_get(rows->document, "policies"), view->settings, SETTING_POLICY,
                  rows->vhost, describe_policy);
     add_exchanges(rows, view);

@@ -53,12 +53,13 @@ bool definitions_replace_offset(const struct node *node, const json_t *entry)
     bool exists = false;
 
     reclaim_pin(node->reclaim, &pin);
-    if (str_equals(component, STR(COMPONENT_SHOVEL_OFFSET))) {
+    if (str_equals(component, STR(COMPONENT_SHOVEL_OFFSET)) ||
+        (definitions_entry_is_shovel(entry) && json_object_get(entry, DEFINITIONS_SHOVEL_OFFSET))) {
         const struct vhost *vhost =
             catalog_find_vhost(node->catalog, json_text(json_object_get(entry, "vhost")));
 
-        exists = vhost &&
-                 settings_find(catalog_view(vhost)->settings, SETTING_PARAMETER, component, name);
+        exists = vhost && settings_find(catalog_view(vhost)->settings, SETTING_PARAMETER,
+                                        STR(COMPONENT_SHOVEL_OFFSET), name);
     } else if (component.len == 0 && str_starts_with(name, STR(COMPONENT_SHOVEL_OFFSET ":"))) {
         exists = settings_find(catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER, name,
                                STR("")) != NULL;

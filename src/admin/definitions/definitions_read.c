@@ -349,6 +349,11 @@ static bool is_vhost_limits(const struct reader *reader)
     return str_equals(reader_text(reader, "component"), STR("vhost-limits"));
 }
 
+static bool is_shovel_offset(const struct reader *reader)
+{
+    return str_equals(reader_text(reader, "component"), STR(COMPONENT_SHOVEL_OFFSET));
+}
+
 /* Older files have tables as lists of pairs. */
 static json_t *value_of_component(const struct component *component, json_t *value)
 {
@@ -358,9 +363,10 @@ static json_t *value_of_component(const struct component *component, json_t *val
 }
 
 /* A whole estate need not wait for the part that this version lacks. */
-static void put_component_parameter(struct reader *reader, const struct component *component)
+static void put_component_parameter(struct reader *reader, const struct component *component,
+                                    const char *member)
 {
-    json_t *value = value_of_component(component, json_object_get(reader->entry, "value"));
+    json_t *value = value_of_component(component, json_object_get(reader->entry, member));
     json_t *author = json_object_get(reader->entry, COMPONENT_AUTHOR);
     json_t *whole = json_pack("{s:o*, s:O*}", "value", value, COMPONENT_AUTHOR, author);
     struct refusal refusal;
@@ -380,6 +386,23 @@ static void put_component_parameter(struct reader *reader, const struct componen
     json_decref(whole);
 }
 
+bool definitions_entry_is_shovel(const json_t *entry)
+{
+    return str_equals(json_text(json_object_get(entry, "component")), STR(COMPONENT_SHOVEL));
+}
+
+/* Offsets come before the other parameters, because a shovel reads its offset only when it starts. */
+static void read_shovel_offset(struct reader *reader)
+{
+    const struct component *offset = component_find(STR(COMPONENT_SHOVEL_OFFSET));
+
+    if (is_shovel_offset(reader))
+        put_component_parameter(reader, offset, "value");
+    else if (definitions_entry_is_shovel(reader->entry) &&
+             is_told(json_object_get(reader->entry, DEFINITIONS_SHOVEL_OFFSET)))
+        put_component_parameter(reader, offset, DEFINITIONS_SHOVEL_OFFSET);
+}
+
 static void read_parameter(struct reader *reader)
 {
     const json_t *value = json_object_get(reader->entry, "value");
@@ -387,11 +410,12 @@ static void read_parameter(struct reader *reader)
     struct str component;
     char reason[400];
 
-    if (is_vhost_limits(reader) || !reader_take_text(reader, "component", 1, &component))
+    if (is_vhost_limits(reader) || is_shovel_offset(reader) ||
+        !reader_take_text(reader, "component", 1, &component))
         return;
     known = component_find(component);
     if (known) {
-        put_component_parameter(reader, known);
+        put_component_parameter(reader, known, "value");
     } else if (str_equals(component, STR("operator_policy"))) {
         put_policy(reader, SETTING_OPERATOR_POLICY, value);
     } else if (str_equals(component, STR("policy"))) {
@@ -546,6 +570,7 @@ static const struct section sections[] = {
     {"permissions", "permission of user", "user", true, .read = read_permission},
     {"topic_permissions", "topic permission of user", "user", true, .read = read_topic_permission},
     {"global_parameters", "global parameter", "name", true, .read = read_global_parameter},
+    {"parameters", "parameter", "name", false, read_shovel_offset, .is_again = true},
     {"parameters", "parameter", "name", false, .read = read_parameter},
     {"policies", "policy", "name", false, .read = read_policy},
     {"exchanges", "exchange", "name", false, read_exchange, .is_declared = true},

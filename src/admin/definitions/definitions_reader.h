@@ -27,8 +27,8 @@ struct section {
     bool is_of_node;  /* not in the definitions of one vhost */
     void (*read)(struct reader *reader);
     bool is_declared; /* Clients declare these, and their strings may hold NUL. */
-    bool
-        is_again; /* An earlier section has the same entries, and has told what is wrong with their shape. */
+    /* Another section has the same entries, and tells what is wrong with their shape. */
+    bool is_again;
 };
 
 /* The text of this name; "" when there is none. */

@@ -238,11 +238,18 @@ static json_t *parameters_of_part(const json_t *parameters, enum part part, cons
 
     for (size_t i = 0; i < json_array_size(parameters); i++) {
         json_t *parameter = json_array_get(parameters, i);
-        const char *component = json_string_value(json_object_get(parameter, "component"));
+        bool is_shovel = definitions_entry_is_shovel(parameter);
 
-        if (includes(part, component && strcmp(component, "shovel") == 0 ? SHOVELS : THE_REST) &&
-            !definitions_replace_offset(node, parameter))
+        if (!includes(part, is_shovel ? SHOVELS : THE_REST))
+            continue;
+        if (!definitions_replace_offset(node, parameter)) {
             json_array_append(chosen, parameter);
+        } else if (is_shovel) {
+            json_t *shovel = json_copy(parameter);
+
+            json_object_del(shovel, DEFINITIONS_SHOVEL_OFFSET);
+            json_array_append_new(chosen, shovel);
+        }
     }
     return chosen;
 }
