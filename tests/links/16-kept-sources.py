@@ -65,6 +65,15 @@ def a_new_shovel_prevents_expiry_and_causes_no_auto_delete():
             there.ch.queue(name, exclusive=False, durable=True, auto_delete=name == "in", arguments=arguments)
             there.fill(name, numbers(3))
             links.append(shovel(cable, there, src_queue=name, src_queue_args=arguments, state="terminated"))
+        # A user who may not configure a queue cannot find out that it is auto-delete.
+        there, here, arguments = sources.setdefault("read", Site(other)), Site(ours), {"x-expires": EXPIRES}
+        there.ch.queue("read", exclusive=False, durable=True, auto_delete=True, arguments=arguments)
+        there.fill("read", numbers(3))
+        there.api.put("/users/reader", {"password": "p", "tags": ""})
+        there.api.put(f"/permissions/{there.vhost}/reader", {"configure": "", "write": "", "read": ".*"})
+        here.shovel(state="terminated", src_uri=there.uri.replace("guest:guest", "reader:p"), src_queue="read",
+                    src_queue_args=arguments, dest_uri=here.uri_at(cable.port), dest_queue="out", reconnect_delay=1)
+        links.append(here)
         wait_for_expiry()
         for here in links:
             here.delete_shovel()

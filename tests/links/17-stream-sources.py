@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
 # A shovel finds out by itself that its source is a stream, and then skips nothing when it reconnects.
+import itertools
 import json
 import pathlib
 
@@ -79,6 +80,45 @@ def a_shorter_stream_of_the_same_name_is_read():
     here.delete_shovel()
 
 
+def send_for_filters(site, **values):
+    """Each message gets a chunk of its own, because RabbitMQ filters whole chunks."""
+    for body, value in values.items():
+        site.fill("in", [body], headers={"x-stream-filter-value": value})
+
+
+def filtering_shovel(**arguments):
+    source = {**AMQP091, "src_consumer_args": {"x-stream-filter": "yes", **arguments}, "reconnect_delay": 1}
+    here, there, cable, definition = shovel("stream", source)
+    send_for_filters(there, old="no", a="yes")
+    eq(here.bodies("out", 1), ["a"])
+    until(lambda: stored(here) == [2])
+    return here, there, cable, definition
+
+
+@check
+def a_filter_does_not_hide_that_a_stream_is_new():
+    for arguments, is_redefined in itertools.product(({}, {"x-stream-offset": "next"}), (False, True)):
+        here, there, cable, definition = filtering_shovel(**arguments)
+        with cable.unplugged():
+            there.ch.rpc("queue.delete", queue="in")
+            there.queue("in", x_queue_type="stream")
+            send_for_filters(there, b="yes", c="no", d="yes")
+            if is_redefined:
+                here.shovel(state="terminated", src_prefetch_count=7, **definition)
+        eq(here.bodies("out", 2), ["b", "d"])
+        here.delete_shovel()
+
+
+@check
+def a_new_filter_goes_on_at_the_offset():
+    here, there, cable, definition = filtering_shovel()
+    with cable.unplugged():
+        send_for_filters(there, b="no", c="yes", d="no")
+        here.shovel(state="terminated", **definition | {"src_consumer_args": {"x-stream-filter": "no"}})
+    eq(here.bodies("out", 2), ["b", "d"])
+    here.delete_shovel()
+
+
 @check
 def a_queue_whose_messages_have_offsets_loses_none():
     for source in AMQP091, {"src_queue": "주문" * 35}, AMQP10:
@@ -101,7 +141,48 @@ def a_queue_whose_messages_have_offsets_loses_none():
 def an_offset_that_nobody_asked_for_is_not_exported():
     here, there, _, _ = shovel("stream", AMQP091)
     move(here, there, ["a"], 1)
-    eq([row["component"] for row in here.api.get(f"/definitions/{here.vhost}")["parameters"]], ["shovel"])
+    [row] = here.api.get(f"/definitions/{here.vhost}")["parameters"]
+    eq((row["component"], row.get("stream_offset")), ("shovel", None))
+    here.delete_shovel()
+
+
+def with_offset_parameters(export):
+    """Returns the export as releases before 0.12.0 wrote it."""
+    rows = [dict(row) for row in export["parameters"]]
+    offsets = [{"value": row.pop("stream_offset")} for row in rows]
+    rows += [row | offset | {"component": "shovel-offset"} for row, offset in zip(rows, offsets)]
+    return export | {"parameters": rows}
+
+
+@check
+def an_export_has_the_offset_where_rabbitmq_ignores_it():
+    here, there, _, _ = shovel("stream", {**AMQP091, "src_consumer_args": {"x-stream-offset": "first"}})
+    move(here, there, ["a"], 1)
+    export = here.api.get(f"/definitions/{here.vhost}")
+    eq([(row["component"], row.get("stream_offset", {}).get("offset")) for row in export["parameters"]],
+       [("shovel", 1)])
+    here.delete_shovel()
+    there.fill("in", ["b"])
+    for document in export, with_offset_parameters(export):
+        until(lambda: not stored(here))
+        here.api.post(f"/definitions/{here.vhost}", document)
+        eq(here.bodies("out", 1), ["b"])
+        here.delete_shovel()
+    elsewhere = Site(other, here.vhost)
+    elsewhere.api.post(f"/definitions/{here.vhost}", export)
+    eq(elsewhere.names("parameters/shovel"), ["s"])
+    elsewhere.delete_shovel()
+    export["parameters"][0]["stream_offset"] = {"offset": -1}
+    assert "offset" in here.api.post(f"/definitions/{here.vhost}", export, 400)["reason"]
+    eq(here.names("parameters/shovel"), [])
+
+
+@check
+def a_shovel_that_gets_another_source_forgets_its_offset():
+    here, there, _, definition = shovel("stream", AMQP091)
+    move(here, there, ["a"], 1)
+    here.shovel(**definition | {"src_queue": there.queue("plain")})
+    until(lambda: not stored(here), "no offset")
     here.delete_shovel()
 
 
@@ -115,16 +196,18 @@ def a_definitions_file_does_not_move_an_offset_back():
         here.api.put(static, {"value": {"offset": 1}})
         here.queue("restored")
         export, config = (pathlib.Path(broker.directory, name) for name in ("export.json", "boot.conf"))
-        export.write_text(json.dumps(here.api.get("/definitions")))
+        definitions = here.api.get("/definitions")
         config.write_text(f"load_definitions = {export}\n")
         move(here, here, ["b"], 2)
         here.api.put(static, {"value": {"offset": 2}})
-        here.ch.rpc("queue.delete", queue="restored")
-        eq(broker.halt(), [])
-        broker.wrapper = ["env", f"RABBITMQ_CONFIG_FILE={config}"]
-        broker.start()
-        move(here, here, ["c"], 3)
-        eq((here.api.get(static)["value"], here.names("queues")), ({"offset": 2}, ["in", "out", "restored"]))
+        for offset, document in enumerate((definitions, with_offset_parameters(definitions)), 3):
+            export.write_text(json.dumps(document))
+            here.api.delete(f"/queues/{here.vhost}/restored")
+            eq(broker.halt(), [])
+            broker.wrapper = ["env", f"RABBITMQ_CONFIG_FILE={config}"]
+            broker.start()
+            move(here, here, [str(offset)], offset)
+            eq((here.api.get(static)["value"], here.names("queues")), ({"offset": 2}, ["in", "out", "restored"]))
 
 
 @check

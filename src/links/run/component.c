@@ -279,6 +279,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER("stream", 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
                                                  NUMBER("mark", 0, INT64_MAX),
+                                                 NUMBER("filter", 0, INT64_MAX),
                                                  NUMBER("fingerprint", INT64_MIN, INT64_MAX),
                                                  {0}};
 

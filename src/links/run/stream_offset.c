@@ -35,6 +35,16 @@ static int64_t source_hash(struct str definition)
                      11);
 }
 
+/* Returns 0 if the consumer has no filter, and otherwise a hash of its arguments that fits a number of JSON. */
+static int64_t filter_hash(const struct bridge *bridge)
+{
+    struct str arguments = definition_bytes(bridge->plan.definition, "src-consumer-args");
+
+    if (!table_find(arguments, STR("x-stream-filter"), &(struct table_value){0}))
+        return 0;
+    return (int64_t)(str_hash(arguments, 0) >> 11 | 1);
+}
+
 /* A static shovel has no vhost, and runs on each node that has it in its configuration. */
 static struct catalog_setting parameter_of(const struct bridge *bridge, char text[NAME_ROOM])
 {
@@ -88,6 +98,9 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
     /* An operator may have changed the offset alone. */
     if (offset->mark.offset != offset->next && offset->mark.offset != offset->next - 1)
         offset->mark.offset = -1;
+    /* A mark is of use only if the consumer gets it again, which another filter may prevent. */
+    if (filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0))
+        offset->mark.offset = -1;
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -118,7 +131,7 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    uint8_t value[8 * OFFSET_ENTRY_BYTES];
+    uint8_t value[9 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -142,6 +155,9 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("mark"), offset->mark.offset);
         table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
     }
+    if (filter_hash(bridge) != 0 &&
+        !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
+        table_put_i64(&w, STR("filter"), filter_hash(bridge));
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
     table_end(&w, mark);
     if (!change.is_deletion)
@@ -162,15 +178,20 @@ static const struct queue_record *find_local_source(const struct bridge *bridge)
                 : NULL;
 }
 
+static void rewind_to_start(struct stream_offset *offset)
+{
+    offset->next = 0;
+    offset->stored = -1;
+    offset->mark.offset = -1;
+}
+
 /* All messages of the new stream came after those that were moved, whatever starting point the shovel has. */
 static void begin_anew(struct stream_offset *offset, const struct bridge *bridge)
 {
     log_warn("the source stream of a shovel was deleted and declared again; the shovel goes on "
              "with the first message of the new stream",
              "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
-    offset->next = 0;
-    offset->stored = -1;
-    offset->mark.offset = -1;
+    rewind_to_start(offset);
 }
 
 static void follow_incarnation(struct stream_offset *offset, const struct bridge *bridge)
@@ -213,6 +234,15 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
            (first.offset < first_wanted(offset) ||
             (first.offset == offset->mark.offset &&
              is_other_message(first.fingerprint, offset->mark.fingerprint)));
+}
+
+/* The mark has passed the consumer's filter before. If the first delivery lies behind it, either the stream is new, or
+ * retention has removed the mark and all before it. In both cases the shovel has moved none of the stream's messages. */
+static bool has_filter_skipped_mark(const struct stream_offset *offset, const struct bridge *bridge,
+                                    int64_t first)
+{
+    return !offset->is_same_stream && offset->mark.offset >= 0 && first > offset->mark.offset &&
+           filter_hash(bridge) != 0;
 }
 
 /* ---- a shovel that begins at the end ---- */
@@ -308,14 +338,6 @@ static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
     offset->next = offset->mark.offset = -1;
     offset->polls_left = 0;
     bridge_stop(bridge, BRIDGE_RESTARTS);
-}
-
-/* A shovel resumes at a message that it has received before, and that therefore matches its x-stream-filter. If the first
- * delivery has a higher offset, the stream may have been deleted and declared again. */
-static bool is_mark_filtered_out(const struct stream_offset *offset, int64_t first)
-{
-    return offset->polls_left > 0 && first > offset->mark.offset &&
-           table_find(offset->arguments, STR("x-stream-filter"), &(struct table_value){0});
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
@@ -432,12 +454,15 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         forget(offset, bridge);
         return true;
     }
-    if (is_mark_filtered_out(offset, mark.offset)) {
-        resume_by_time(offset, bridge);
-        return false;
-    }
     offset->polls_left = 0;
     offset->may_crash_server = false;
+    if (is_first && has_filter_skipped_mark(offset, bridge, mark.offset)) {
+        rewind_to_start(offset);
+        end_fail(
+            bridge->mover.source,
+            "the stream no longer has the shovel's last message, so it is read from its first one");
+        return false;
+    }
     if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
         end_fail(bridge->mover.source, "the stream was deleted and declared again");
