@@ -98,11 +98,12 @@ KNOWN = [
     # RabbitMQ keeps counters by name, so a new object may show those of the last program's. It also counts a confirm
     # for a publish over HTTP. The programs with a client compare the counters.
     r"^GET /(vhosts|queues|exchanges)\S* \S*\.message_stats(: missing|\.confirm: other value) \|",
-    # If such an old counter is that of empty gets, RabbitMQ shows the other counters of deliveries beside it. The
-    # overview of a user who is no monitor sums the counters of that user's vhosts.
+    # If such an old counter is that of empty gets, RabbitMQ shows the other counters of deliveries beside it.
     r"^GET /(vhosts|overview)\S* \S*\.message_stats\.get_empty(_details)?: missing \|",
     r"^GET /(vhosts|overview)\S* \S*\.message_stats\.(ack|(re)?deliver|get)\w*: missing"
     r" \| (in \[.*\] )?(0|\{'rate': 0\.0\})$",
+    # The overview of a user who is no monitor sums the counters of that user's vhosts, including such old ones.
+    r"^GET /overview \.message_stats\.\w+: missing in a sum of vhosts \|",
     # RabbitMQ takes a queue's policy from its statistics, which follow a change only after collect_statistics_interval.
     r"^GET /queues/detailed \[\]\.policy: null against text \|",
     # A trace has a channel and a consumer in RabbitMQ. Without a client there are no others.
@@ -111,6 +112,8 @@ KNOWN = [
 ]
 # Faults that no pattern may hide.
 FAULTS = [
+    "GET /overview .message_stats.publish: missing | 1",
+    "GET /overview .message_stats.publish: missing in a sum of vhosts with a client of amqp | 1",
     "PUT /users/:user status 401 against 400 as management | ",
     "GET /users/:user status 401 against 404 as monitoring | ",
     "DELETE /queues/:vhost/:queue status 401 against 404 as management without its vhost | ",

@@ -146,6 +146,20 @@ class Player(BasePlayer):
         self.channel, self.counted, self.kind = self.amqp(), [], "classic"
         self.delivered, self.has_restarted, self.may_own_queues = set(), False, False
         self.session, self.links, self.unsettled = None, {}, []
+        self.has_user_limit = False
+
+    def limit(self, scope, name, value):
+        super().limit(scope, name, value)
+        self.has_user_limit |= scope == "user"
+        if not self.session:
+            self.await_free_limits()
+
+    def await_free_limits(self):
+        """The plugin of RabbitMQ 3.13 has a connection and two channels for each session, and ends them later."""
+        if self.has_user_limit and (self.side.name, self.level) == ("RabbitMQ", "3.13"):
+            are_free = (f'[0 = Module:count_tracked_items_in({{user, <<"{self.user}">>}})'
+                        " || Module <- [rabbit_channel_tracking, rabbit_connection_tracking]].")
+            until(lambda: self.side.node.call("ctl", "eval", are_free, quiet=True) == 0, "unused limits", 30)
 
     def stable(self, name):
         return re.sub(r"amq\.dyn-.*", "amq.dyn-*", super().stable(name))
@@ -156,6 +170,7 @@ class Player(BasePlayer):
                 self.session.peer.send("close")
                 while not any(got.kind == "close" for got in self.session.peer.frames):
                     self.session.peer.frames += filter(None, [self.session.peer.read()])
+            self.await_free_limits()
         if self.may_own_queues and self.side.name == "RabbitMQ":  # It deletes them after it has answered the close.
             until(lambda: not any(rows[0]["exclusive"] for rows in self.list_queues().values()), "no exclusive queues")
         self.session, self.links, self.unsettled, self.may_own_queues = None, {}, [], False
