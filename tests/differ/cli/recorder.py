@@ -39,6 +39,8 @@ class Recorder:
         path = os.path.join(self.folder, f"{scene.name}-{hashlib.sha256(script.encode()).hexdigest()[:12]}.json")
         if not os.path.exists(path):
             text = json.dumps(self.side().play(scene), indent=1)
+            # Tools that were interrupted still answer for a moment. Their errors must not be kept for later runs.
+            assert "Distribution failed: :already_present" not in text, f"RabbitMQ's tools stopped during {scene.name}"
             os.makedirs(self.folder, exist_ok=True)
             with open(path, "w") as file:
                 file.write(text)
