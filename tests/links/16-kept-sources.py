@@ -97,6 +97,52 @@ def an_ordinary_queue_gets_one_connection_and_no_consumer():
     here.delete_shovel()
 
 
+class FailingCable(Cable):
+    """It passes the first connection and refuses the second. The third hangs until `flows` is set."""
+
+    attempts = 0
+
+    @property
+    def is_plugged(self):
+        self.attempts += 1
+        if self.attempts == 2:
+            self.flows.clear()
+        return self.attempts != 2 and self.flows.wait()
+
+
+@check
+def a_hanging_connection_attempt_does_not_keep_messages_from_other_consumers():
+    cable, there, here = FailingCable(ours.port), Site(other), Site(ours)
+    here.shovel(src_uri=there.uri, src_queue="in", dest_uri=here.uri_at(cable.port) + "?connection_timeout=600000",
+                dest_queue="out")
+    cable.cut()
+    until(lambda: cable.attempts == 3)
+    there.fill("in", numbers(3))
+    until(lambda: there.ch.count("in") == 3 and there.consumers("in") == 0, "messages for other consumers", 15)
+    cable.flows.set()
+    here.expect_with_duplicates("out", numbers(3))
+    here.delete_shovel()
+
+
+@check
+def a_stalled_federated_queue_gets_no_placeholder():
+    here, there, clock = Site(ours), Site(other), Site(other)
+    for site in there, clock:
+        site.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+        site.fill("in", numbers(3))
+    here.queue("in")
+    here.set("federation-upstream", "up", uri=there.uri)
+    here.federate("^in$", federation_upstream="up", max_length_bytes=0, overflow="reject-publish")
+    here.ch.consume("in")
+    until(lambda: there.consumers("in") == 1)
+    # A shovel that stalls later shows when a placeholder would have come.
+    here.shovel(src_uri=clock.uri, src_queue="in", dest_uri=here.local, dest_queue="in")
+    until(lambda: clock.consumers("in") == 2, "the shovel's placeholder", 30)
+    eq(there.consumers("in"), 1)
+    here.delete_shovel()
+    here.api.delete(f"/policies/{here.vhost}/federate")
+
+
 @check
 def an_idle_link_keeps_a_quorum_queue_from_expiring():
     here, there, cable = Site(ours), Site(other), Cable(other.port)
