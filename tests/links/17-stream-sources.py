@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 240
+# timeout: 300
 # A shovel finds out by itself that its source is a stream, and then skips nothing when it reconnects.
 import itertools
 import json
@@ -120,6 +120,21 @@ def a_new_filter_goes_on_at_the_offset():
 
 
 @check
+def a_new_stream_is_noticed_with_a_wider_filter_and_without_reconnections():
+    for value, wanted in ("yes", ["b", "d"]), (["yes", "no"], ["b", "c", "d"]):
+        here, there, cable, definition = filtering_shovel()
+        with cable.unplugged():
+            here.shovel(state="terminated", **definition | {"reconnect_delay": 0, "dest_uri": here.uri_at(cable.port)})
+            here.status(reason="destination")
+            there.ch.rpc("queue.delete", queue="in")
+            there.queue("in", x_queue_type="stream")
+            send_for_filters(there, b="yes", c="no", d="yes")
+        here.shovel(**definition | {"reconnect_delay": 0, "src_consumer_args": {"x-stream-filter": value}})
+        eq(here.bodies("out", len(wanted)), wanted)
+        here.delete_shovel()
+
+
+@check
 def a_queue_whose_messages_have_offsets_loses_none():
     for source in AMQP091, {"src_queue": "주문" * 35}, AMQP10:
         for next_offset in 7, 3:
@@ -149,7 +164,7 @@ def an_offset_that_nobody_asked_for_is_not_exported():
 def with_offset_parameters(export):
     """Returns the export as releases before 0.12.0 wrote it."""
     rows = [dict(row) for row in export["parameters"]]
-    offsets = [{"value": row.pop("stream_offset")} for row in rows]
+    offsets = [row.pop("stream_offset") for row in rows]
     rows += [row | offset | {"component": "shovel-offset"} for row, offset in zip(rows, offsets)]
     return export | {"parameters": rows}
 
@@ -159,8 +174,8 @@ def an_export_has_the_offset_where_rabbitmq_ignores_it():
     here, there, _, _ = shovel("stream", {**AMQP091, "src_consumer_args": {"x-stream-offset": "first"}})
     move(here, there, ["a"], 1)
     export = here.api.get(f"/definitions/{here.vhost}")
-    eq([(row["component"], row.get("stream_offset", {}).get("offset")) for row in export["parameters"]],
-       [("shovel", 1)])
+    [row] = export["parameters"]
+    eq((row["component"], row["stream_offset"]["value"]["offset"]), ("shovel", 1))
     here.delete_shovel()
     there.fill("in", ["b"])
     for document in export, with_offset_parameters(export):
@@ -168,13 +183,45 @@ def an_export_has_the_offset_where_rabbitmq_ignores_it():
         here.api.post(f"/definitions/{here.vhost}", document)
         eq(here.bodies("out", 1), ["b"])
         here.delete_shovel()
+    here.api.post(f"/definitions/{here.vhost}", {"parameters": [row | {"name": "copy"}]})
+    eq(here.bodies("out", 2), ["a", "b"])
+    here.delete_shovel("copy")
     elsewhere = Site(other, here.vhost)
     elsewhere.api.post(f"/definitions/{here.vhost}", export)
     eq(elsewhere.names("parameters/shovel"), ["s"])
     elsewhere.delete_shovel()
-    export["parameters"][0]["stream_offset"] = {"offset": -1}
-    assert "offset" in here.api.post(f"/definitions/{here.vhost}", export, 400)["reason"]
+    row["stream_offset"] = 5
+    assert "stream_offset" in here.api.post(f"/definitions/{here.vhost}", export, 400)["reason"]
     eq(here.names("parameters/shovel"), [])
+
+
+@check
+def an_imported_offset_does_not_prove_that_a_local_stream_is_the_same():
+    """The offset gets the incarnation of the new stream, which two clusters can have in common by chance."""
+    for backlog in None, numbers(2, 10), numbers(5, 10):
+        here = Site(ours)
+        definition = dict(src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out",
+                          src_consumer_args={"x-stream-offset": "first"}, reconnect_delay=0)
+
+        def read_new_stream(bodies):
+            here.ch.rpc("queue.delete", queue="in")
+            here.queue("in", x_queue_type="stream")
+            here.shovel(**definition)
+            move(here, here, bodies, len(bodies))
+            export = here.api.get(f"/definitions/{here.vhost}")
+            here.delete_shovel()
+            until(lambda: not stored(here))
+            return export, export["parameters"][0]["stream_offset"]["value"]
+
+        export, offset = read_new_stream(numbers(3))
+        if backlog:
+            offset["stream"] = read_new_stream(backlog)[1]["stream"]
+        else:
+            here.fill("in", backlog := ["next"])
+        here.api.post(f"/definitions/{here.vhost}", export)
+        until(lambda: here.ch.count("out"), "the backlog", 30)
+        eq(here.bodies("out", len(backlog)), backlog)
+        here.delete_shovel()
 
 
 @check
@@ -208,6 +255,8 @@ def a_definitions_file_does_not_move_an_offset_back():
             broker.start()
             move(here, here, [str(offset)], offset)
             eq((here.api.get(static)["value"], here.names("queues")), ({"offset": 2}, ["in", "out", "restored"]))
+        here.api.post("/definitions", {"global_parameters": definitions["global_parameters"]})
+        eq(here.api.get(static)["value"], {"offset": 1, "imported": 1})
 
 
 @check

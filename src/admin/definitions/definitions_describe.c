@@ -225,7 +225,9 @@ static void add_shovel_offsets(json_t *parameters, size_t first, const struct se
                           json_text(json_object_get(row, "name")));
 
         if (offset && definitions_entry_is_shovel(row) && !is_detected_offset(offset))
-            json_object_set_new(row, DEFINITIONS_SHOVEL_OFFSET, value_of(offset));
+            json_object_set_new(row, DEFINITIONS_SHOVEL_OFFSET,
+                                json_pack("{s:o, s:o}", "name", json_of_text(offset->second),
+                                          "value", value_of(offset)));
     }
 }
 

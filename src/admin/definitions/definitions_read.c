@@ -364,9 +364,9 @@ static json_t *value_of_component(const struct component *component, json_t *val
 
 /* A whole estate need not wait for the part that this version lacks. */
 static void put_component_parameter(struct reader *reader, const struct component *component,
-                                    const char *member)
+                                    json_t *given)
 {
-    json_t *value = value_of_component(component, json_object_get(reader->entry, member));
+    json_t *value = value_of_component(component, given);
     json_t *author = json_object_get(reader->entry, COMPONENT_AUTHOR);
     json_t *whole = json_pack("{s:o*, s:O*}", "value", value, COMPONENT_AUTHOR, author);
     struct refusal refusal;
@@ -391,16 +391,41 @@ bool definitions_entry_is_shovel(const json_t *entry)
     return str_equals(json_text(json_object_get(entry, "component")), STR(COMPONENT_SHOVEL));
 }
 
+/* Returns a copy of the parameter's value, which the caller owns. */
+static json_t *imported_offset(const json_t *parameter)
+{
+    json_t *value = json_copy(json_object_get(parameter, "value"));
+
+    json_object_set_new(value, SHOVEL_OFFSET_IMPORTED, json_integer(1));
+    return value;
+}
+
+static void put_shovel_offset(struct reader *reader, const json_t *parameter)
+{
+    json_t *value = imported_offset(parameter);
+
+    put_component_parameter(reader, component_find(STR(COMPONENT_SHOVEL_OFFSET)), value);
+    json_decref(value);
+}
+
 /* Offsets come before the other parameters, because a shovel reads its offset only when it starts. */
 static void read_shovel_offset(struct reader *reader)
 {
-    const struct component *offset = component_find(STR(COMPONENT_SHOVEL_OFFSET));
+    const json_t *offset = json_object_get(reader->entry, DEFINITIONS_SHOVEL_OFFSET);
+    const json_t *name = json_object_get(offset, "name");
 
     if (is_shovel_offset(reader))
-        put_component_parameter(reader, offset, "value");
-    else if (definitions_entry_is_shovel(reader->entry) &&
-             is_told(json_object_get(reader->entry, DEFINITIONS_SHOVEL_OFFSET)))
-        put_component_parameter(reader, offset, DEFINITIONS_SHOVEL_OFFSET);
+        put_shovel_offset(reader, reader->entry);
+    if (!definitions_entry_is_shovel(reader->entry) || !is_told(offset))
+        return;
+    if (!json_is_string(name) || !json_is_object(json_object_get(offset, "value")))
+        reader_complain(reader, "'" DEFINITIONS_SHOVEL_OFFSET
+                                "' must have the string 'name' and the object 'value'");
+    else if (str_equals(json_text(name), reader_text(reader, "name")))
+        put_shovel_offset(reader, offset);
+    else
+        reader_note(reader, "its '" DEFINITIONS_SHOVEL_OFFSET
+                            "' is skipped, because it names another shovel");
 }
 
 static void read_parameter(struct reader *reader)
@@ -415,7 +440,7 @@ static void read_parameter(struct reader *reader)
         return;
     known = component_find(component);
     if (known) {
-        put_component_parameter(reader, known, "value");
+        put_component_parameter(reader, known, json_object_get(reader->entry, "value"));
     } else if (str_equals(component, STR("operator_policy"))) {
         put_policy(reader, SETTING_OPERATOR_POLICY, value);
     } else if (str_equals(component, STR("policy"))) {
@@ -450,6 +475,8 @@ static void read_global_parameter(struct reader *reader)
         json_decref(object);
         return;
     }
+    if (json_is_object(value) && str_starts_with(name, STR(COMPONENT_SHOVEL_OFFSET ":")))
+        object = imported_offset(reader->entry);
     if (value)
         reader_put_object(reader, STR(""), SETTING_GLOBAL_PARAMETER, name, STR(""),
                           json_pack("{s:O}", "value", object ? object : value));

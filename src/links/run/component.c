@@ -278,6 +278,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER("source", 0, INT64_MAX),
                                                  NUMBER("stream", 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
+                                                 NUMBER(SHOVEL_OFFSET_IMPORTED, 0, 1),
                                                  NUMBER("mark", 0, INT64_MAX),
                                                  NUMBER("filter", 0, INT64_MAX),
                                                  NUMBER("fingerprint", INT64_MIN, INT64_MAX),

@@ -9,6 +9,8 @@
 #define COMPONENT_SHOVEL_OFFSET "shovel-offset" /* stream_offset.h */
 /* The offset has this key if its shovel has recognised the stream by itself. */
 #define SHOVEL_OFFSET_DETECTED "detected"
+/* The offset has this key from an import of definitions until its shovel has checked it against the stream. */
+#define SHOVEL_OFFSET_IMPORTED "imported"
 #define COMPONENT_UPSTREAM "federation-upstream"
 #define COMPONENT_UPSTREAM_SET "federation-upstream-set"
 

@@ -98,9 +98,9 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
     /* An operator may have changed the offset alone. */
     if (offset->mark.offset != offset->next && offset->mark.offset != offset->next - 1)
         offset->mark.offset = -1;
-    /* A mark is of use only if the consumer gets it again, which another filter may prevent. */
-    if (filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0))
-        offset->mark.offset = -1;
+    offset->has_new_filter =
+        filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0);
+    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0;
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -131,7 +131,7 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    uint8_t value[9 * OFFSET_ENTRY_BYTES];
+    uint8_t value[10 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -155,7 +155,9 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("mark"), offset->mark.offset);
         table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
     }
-    if (filter_hash(bridge) != 0 &&
+    if (offset->is_imported)
+        table_put_i64(&w, STR(SHOVEL_OFFSET_IMPORTED), 1);
+    if (filter_hash(bridge) != 0 && !offset->has_new_filter &&
         !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
         table_put_i64(&w, STR("filter"), filter_hash(bridge));
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
@@ -194,6 +196,16 @@ static void begin_anew(struct stream_offset *offset, const struct bridge *bridge
     rewind_to_start(offset);
 }
 
+/* A failure would stop a shovel with reconnect-delay 0 for good. A migration's link must fail, because it goes on
+ * forwarding while it drains. */
+static void restart_consumer(struct bridge *bridge)
+{
+    if (bridge->plan.kind == &shovel_kind)
+        bridge_stop(bridge, BRIDGE_RESTARTS);
+    else
+        end_fail(bridge->mover.source, "the stream was deleted and declared again");
+}
+
 static void follow_incarnation(struct stream_offset *offset, const struct bridge *bridge)
 {
     const struct queue_record *record = find_local_source(bridge);
@@ -201,7 +213,7 @@ static void follow_incarnation(struct stream_offset *offset, const struct bridge
 
     if (stream != 0 && offset->stream != 0 && stream != offset->stream && offset->next > 0)
         begin_anew(offset, bridge);
-    offset->is_same_stream = stream != 0 && stream == offset->stream;
+    offset->is_same_stream = stream != 0 && stream == offset->stream && !offset->is_imported;
     offset->stream = stream;
 }
 
@@ -236,13 +248,19 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
              is_other_message(first.fingerprint, offset->mark.fingerprint)));
 }
 
+static bool expects_imported_mark(const struct stream_offset *offset, const struct bridge *bridge)
+{
+    return offset->is_imported && bridge->mover.source->is_local && offset->mark.offset >= 0 &&
+           !offset->has_new_filter;
+}
+
 /* The mark has passed the consumer's filter before. If the first delivery lies behind it, either the stream is new, or
  * retention has removed the mark and all before it. In both cases the shovel has moved none of the stream's messages. */
 static bool has_filter_skipped_mark(const struct stream_offset *offset, const struct bridge *bridge,
                                     int64_t first)
 {
     return !offset->is_same_stream && offset->mark.offset >= 0 && first > offset->mark.offset &&
-           filter_hash(bridge) != 0;
+           filter_hash(bridge) != 0 && !offset->has_new_filter;
 }
 
 /* ---- a shovel that begins at the end ---- */
@@ -341,7 +359,7 @@ static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
- * tell that from a silent network. */
+ * tell that from a silent network. A local stream that is shorter than an imported offset is silent until its next message. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 {
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
@@ -354,9 +372,12 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
     offset->next_poll_ms = now_ms + MARK_POLL_MS;
     if (--offset->polls_left > 0) {
         end_count(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
-        return;
+    } else if (source->is_local) {
+        begin_anew(offset, bridge);
+        restart_consumer(bridge);
+    } else {
+        resume_by_time(offset, bridge);
     }
-    resume_by_time(offset, bridge);
 }
 
 static void begin_presumed(struct stream_offset *offset, struct bridge *bridge)
@@ -413,7 +434,7 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     else if (offset->since_s != 0)
         table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
     offset->settles_ms = 0;
-    offset->polls_left = 0;
+    offset->polls_left = expects_imported_mark(offset, bridge) ? MARK_POLLS : 0;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
         begin_presumed(offset, bridge);
@@ -457,15 +478,18 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     offset->polls_left = 0;
     offset->may_crash_server = false;
     if (is_first && has_filter_skipped_mark(offset, bridge, mark.offset)) {
+        log_warn("the source stream of a shovel no longer has the shovel's last message; the "
+                 "shovel goes on "
+                 "with the stream's first message",
+                 "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name),
+                 (long long)offset->next);
         rewind_to_start(offset);
-        end_fail(
-            bridge->mover.source,
-            "the stream no longer has the shovel's last message, so it is read from its first one");
+        restart_consumer(bridge);
         return false;
     }
     if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
-        end_fail(bridge->mover.source, "the stream was deleted and declared again");
+        restart_consumer(bridge);
         return false;
     }
     parcel->mark = offset->delivered = mark;
@@ -487,6 +511,7 @@ static void advance(struct stream_offset *offset, const struct bridge *bridge)
         return;
     offset->mark = mover->pending > 0 ? mover_oldest(mover)->mark : offset->delivered;
     offset->next = offset->mark.offset + (mover->pending == 0);
+    offset->is_imported = offset->has_new_filter = false;
 }
 
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)

@@ -16,6 +16,9 @@ struct stream_offset {
     int64_t stream; /* the incarnation of the stream that `next` is of; 0: not known */
     bool
         is_same_stream; /* The offset is known to be of this stream, even if the stream has lost its end. */
+    /* An imported offset may come from another cluster, where an equal incarnation means another stream. */
+    bool is_imported;
+    bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
     /* A shovel that begins at the stream's end knows no offset before its first message. It resumes at the time when its
      * first consumer started, in seconds since 1970. Otherwise this is 0. */
@@ -42,7 +45,7 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);
 /* Before the mover gets the delivery. False: it is not to be forwarded. Either it was asked for only to know the stream
- * again, or the stream has been replaced. Then the source has failed, so that the next consumer begins at the first message. */
+ * again, or the stream has been replaced. Then the source is closed, so that the next consumer begins at the first message. */
 MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge,
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
