@@ -43,7 +43,7 @@ bool definitions_have_changed(struct definitions *definitions, const struct node
                               const json_t *const *documents, size_t count);
 
 /* An export has a stream shovel's offset in this member of the shovel's entry. RabbitMQ ignores a member that it does not
- * know, but would refuse the whole file for a parameter of that component. Exports before 0.12.0 have such parameters.
+ * know, but would refuse the whole file for a "shovel-offset" parameter. Exports before 0.12.0 have such parameters.
  * The member has the parameter's "name" and "value". The name keeps a renamed copy of the entry from inheriting the offset. */
 #define DEFINITIONS_SHOVEL_OFFSET "stream_offset"
 

@@ -35,7 +35,7 @@ static int64_t source_hash(struct str definition)
                      11);
 }
 
-/* Returns 0 if the consumer has no filter, and otherwise a hash of its arguments that fits a number of JSON. */
+/* Returns 0 if the consumer has no filter, and otherwise a hash of its arguments that is small enough for JSON. */
 static int64_t filter_hash(const struct bridge *bridge)
 {
     struct str arguments = definition_bytes(bridge->plan.definition, "src-consumer-args");
@@ -196,8 +196,8 @@ static void begin_anew(struct stream_offset *offset, const struct bridge *bridge
     rewind_to_start(offset);
 }
 
-/* A failure would stop a shovel with reconnect-delay 0 for good. A migration's link must fail, because it goes on
- * forwarding while it drains. */
+/* A shovel restarts, because with reconnect-delay 0 it would not reconnect after a failure. A migration's link fails
+ * instead, because it would forward further deliveries of the old consumer during a restart. */
 static void restart_consumer(struct bridge *bridge)
 {
     if (bridge->plan.kind == &shovel_kind)
@@ -254,8 +254,9 @@ static bool expects_imported_mark(const struct stream_offset *offset, const stru
            !offset->has_new_filter;
 }
 
-/* The mark has passed the consumer's filter before. If the first delivery lies behind it, either the stream is new, or
- * retention has removed the mark and all before it. In both cases the shovel has moved none of the stream's messages. */
+/* A shovel resumes at a message that it has received before, and that therefore passes its x-stream-filter. If the first
+ * delivery has a higher offset, either the stream is new, or retention has removed that message and all earlier ones. In both
+ * cases the shovel has moved none of the messages that the stream has now. */
 static bool has_filter_skipped_mark(const struct stream_offset *offset, const struct bridge *bridge,
                                     int64_t first)
 {
@@ -479,8 +480,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     offset->may_crash_server = false;
     if (is_first && has_filter_skipped_mark(offset, bridge, mark.offset)) {
         log_warn("the source stream of a shovel no longer has the shovel's last message; the "
-                 "shovel goes on "
-                 "with the stream's first message",
+                 "shovel goes on with the stream's first message",
                  "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name),
                  (long long)offset->next);
         rewind_to_start(offset);
