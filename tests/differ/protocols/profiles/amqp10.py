@@ -80,6 +80,9 @@ def program(random, level, length):
     # RabbitMQ skips messages up to an offset that lies behind the end, so only a stream with an entry gets a number.
     is_filled = kind == "stream" and random.random() < 0.6
     starts = FILTERS + [filters(offset_spec=Typed("ulong", 1))] * 2 * is_filled
+    # The plugin opens a channel for each attach. RabbitMQ counts it for a while after its end, so a limit of channels
+    # refuses later links at random.
+    limits = [limit for limit in LIMITS if is_native or "max-channels" not in limit]
 
     def terminus(addresses):
         is_dynamic = is_native and random.random() < 0.05
@@ -108,7 +111,7 @@ def program(random, level, length):
         (4 * is_native, lambda: [Step("request", *pick(REQUESTS))]),
         (0.5, lambda: [Step("reconnect", pick(PERMISSIONS)), Step("list_counts")]),
         (0.5, lambda: [Step("policy", pick(POLICIES)), Step("list_counts")]),
-        (0.3, lambda: [Step("limit", *pick(LIMITS))]),
+        (0.3, lambda: [Step("limit", *pick(limits))]),
         (1, lambda: [Step(pick(LISTINGS))]),
     ]
     # RabbitMQ drops messages if a longer queue gets this policy, or restarts with it.
@@ -146,20 +149,6 @@ class Player(BasePlayer):
         self.channel, self.counted, self.kind = self.amqp(), [], "classic"
         self.delivered, self.has_restarted, self.may_own_queues = set(), False, False
         self.session, self.links, self.unsettled = None, {}, []
-        self.has_user_limit = False
-
-    def limit(self, scope, name, value):
-        super().limit(scope, name, value)
-        self.has_user_limit |= scope == "user"
-        if not self.session:
-            self.await_free_limits()
-
-    def await_free_limits(self):
-        """The plugin of RabbitMQ 3.13 has a connection and two channels for each session, and ends them later."""
-        if self.has_user_limit and (self.side.name, self.level) == ("RabbitMQ", "3.13"):
-            are_free = (f'[0 = Module:count_tracked_items_in({{user, <<"{self.user}">>}})'
-                        " || Module <- [rabbit_channel_tracking, rabbit_connection_tracking]].")
-            until(lambda: self.side.node.call("ctl", "eval", are_free, quiet=True) == 0, "unused limits", 30)
 
     def stable(self, name):
         return re.sub(r"amq\.dyn-.*", "amq.dyn-*", super().stable(name))
@@ -170,7 +159,6 @@ class Player(BasePlayer):
                 self.session.peer.send("close")
                 while not any(got.kind == "close" for got in self.session.peer.frames):
                     self.session.peer.frames += filter(None, [self.session.peer.read()])
-            self.await_free_limits()
         if self.may_own_queues and self.side.name == "RabbitMQ":  # It deletes them after it has answered the close.
             until(lambda: not any(rows[0]["exclusive"] for rows in self.list_queues().values()), "no exclusive queues")
         self.session, self.links, self.unsettled, self.may_own_queues = None, {}, [], False
