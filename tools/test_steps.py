@@ -46,7 +46,7 @@ class Step:
 
 
 def background(name: str, group: str, command: str, *needs: str, after: tuple[str, ...] = ()) -> Step:
-    return Step(name, group, command, needs, after, is_background=True, is_alone=False, seconds=4200)
+    return Step(name, group, command, needs, after, is_background=True, is_alone=False, seconds=5000)
 
 
 def ninja(kind: str, targets: str) -> str:
