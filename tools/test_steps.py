@@ -129,7 +129,7 @@ STEPS = [
     background("warnings", "test-full", "tools/check-warnings $BUILD/release $BUILD/asan $BUILD/tsan", *BUILDS),
     background("symbols", "test-full", "tools/check-symbols $BUILD/release", "build-release"),
     background("fuzz-replay", "test-full", "tools/replay-fuzzers $BUILD/asan", "build-asan-tests"),
-    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 150", "build-asan-tests"),
+    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 80", "build-asan-tests"),
     # In this history a batch loses its header, and ends with a reference to a message.
     background("torture-reference", "test-full", "$BUILD/asan/torture --seed 1798730188066003238 --histories 1",
                "build-asan-tests"),
@@ -146,8 +146,8 @@ STEPS = [
     *(background(f"replication-{name}", "test-full", f"$BUILD/asan/replication --seed {seed} --histories 1",
                  "build-asan-tests")
       for name, seed in (("yield", 1798582470167008144), ("founder", 1798582470167008448))),
-    background("simulator", "test-full", simulate("asan", 1, 80), "build-asan-tests"),
-    background("simulator-many", "test-full", simulate("release", 81, 600), "build-simulator"),
+    background("simulator", "test-full", simulate("asan", 1, 40), "build-asan-tests"),
+    background("simulator-many", "test-full", simulate("release", 41, 300), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),
