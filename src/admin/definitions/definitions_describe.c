@@ -90,7 +90,7 @@ static bool is_of_migration(const struct setting *shovel)
            definition_says(definition, "internal_owner", "import-from");
 }
 
-/* Nobody has asked for this offset, and each import would move its shovel back. */
+/* The offset of a shovel without x-stream-offset is not exported, because each import would rewind that shovel. */
 static bool is_detected_offset(const struct setting *setting)
 {
     return str_starts_with(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
@@ -215,7 +215,7 @@ static json_t *describe_parameter(const struct setting *setting)
     return row;
 }
 
-/* The rows from `first` on are those of the vhost that has `settings`. */
+/* Adds its stored offset to each exported shovel of one vhost. That vhost's rows begin at index `first`. */
 static void add_shovel_offsets(json_t *parameters, size_t first, const struct setting_set *settings)
 {
     for (size_t i = first; i < json_array_size(parameters); i++) {

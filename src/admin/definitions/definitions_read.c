@@ -391,7 +391,7 @@ bool definitions_entry_is_shovel(const json_t *entry)
     return str_equals(json_text(json_object_get(entry, "component")), STR(COMPONENT_SHOVEL));
 }
 
-/* Returns a copy of the parameter's value, which the caller owns. */
+/* Returns a copy of an offset parameter's value that is marked as imported. The caller owns it. */
 static json_t *imported_offset(const json_t *parameter)
 {
     json_t *value = json_copy(json_object_get(parameter, "value"));

@@ -27,7 +27,7 @@ struct section {
     bool is_of_node;  /* not in the definitions of one vhost */
     void (*read)(struct reader *reader);
     bool is_declared; /* Clients declare these, and their strings may hold NUL. */
-    /* Another section has the same entries, and tells what is wrong with their shape. */
+    /* Another section reads the same JSON array and reports its malformed entries, so this one does not. */
     bool is_again;
 };
 
