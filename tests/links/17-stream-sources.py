@@ -225,6 +225,34 @@ def an_imported_offset_does_not_prove_that_a_local_stream_is_the_same():
 
 
 @check
+def an_offset_that_is_copied_from_another_cluster_skips_nothing():
+    def read_stream(site, bodies):
+        site.queue("in", x_queue_type="stream")
+        site.shovel(**definition)
+        move(site, site, bodies, len(bodies))
+        value = site.api.get(path)["value"]
+        site.delete_shovel()
+        until(lambda: not stored(site))
+        return value
+
+    here, backlog = Site(ours), numbers(5, 10)
+    path = f"/parameters/shovel-offset/{here.vhost}/s"
+    definition = dict(src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out",
+                      src_consumer_args={"x-stream-offset": "first"})
+    own = read_stream(here, backlog)
+    with start_ours() as broker:
+        copied = read_stream(Site(broker, here.vhost), numbers(3)) | {"stream": own["stream"]}
+    # The cluster's own offset is trusted without a look at the message.
+    for value, expected in (copied, backlog), (own | {"offset": 3, "mark": 2}, backlog[3:]):
+        here.api.put(path, {"value": value})
+        eq(here.api.get(path)["value"], value)
+        here.shovel(**definition)
+        eq(here.bodies("out", len(expected)), expected)
+        here.delete_shovel()
+        until(lambda: not stored(here))
+
+
+@check
 def a_shovel_that_gets_another_source_forgets_its_offset():
     here, there, _, definition = shovel("stream", AMQP091)
     move(here, there, ["a"], 1)

@@ -277,6 +277,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER("since", 0, UINT32_MAX),
                                                  NUMBER("source", 0, INT64_MAX),
                                                  NUMBER("stream", 0, INT64_MAX),
+                                                 NUMBER("cluster", 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_IMPORTED, 0, 1),
                                                  NUMBER("mark", 0, INT64_MAX),

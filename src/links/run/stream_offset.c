@@ -45,6 +45,12 @@ static int64_t filter_hash(const struct bridge *bridge)
     return (int64_t)(str_hash(arguments, 0) >> 11 | 1);
 }
 
+/* Each cluster numbers the incarnations of its queues by itself, so a stored incarnation names its cluster by this hash. */
+static int64_t own_cluster_hash(const struct bridge *bridge)
+{
+    return (int64_t)(str_hash(node_cluster_id(bridge_broker(bridge)->node), 0) >> 11);
+}
+
 /* A static shovel has no vhost, and runs on each node that has it in its configuration. */
 static struct catalog_setting parameter_of(const struct bridge *bridge, char text[NAME_ROOM])
 {
@@ -84,6 +90,7 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
 {
     const struct setting *setting = find_stored(bridge);
     struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
+    int64_t cluster = own_cluster_hash(bridge);
 
     if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
         !is_owned_by_move(bridge))
@@ -100,7 +107,8 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         offset->mark.offset = -1;
     offset->has_new_filter =
         filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0);
-    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0;
+    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0 ||
+                          definition_number(value, "cluster", cluster) != cluster;
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -131,7 +139,8 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    uint8_t value[10 * OFFSET_ENTRY_BYTES];
+    bool may_add_new_keys = !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
+    uint8_t value[11 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -151,14 +160,15 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("since"), offset->stored_s);
     if (offset->stream != 0)
         table_put_i64(&w, STR("stream"), offset->stream);
+    if (offset->stream != 0 && may_add_new_keys)
+        table_put_i64(&w, STR("cluster"), own_cluster_hash(bridge));
     if (offset->mark.offset >= 0) {
         table_put_i64(&w, STR("mark"), offset->mark.offset);
         table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
     }
     if (offset->is_imported)
         table_put_i64(&w, STR(SHOVEL_OFFSET_IMPORTED), 1);
-    if (filter_hash(bridge) != 0 && !offset->has_new_filter &&
-        !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
+    if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
         table_put_i64(&w, STR("filter"), filter_hash(bridge));
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
     table_end(&w, mark);

@@ -16,7 +16,7 @@ struct stream_offset {
     int64_t stream; /* the incarnation of the stream that `next` is of; 0: not known */
     bool
         is_same_stream; /* The offset is known to be of this stream, even if the stream has lost its end. */
-    /* An imported offset may come from another cluster, where an equal incarnation means another stream. */
+    /* An imported or copied offset may come from another cluster, where an equal incarnation means another stream. */
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
