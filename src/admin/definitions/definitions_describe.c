@@ -7,6 +7,7 @@
 #include "admin/json/source_ranges.h"
 #include "auth/user/user.h"
 #include "base/mem.h"
+#include "broker/state/peers.h"
 #include "broker/state/product.h"
 #include "core/table.h"
 #include "links/run/component.h"
@@ -215,22 +216,6 @@ static json_t *describe_parameter(const struct setting *setting)
     return row;
 }
 
-/* Adds its stored offset to each exported shovel of one vhost. That vhost's rows begin at index `first`. */
-static void add_shovel_offsets(json_t *parameters, size_t first, const struct setting_set *settings)
-{
-    for (size_t i = first; i < json_array_size(parameters); i++) {
-        json_t *row = json_array_get(parameters, i);
-        const struct setting *offset =
-            settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL_OFFSET),
-                          json_text(json_object_get(row, "name")));
-
-        if (offset && definitions_entry_is_shovel(row) && !is_detected_offset(offset))
-            json_object_set_new(row, DEFINITIONS_SHOVEL_OFFSET,
-                                json_pack("{s:o, s:o}", "name", json_of_text(offset->second),
-                                          "value", value_of(offset)));
-    }
-}
-
 static json_t *describe_policy(const struct setting *setting)
 {
     json_t *row = json_of_table(setting->value);
@@ -378,6 +363,31 @@ static void add_queues(const struct rows *rows, const struct vhost_view *view)
     mem_free(sorted.all);
 }
 
+/* Adds its stored offset to each exported shovel of one vhost. That vhost's rows begin at index `first`. During an upgrade
+ * the offsets remain parameters, because an older node would import the shovels without them. */
+static void add_shovel_offsets(const struct rows *rows, size_t first,
+                               const struct setting_set *settings)
+{
+    json_t *parameters = json_object_get(rows->document, "parameters");
+
+    for (size_t i = first, end = json_array_size(parameters); i < end; i++) {
+        json_t *row = json_array_get(parameters, i);
+        const struct setting *offset =
+            settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL_OFFSET),
+                          json_text(json_object_get(row, "name")));
+
+        if (!offset || !definitions_entry_is_shovel(row) || is_detected_offset(offset))
+            continue;
+        if (peers_have_older(rows->node, PEER_VERSION_0_12))
+            add_row(rows, "parameters",
+                    new_parameter(offset->name, offset->second, value_of(offset)));
+        else
+            json_object_set_new(row, DEFINITIONS_SHOVEL_OFFSET,
+                                json_pack("{s:o, s:o}", "name", json_of_text(offset->second),
+                                          "value", value_of(offset)));
+    }
+}
+
 static void add_vhost(const struct rows *rows, const struct vhost_view *view)
 {
     json_t *parameters = json_object_get(rows->document, "parameters");
@@ -388,7 +398,7 @@ static void add_vhost(const struct rows *rows, const struct vhost_view *view)
     add_settings(parameters, view->settings, SETTING_VHOST_LIMITS, rows->vhost,
                  describe_vhost_limits);
     add_settings(parameters, view->settings, SETTING_PARAMETER, rows->vhost, describe_parameter);
-    add_shovel_offsets(parameters, first, view->settings);
+    add_shovel_offsets(rows, first, view->settings);
     add_settings(json_object_get(rows->document, "policies"), view->settings, SETTING_POLICY,
                  rows->vhost, describe_policy);
     add_exchanges(rows, view);
