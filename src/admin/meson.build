@@ -71,6 +71,7 @@ sources += files(
   'definitions/definitions_check.c',
   'definitions/definitions_describe.c',
   'definitions/definitions_import.c',
+  'definitions/definitions_offsets.c',
   'definitions/definitions_read.c',
   'definitions/definitions_reader.c',
   'findings/announcer.c',

@@ -253,6 +253,23 @@ def an_offset_that_is_copied_from_another_cluster_skips_nothing():
 
 
 @check
+def an_imported_start_time_does_not_replace_an_offset_of_the_same_source():
+    here, there, _, _ = shovel("stream", {**AMQP091, "src_consumer_args": {"x-stream-offset": "next"}})
+    until(lambda: stored(here, "since"), "the start time")
+    [row] = here.api.get(f"/definitions/{here.vhost}")["parameters"]
+    move(here, there, ["a"], 1)
+    for path, entry in (f"/definitions/{here.vhost}", row), ("/definitions", row | {"vhost": here.vhost}):
+        here.api.post(path, {"parameters": [entry]})
+        eq(stored(here), [1])
+    here.delete_shovel()
+    name, own = "shovel-offset:node:s", {"offset": 5, "source": 1}
+    here.api.put(f"/global-parameters/{name}", {"value": own})
+    for source, expected in (1, own), (2, {"since": 9, "source": 2, "imported": 1}):
+        here.api.post("/definitions", {"global_parameters": [{"name": name, "value": {"since": 9, "source": source}}]})
+        eq(here.api.get(f"/global-parameters/{name}")["value"], expected)
+
+
+@check
 def a_shovel_that_gets_another_source_forgets_its_offset():
     here, there, _, definition = shovel("stream", AMQP091)
     move(here, there, ["a"], 1)

@@ -3,12 +3,10 @@
  * hash. */
 #include "admin/definitions/definitions.h"
 
-#include "admin/json/json.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "broker/limits/disk_budget.h"
 #include "core/table.h"
-#include "links/run/component.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -43,29 +41,6 @@ int definitions_import(struct definitions *definitions, struct node *node,
     if (definitions->errors.count > 0)
         return ERR_CORRUPT;
     return import_run(node, by, &definitions->import, &definitions->notes);
-}
-
-bool definitions_replace_offset(const struct node *node, const json_t *entry)
-{
-    struct str component = json_text(json_object_get(entry, "component"));
-    struct str name = json_text(json_object_get(entry, "name"));
-    struct reclaim_pin pin;
-    bool exists = false;
-
-    reclaim_pin(node->reclaim, &pin);
-    if (str_equals(component, STR(COMPONENT_SHOVEL_OFFSET)) ||
-        (definitions_entry_is_shovel(entry) && json_object_get(entry, DEFINITIONS_SHOVEL_OFFSET))) {
-        const struct vhost *vhost =
-            catalog_find_vhost(node->catalog, json_text(json_object_get(entry, "vhost")));
-
-        exists = vhost && settings_find(catalog_view(vhost)->settings, SETTING_PARAMETER,
-                                        STR(COMPONENT_SHOVEL_OFFSET), name);
-    } else if (component.len == 0 && str_starts_with(name, STR(COMPONENT_SHOVEL_OFFSET ":"))) {
-        exists = settings_find(catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER, name,
-                               STR("")) != NULL;
-    }
-    reclaim_unpin(node->reclaim, &pin);
-    return exists;
 }
 
 /* ---- what was imported last ---- */

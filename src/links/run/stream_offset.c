@@ -200,8 +200,8 @@ static void rewind_to_start(struct stream_offset *offset)
 /* All messages of the new stream came after those that were moved, whatever starting point the shovel has. */
 static void begin_anew(struct stream_offset *offset, const struct bridge *bridge)
 {
-    log_warn("the source stream of a shovel was deleted and declared again; the shovel goes on "
-             "with the first message of the new stream",
+    log_warn("the source stream of a shovel was deleted and declared again, or its offset is of "
+             "another stream; the shovel goes on with the first message of the new stream",
              "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
     rewind_to_start(offset);
 }

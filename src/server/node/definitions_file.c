@@ -242,14 +242,10 @@ static json_t *parameters_of_part(const json_t *parameters, enum part part, cons
 
         if (!includes(part, is_shovel ? SHOVELS : THE_REST))
             continue;
-        if (!definitions_replace_offset(node, parameter)) {
+        if (definitions_replace_offset(node, parameter))
+            definitions_append_without_offset(chosen, parameter);
+        else
             json_array_append(chosen, parameter);
-        } else if (is_shovel) {
-            json_t *shovel = json_copy(parameter);
-
-            json_object_del(shovel, DEFINITIONS_SHOVEL_OFFSET);
-            json_array_append_new(chosen, shovel);
-        }
     }
     return chosen;
 }

@@ -101,15 +101,18 @@ static void answer_import(struct request *request, int rc, struct definitions *d
 
 static void import(struct request *request, const struct str *vhost)
 {
+    json_t *document = definitions_without_start_times(request->node, vhost, request->body);
     struct definitions definitions;
     int rc = 0;
 
-    definitions_read(&request->body, 1, vhost, &request->node->settings.passwords, &definitions);
+    definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings.passwords,
+                     &definitions);
     if (!request->skips_unchanged ||
         definitions_have_changed(&definitions, request->node, &request->body, 1))
         rc = definitions_import(&definitions, request->node, caller_identity(&request->caller));
     answer_import(request, rc, &definitions);
     definitions_fini(&definitions);
+    json_decref(document);
 }
 
 static void post_definitions(struct request *request)
