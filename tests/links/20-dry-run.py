@@ -9,7 +9,7 @@ import threading
 from types import SimpleNamespace
 from urllib.parse import quote
 
-from harness import TOKKI, check, eq, main, until
+from harness import TARGET, TOKKI, check, eq, main, until
 from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins
 
@@ -353,6 +353,25 @@ def extensions_are_named_and_left_out_on_the_way_back():
     moved = move.new.api.get(f"/definitions/{vhost}")
     eq(([policy["definition"] for policy in moved["policies"]], moved["parameters"]), ([{"max-length": 9}], []))
     eq(moved["queues"][0]["arguments"].keys() - {"x-queue-type"}, {"x-fair-by"})
+
+
+@check
+def an_export_leaves_out_shovels_whose_consumer_arguments_rabbitmq_refuses():
+    move = Move("export-to", ours, remote)
+    old, first = move.old, {"x-stream-offset": "first"}
+    amqp091 = {"src_queue": old.queue("in", x_queue_type="stream")}
+    amqp10 = {"src_protocol": "amqp10", "src_address": "/queues/in"}
+    shovels = {"plain": (amqp091, first | {"x-priority": 1}), "amqp10": (amqp10, first),
+               "filtered": (amqp091, first | {"x-stream-filter": "a"})}
+    for name, (source, arguments) in shovels.items():
+        old.set("shovel", name, src_uri=old.uri, src_consumer_args=arguments, dest_uri=old.uri, dest_queue="out",
+                **source)
+    refused = {"rabbitmq3": ["amqp10", "filtered"], "rabbitmq4": ["amqp10"]}.get(TARGET, [])
+    eq(named(move.report(), "lacking", "these shovels are left out") or [], refused)
+    move.run("--no-messages", "--with-links")
+    eq(move.new.names("parameters/shovel"), sorted(shovels.keys() - refused))
+    for site in move.new, old:
+        site.api.delete(f"/vhosts/{site.vhost}")
 
 
 @check

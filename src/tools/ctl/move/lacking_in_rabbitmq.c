@@ -24,6 +24,7 @@
 #define ARGUMENTS_NOT_FOR_CLASSIC "x-delivery-limit x-dead-letter-strategy"
 #define LIMITS "max-connections max-channels max-queues"
 #define SHOVEL_EXTENSIONS "dest-keep-address src-watch-length src-declarations dest-declarations"
+#define SHOVEL_CONSUMER_ARGUMENTS_3 "x-priority x-cancel-on-ha-failover x-stream-offset"
 
 static bool has_key(const struct side *rabbit, struct str key, bool is_of_operator)
 {
@@ -92,10 +93,31 @@ static bool has_plugin_for(struct move *move, const json_t *link)
     return false;
 }
 
+/* Returns what the new broker would refuse in a shovel's consumer arguments, or NULL. */
+static const char *refused_consumer_argument(const struct side *rabbit, json_t *definition)
+{
+    json_t *arguments = json_object_get(definition, "src-consumer-args");
+    const char *key;
+    json_t *value;
+
+    if (side_is_tokkimq(rabbit))
+        return NULL;
+    if (arguments && object_says(definition, "src-protocol", "amqp10"))
+        return "src-consumer-args for AMQP 1.0";
+    json_object_foreach(arguments, key, value)
+    {
+        if (!side_is_at_least(rabbit, 4, 0) &&
+            !str_has_word(STR(SHOVEL_CONSUMER_ARGUMENTS_3), str_from_c(key)))
+            return key;
+    }
+    return NULL;
+}
+
 static bool keeps_link(void *context, json_t *link)
 {
     struct move *move = context;
     json_t *definition = json_object_get(link, "value");
+    const char *refused = refused_consumer_argument(&move->target, definition);
     const char *key;
     json_t *value;
 
@@ -107,13 +129,14 @@ static bool keeps_link(void *context, json_t *link)
             json_string_set(value, "amqp091");
         } else if ((is_protocol && object_says(definition, key, "http")) ||
                    str_has_word(STR(SHOVEL_EXTENSIONS), str_from_c(key))) {
-            report_warn(&move->report, PART_LACKING, link,
-                        "RabbitMQ lacks %s, so these shovels are left out",
-                        is_protocol ? "webhooks" : key);
-            return false;
+            refused = is_protocol ? "webhooks" : key;
+            break;
         }
     }
-    return has_plugin_for(move, link);
+    if (refused)
+        report_warn(&move->report, PART_LACKING, link,
+                    "RabbitMQ lacks %s, so these shovels are left out", refused);
+    return !refused && has_plugin_for(move, link);
 }
 
 static bool keeps_parameter(void *context, json_t *parameter)
