@@ -261,12 +261,15 @@ def an_imported_start_time_does_not_replace_an_offset_of_the_same_source():
     for path, entry in (f"/definitions/{here.vhost}", row), ("/definitions", row | {"vhost": here.vhost}):
         here.api.post(path, {"parameters": [entry]})
         eq(stored(here), [1])
+    row["stream_offset"]["value"]["since"] = "x"
+    assert "since" in here.api.post(f"/definitions/{here.vhost}", {"parameters": [row]}, 400)["reason"]
     here.delete_shovel()
     name, own = "shovel-offset:node:s", {"offset": 5, "source": 1}
     here.api.put(f"/global-parameters/{name}", {"value": own})
-    for source, expected in (1, own), (2, {"since": 9, "source": 2, "imported": 1}):
-        here.api.post("/definitions", {"global_parameters": [{"name": name, "value": {"since": 9, "source": source}}]})
-        eq(here.api.get(f"/global-parameters/{name}")["value"], expected)
+    for source, since, expected in (1, 9, None), (2, 9, 9), (2, 10, 9), (2, 8, 8):
+        entry = {"name": name, "value": {"since": since, "source": source}}
+        here.api.post("/definitions", {"global_parameters": [entry]})
+        eq(here.api.get(f"/global-parameters/{name}")["value"].get("since"), expected)
 
 
 @check

@@ -47,17 +47,25 @@ void definitions_append_without_offset(json_t *entries, json_t *entry)
     }
 }
 
-/* A stored offset of another source does not count, because the imported shovel will ignore it. */
+/* A stored offset of another source does not count, because the imported shovel will ignore it. Of two start
+ * times, the earlier one is kept. */
 static bool replaces_offset_with_time(const struct node *node, struct str vhost,
                                       const json_t *entry)
 {
     const struct setting *stored = find_replaced(node, vhost, entry);
     const json_t *member = json_object_get(entry, DEFINITIONS_SHOVEL_OFFSET);
     const json_t *value = json_object_get(member ? member : entry, "value");
+    const json_t *since = json_object_get(value, "since");
+    struct str own;
 
-    return stored && json_object_get(value, "since") && !json_object_get(value, "offset") &&
-           json_integer_value(json_object_get(value, "source")) ==
-               definition_number(definition_bytes(stored->value, "value"), "source", -1);
+    if (!stored || !since || json_object_get(value, "offset"))
+        return false;
+    own = definition_bytes(stored->value, "value");
+    if (json_integer_value(json_object_get(value, "source")) !=
+        definition_number(own, "source", -1))
+        return false;
+    return definition_number(own, "offset", -1) >= 0 ||
+           definition_number(own, "since", 0) < json_integer_value(since);
 }
 
 static json_t *without_start_times(const struct node *node, const struct str *vhost,

@@ -105,8 +105,13 @@ static void import(struct request *request, const struct str *vhost)
     struct definitions definitions;
     int rc = 0;
 
-    definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings.passwords,
-                     &definitions);
+    /* The body is read as it was sent, so that errors in its start times are reported too. */
+    definitions_read(&request->body, 1, vhost, &request->node->settings.passwords, &definitions);
+    if (definitions.errors.count == 0 && !json_equal(document, request->body)) {
+        definitions_fini(&definitions);
+        definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings.passwords,
+                         &definitions);
+    }
     if (!request->skips_unchanged ||
         definitions_have_changed(&definitions, request->node, &request->body, 1))
         rc = definitions_import(&definitions, request->node, caller_identity(&request->caller));
