@@ -52,7 +52,7 @@ bool definitions_entry_is_shovel(const json_t *entry);
 /* Returns whether this entry of "parameters" or "global_parameters" is or contains the offset of a shovel for which the node
  * has one. Any thread that is no shard. */
 bool definitions_replace_offset(const struct node *node, const json_t *entry);
-/* Appends what remains of such an entry without its offset: the shovel, or nothing. */
+/* Appends a copy of a shovel's entry without its offset. An entry that is only an offset is left out. */
 void definitions_append_without_offset(json_t *entries, json_t *entry);
 
 /* A shovel that has moved nothing exports its start time instead of an offset. A time cannot be checked against a stream, so

@@ -45,7 +45,7 @@ static int64_t filter_hash(const struct bridge *bridge)
     return (int64_t)(str_hash(arguments, 0) >> 11 | 1);
 }
 
-/* Each cluster numbers the incarnations of its queues by itself, so a stored incarnation names its cluster by this hash. */
+/* Streams of two clusters can have the same incarnation number, so an offset also stores this hash of the cluster's id. */
 static int64_t own_cluster_hash(const struct bridge *bridge)
 {
     return (int64_t)(str_hash(node_cluster_id(bridge_broker(bridge)->node), 0) >> 11);
