@@ -78,7 +78,8 @@ def use_times(node, name):
         channel.exchange("once", "x-message-deduplication", durable=True, arguments=arguments)
         channel.bind(channel.queue("unique", durable=True, exclusive=False), "once")
     assert is_taken(node, name)
-    node.lasting(name, session_expiry=HOUR).disconnect()
+    # Only the SUBACK proves that the session will be present after a kill, because DISCONNECT has no answer.
+    node.lasting(name, session_expiry=HOUR).subscribe(name).disconnect()
     until(
         lambda: not any(c.get("client_id") == name for c in node.api.get("/connections")), "the end of the connection"
     )
