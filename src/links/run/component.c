@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "broker/session/outbox.h"
+#include "broker/state/peers.h"
 #include "links/client/address.h"
 #include "links/endpoint/amqp10_additions.h"
 #include "links/endpoint/rewrite.h"
@@ -23,6 +24,7 @@
     }
 #define ACK_MODES "on-confirm on-publish no-ack"
 
+/* A new key also belongs in shovel_needed_version. */
 static const struct definition_key shovel_keys[] = {
     {.name = "dest-uri", .type = KEY_URIS, .is_required = true},
     {.name = "src-uri", .type = KEY_URIS, .is_required = true},
@@ -233,6 +235,16 @@ bool shovel_is_of_move(struct str name)
 bool shovel_is_forwarding(struct str definition)
 {
     return str_starts_with(definition_text(definition, "migration", STR("")), STR("forwarding"));
+}
+
+uint32_t shovel_needed_version(struct str definition)
+{
+    bool has_amqp10_offset = definition_says(definition, "src-protocol", "amqp10") &&
+                             has(definition, "src-consumer-args");
+
+    if (has(definition, "migration") || has(definition, "src-consumer-name") || has_amqp10_offset)
+        return PEER_VERSION_0_12;
+    return 0;
 }
 
 static void check_migration(struct str definition, struct mistakes *mistakes)

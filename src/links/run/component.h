@@ -47,6 +47,8 @@ bool component_uris_pass(struct str setting, uri_judge *allows, void *context);
 /* Returns true for the names that import-from and export-to give to the shovels of queues. */
 bool shovel_is_of_move(struct str name);
 bool shovel_is_forwarding(struct str definition);
+/* Returns the lowest peer_facts.version of a node that can run the shovel. Older nodes reject its definition. */
+uint32_t shovel_needed_version(struct str definition);
 void shovel_check(struct str definition, struct mistakes *mistakes);
 void upstream_check(struct str definition, struct mistakes *mistakes);
 

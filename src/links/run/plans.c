@@ -30,15 +30,25 @@ static uint64_t rank_of(uint32_t home, uint64_t id)
     return str_hash(str_of(&home, sizeof home), id);
 }
 
+static bool can_run(const struct node *node, uint32_t home, uint32_t needed_version)
+{
+    struct peer_facts facts;
+
+    return !peer_find(node, home, &facts) || (!facts.is_witness && facts.version >= needed_version);
+}
+
 /* Rendezvous hashing over the nodes that are up: they agree without a word, and only the bridges of a lost node move.
  * While nodes disagree about who is up, a bridge may run twice: two consumers of one queue, which loses nothing. */
-static bool is_of_this_node(const struct node *node, uint64_t id)
+static bool is_of_this_node(const struct node *node, uint64_t id, uint32_t needed_version)
 {
     uint32_t count = atomic_load(&node->peers.count);
 
+    /* The other nodes pass over an upgraded node until it has stated its version. */
+    if (needed_version > 0 && node->agreed && !can_run(node, node->home, needed_version))
+        return false;
     for (uint32_t i = 0; i < count; i++)
         if (peer_is_up(node, i) && rank_of(peer_home(node, i), id) > rank_of(node->home, id) &&
-            !peer_is_witness(node, peer_home(node, i)))
+            can_run(node, peer_home(node, i), needed_version))
             return false;
     return true;
 }
@@ -114,7 +124,7 @@ static void want_link(const struct federated *object, struct str upstream, struc
                          "or exchange of another user's upstream";
     id = str_hash(definition_text(plan.definition, key, plan.name), id);
     host_want(object->host, &plan, id,
-              is_queue || is_of_this_node(object->host->site.broker->node, id));
+              is_queue || is_of_this_node(object->host->site.broker->node, id, 0));
     mem_free(w.start);
 }
 
@@ -232,12 +242,13 @@ static void want_migration(struct bridge_host *host, struct bridge_plan plan,
                            const struct bridge_kind *kind, struct str name)
 {
     uint64_t place = shovel_id(plan.vhost->name, STR(MIGRATION_NAME));
+    uint32_t version = shovel_needed_version(plan.definition);
 
     plan.kind = kind;
     plan.name = name;
     if (is_of_this_shard(host, place))
         host_want(host, &plan, shovel_id(plan.vhost->name, name),
-                  is_of_this_node(host->site.broker->node, place));
+                  is_of_this_node(host->site.broker->node, place, version));
 }
 
 static void want_forwarding(struct bridge_host *host, const struct bridge_plan *plan)
@@ -260,6 +271,7 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
         .author = author,
         .incarnation = vhost ? vhost->incarnation : 0,
     };
+    const struct node *node = host->site.broker->node;
     uint64_t id = shovel_id(vhost ? vhost->name : STR(""), name);
 
     if (vhost && shovel_is_forwarding(definition))
@@ -267,7 +279,8 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
     else if (vhost && definition_bytes(definition, "migration").data)
         want_migration(host, plan, &queue_move_kind, name);
     else if (is_of_this_shard(host, id))
-        host_want(host, &plan, id, !vhost || is_of_this_node(host->site.broker->node, id));
+        host_want(host, &plan, id,
+                  !vhost || is_of_this_node(node, id, shovel_needed_version(definition)));
 }
 
 static void walk_vhost(struct bridge_host *host, struct vhost *vhost)

@@ -6,6 +6,7 @@
 #include "links/run/bridges.h"
 
 #include "base/mem.h"
+#include "broker/state/peers.h"
 #include "links/run/component.h"
 
 #include <stdlib.h>
@@ -102,6 +103,34 @@ static void get_shovels(struct request *request)
     answer(request, (struct choice){.group = BRIDGES_SHOVELS, .vhost = vhost_in(request)});
 }
 
+/* The caller holds a reclaim_pin. */
+static bool is_from_too_old_node(const struct node *node, const json_t *row)
+{
+    const struct vhost *vhost =
+        catalog_find_vhost(node->catalog, json_text(json_object_get(row, "vhost")));
+    const struct setting *shovel;
+    struct peer_facts facts;
+
+    if (!vhost || !peer_find_named(node, json_text(json_object_get(row, "node")), &facts))
+        return false;
+    shovel = settings_find(catalog_view(vhost)->settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL),
+                           json_text(json_object_get(row, "name")));
+    return shovel &&
+           facts.version < shovel_needed_version(definition_bytes(shovel->value, "value"));
+}
+
+/* An older node reports a shovel with new keys as terminated, although an upgraded node runs it. */
+static void drop_rows_of_too_old_nodes(struct request *request)
+{
+    struct reclaim_pin pin;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    for (size_t i = json_array_size(request->answer); i-- > 0;)
+        if (is_from_too_old_node(request->node, json_array_get(request->answer, i)))
+            json_array_remove(request->answer, i);
+    reclaim_unpin(request->node->reclaim, &pin);
+}
+
 static void get_shovel(struct request *request)
 {
     answer(request, named_shovel(request));
@@ -178,9 +207,10 @@ static void restart_federation_link_by_id(struct request *request)
 
 static const struct admin_operation shovel_and_federation_operations[] = {
     ROUTE("GET", "/api/shovels", get_shovels, FOR_MONITORS, .help = "shovels and their state",
-          .reach = REACH_ROWS),
+          .reach = REACH_ROWS, .merge = drop_rows_of_too_old_nodes),
     ROUTE("GET", "/api/shovels/*", get_shovels, FOR_MONITORS,
-          .help = "list the shovels in a virtual host", .vhost = 1, .reach = REACH_ROWS),
+          .help = "list the shovels in a virtual host", .vhost = 1, .reach = REACH_ROWS,
+          .merge = drop_rows_of_too_old_nodes),
     ROUTE("GET", "/api/shovels/vhost/*/*", get_shovel, FOR_MONITORS, .help = "one shovel",
           .vhost = 1, .reach = REACH_ANY),
     ROUTE("DELETE", "/api/shovels/vhost/*/*", delete_shovel, FOR_POLICYMAKERS,

@@ -12,6 +12,7 @@
 #include "admin/totals/object_totals.h"
 #include "admin/totals/sums.h"
 #include "admin/views/reasons.h"
+#include "broker/state/peer_versions.h"
 #include "broker/state/product.h"
 #include "core/catalog/catalog.h"
 
@@ -183,6 +184,9 @@ static void get_overview(struct request *request)
         add_facts(request, overview);
     if (request->node && caller_is_monitor(&request->caller))
         add_listeners(request, overview);
+    if (request->node && request->node->agreed && caller_is_monitor(&request->caller) &&
+        !peer_versions_are_stated(request->node, PEER_VERSION_0_12))
+        row_add_flag(request, overview, "has_nodes_before_0_12", true);
     if (request->program->rabbitmq_data && caller_is_monitor(&request->caller))
         row_add_text(request, overview, "unread_rabbitmq_data",
                      str_from_c(request->program->rabbitmq_data));

@@ -124,6 +124,23 @@ static int check_direction(struct move *move)
     return EXIT_SUCCESS;
 }
 
+/* The node would refuse the forwarding, but only after the definitions have been imported. */
+static int check_versions(struct move *move)
+{
+    static const char why[] = "--follow needs version 0.12.0 on all nodes, because older ones "
+                              "forward no messages. Finish the upgrade first";
+
+    if (!object_flag(move_own_side(move)->overview, "has_nodes_before_0_12"))
+        return EXIT_SUCCESS;
+    if (move->options.is_dry_run) {
+        report_warn(&move->report, PART_LIMITS, NULL, "%s", why);
+    } else if (move->options.follows && move->options.with_messages) {
+        print_error(why);
+        return EXIT_UNAVAILABLE;
+    }
+    return EXIT_SUCCESS;
+}
+
 static int choose_what_moves(struct move *move, bool imports_all)
 {
     int code = survey_take(move);
@@ -299,6 +316,8 @@ static int run(struct move *move, struct invocation *invocation)
         code = own_address_check(move);
     if (code == EXIT_SUCCESS)
         code = check_direction(move);
+    if (code == EXIT_SUCCESS)
+        code = check_versions(move);
     if (code == EXIT_SUCCESS)
         code = record_load(move);
     if (code == EXIT_SUCCESS)

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+# Shovels with keys that 0.11 lacks, such as those of a migration, run on upgraded nodes. timeout: 240
+import os
+import subprocess
+
+from cluster import Node, await_cluster
+from harness import check, eq, main, skip, until
+from links import Site, keys
+from moving import Move, named, start_with_plugins
+
+OLD = os.environ.get("TOKKI_OLD_BIN") or skip("needs an earlier build: make test-upgrade")
+if "0.11." not in subprocess.run([OLD, "--version"], capture_output=True, text=True).stdout:
+    skip("needs a build of 0.11")
+# A hash of its name places a shovel, so some of these would be placed on an old node.
+NAMES = [f"q{n}" for n in range(8)]
+new, old, last = nodes = [Node(name, options=["--shards=2", "--management-port=0"], binary=OLD) for name in "abc"]
+remote = start_with_plugins()
+
+
+def upgrade(node):
+    eq(node.halt(), [])
+    node.binary = os.environ["TOKKI_BIN"]
+    node.start()
+    await_cluster(nodes)
+
+
+def await_shovels(site, allowed):
+    def each_runs_once():
+        rows = site.api.get(f"/shovels/{site.vhost}")
+        states = [(row["name"], row["state"], row["node"] in allowed) for row in rows]
+        return states == [(name, "running", True) for name in NAMES]
+
+    until(each_runs_once, "one running instance of each shovel")
+
+
+old.join(new)
+last.join(new)
+upgrade(new)
+
+
+@check
+def a_shovel_with_a_consumer_name_runs_on_the_upgraded_node():
+    site = Site(new, "named")
+    for name in NAMES:
+        site.fill(site.queue(name), [name])
+        site.shovel(name, src_uri=site.local, src_queue=name, src_consumer_name="reader",
+                    dest_uri=site.local, dest_queue=site.queue("out"))
+    eq(sorted(site.bodies("out", len(NAMES))), NAMES)
+    await_shovels(site, [new.name])
+
+
+@check
+def a_shovel_with_an_offset_over_amqp10_runs_on_the_upgraded_node():
+    site, source = Site(new), Site(remote)
+    source.fill(source.queue("in", x_queue_type="stream"), ["a"])
+    uri = f"amqp://guest:guest@127.0.0.1:{remote.port}?hostname=vhost:{source.vhost}"
+    for name in NAMES:
+        site.shovel(name, src_protocol="amqp10", src_uri=uri, src_address="/queues/in",
+                    src_consumer_args={"x-stream-offset": "first"}, dest_uri=site.local, dest_queue=site.queue("out"))
+    eq(site.bodies("out", len(NAMES)), ["a"] * len(NAMES))
+    await_shovels(site, [new.name])
+    site.api.delete(f"/vhosts/{site.vhost}")
+
+
+@check
+def queues_on_an_old_node_move_in_and_out():
+    for command in "import-from", "export-to":
+        move = Move(command, new, remote)
+        on_old_node = Site(old, move.old.vhost)
+        for number, name in enumerate(NAMES):
+            for site in on_old_node, move.old:
+                site.queue(name, x_queue_type=("classic", "quorum")[number % 2])
+            move.old.fill(name, ["a", "b"])
+        move.run()
+        eq([move.new.bodies(name, 2) for name in NAMES], [["a", "b"]] * len(NAMES))
+        eq([move.old.ch.count(name) for name in NAMES], [0] * len(NAMES))
+
+
+@check
+def following_is_refused_before_anything_changes():
+    move = Move("import-from", new, remote)
+    vhost, api = move.new.vhost, move.new.api
+    move.old.fill(move.old.queue("q"), ["a"])
+    eq(named(move.report(), "limits", "Finish the upgrade"), [])
+    assert "Finish the upgrade" in move.run("--follow", code=69)
+    forwarding = keys(dict(migration="forwarding", src_uri=move.old.uri, dest_uri=move.new.local, dest_protocol="local",
+                           management={"uri": f"http://127.0.0.1:{remote.http_port()}"}))
+    status, _, body = api.send("PUT", f"/parameters/shovel/{vhost}/tokkimq.migration", {"value": forwarding})
+    eq((status, b"0.12.0 on all nodes" in body), (400, True))
+    eq((api.get(f"/queues/{vhost}"), api.get(f"/parameters/shovel/{vhost}"), move.old.ch.count("q")), ([], [], 1))
+
+
+@check
+def the_upgraded_cluster_follows_and_runs_each_shovel_once():
+    upgrade(old)
+    await_shovels(Site(new, "named"), [new.name, old.name])
+    upgrade(last)
+    move = Move("import-from", new, remote)
+    until(lambda: "has_nodes_before_0_12" not in move.new.api.get("/overview"), "the end of the upgrade")
+    await_shovels(Site(new, "named"), [node.name for node in nodes])
+    move.old.fill(move.old.queue("q"), ["a"])
+    move.run("--follow")
+    eq(move.new.bodies("q", 1), ["a"])
+
+
+main()
