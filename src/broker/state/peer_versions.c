@@ -88,17 +88,25 @@ void peer_versions_update(struct node *node, peer_version_heard *heard, void *co
     atomic_store(&node->peers.lowest_version, lowest);
 }
 
-bool peer_versions_are_stated(struct node *node, uint32_t version)
+uint32_t peer_versions_lowest_stated(const struct node *node)
 {
     struct peer_facts facts;
-    struct reclaim_pin pin;
     struct hamt_iter iter;
-    bool are_stated = true;
+    uint32_t lowest = UINT32_MAX;
+
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        lowest = MIN(lowest, facts.version);
+    return lowest;
+}
+
+bool peer_versions_are_stated(struct node *node, uint32_t version)
+{
+    struct reclaim_pin pin;
+    bool are_stated;
 
     reclaim_pin(node->reclaim, &pin);
-    peers_iter_init(&iter, node);
-    while (are_stated && peer_next(&iter, &facts))
-        are_stated = facts.version >= version;
+    are_stated = peer_versions_lowest_stated(node) >= version;
     reclaim_unpin(node->reclaim, &pin);
     return are_stated;
 }

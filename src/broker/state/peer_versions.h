@@ -22,6 +22,8 @@ void peer_versions_update(struct node *node, peer_version_heard *heard, void *co
 /* Puts the lowest compatibility level of all nodes into effect. Thread: likewise. */
 void peer_versions_update_level(struct node *node);
 
+/* Returns the lowest version in the nodes' facts, or UINT32_MAX without facts. Thread: a shard, or any under a pin. */
+uint32_t peer_versions_lowest_stated(const struct node *node);
 /* Has every node stated at least `version`, which is PEER_VERSION_0_8 or later? Unlike peers_have_older, this never
  * lags behind the catalog. Thread: any that is not a shard. */
 bool peer_versions_are_stated(struct node *node, uint32_t version);

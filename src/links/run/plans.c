@@ -2,7 +2,7 @@
 /* Which bridges should exist, and on which node and shard: read from parameters and policies. */
 #include "auth/user/pattern.h"
 #include "base/mem.h"
-#include "broker/state/peers.h"
+#include "broker/state/peer_versions.h"
 #include "links/run/component.h"
 #include "links/run/forwarding.h"
 #include "links/run/host.h"
@@ -238,10 +238,15 @@ static unsigned federated_types(const struct vhost_view *view)
 /* ---- shovels ---- */
 
 /* All bridges of a vhost's migration run on one shard, where they share connections and state. */
+static uint64_t migration_place(const struct vhost *vhost)
+{
+    return shovel_id(vhost->name, STR(MIGRATION_NAME));
+}
+
 static void want_migration(struct bridge_host *host, struct bridge_plan plan,
                            const struct bridge_kind *kind, struct str name)
 {
-    uint64_t place = shovel_id(plan.vhost->name, STR(MIGRATION_NAME));
+    uint64_t place = migration_place(plan.vhost);
     uint32_t version = shovel_needed_version(plan.definition);
 
     plan.kind = kind;
@@ -258,6 +263,21 @@ static void want_forwarding(struct bridge_host *host, const struct bridge_plan *
         return;
     want_migration(host, *plan, &inbound_kind, STR(FORWARDING_INBOUND));
     want_migration(host, *plan, &outbound_kind, STR(FORWARDING_OUTBOUND));
+}
+
+/* Before 0.12.0, import-from made ordinary shovels, which a later run redefines. They already run on the migration's shard
+ * and node, because only there does the successor wait for their last offset. An older node chooses the node by the
+ * shovel's id, so all nodes do that until the upgrade has ended. */
+static void want_older_import(struct bridge_host *host, const struct bridge_plan *plan, uint64_t id)
+{
+    const struct node *node = host->site.broker->node;
+    uint64_t place = migration_place(plan->vhost);
+    bool is_upgraded = peer_versions_lowest_stated(node) >= PEER_VERSION_0_12;
+
+    if (is_of_this_shard(host, place))
+        host_want(host, plan, id,
+                  is_of_this_node(node, is_upgraded ? place : id,
+                                  shovel_needed_version(plan->definition)));
 }
 
 static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct str name,
@@ -278,6 +298,8 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
         want_forwarding(host, &plan);
     else if (vhost && definition_bytes(definition, "migration").data)
         want_migration(host, plan, &queue_move_kind, name);
+    else if (vhost && shovel_is_of_move(name))
+        want_older_import(host, &plan, id);
     else if (is_of_this_shard(host, id))
         host_want(host, &plan, id,
                   !vhost || is_of_this_node(node, id, shovel_needed_version(definition)));
