@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Shovels with keys that 0.11 lacks, such as those of a migration, run on upgraded nodes. timeout: 240
+import concurrent.futures
 import os
 import subprocess
 
+import streams
 from cluster import Node, await_cluster
 from harness import check, eq, main, skip, until
 from links import Site, keys
@@ -35,6 +37,10 @@ def await_shovels(site, allowed):
 
 old.join(new)
 last.join(new)
+begun = Move("import-from", new, remote)
+for stream in NAMES:
+    begun.old.queue(stream, x_queue_type="stream")
+begun.run("--follow")
 upgrade(new)
 
 
@@ -63,31 +69,48 @@ def a_shovel_with_an_offset_over_amqp10_runs_on_the_upgraded_node():
 
 
 @check
-def queues_on_an_old_node_move_in_and_out():
-    for command in "import-from", "export-to":
-        move = Move(command, new, remote)
-        on_old_node = Site(old, move.old.vhost)
-        for number, name in enumerate(NAMES):
-            for site in on_old_node, move.old:
-                site.queue(name, x_queue_type=("classic", "quorum")[number % 2])
-            move.old.fill(name, ["a", "b"])
-        move.run()
-        eq([move.new.bodies(name, 2) for name in NAMES], [["a", "b"]] * len(NAMES))
-        eq([move.old.ch.count(name) for name in NAMES], [0] * len(NAMES))
+def queues_on_an_old_node_are_imported():
+    move = Move("import-from", new, remote)
+    on_old_node = Site(old, move.old.vhost)
+    for number, name in enumerate(NAMES):
+        for site in on_old_node, move.old:
+            site.queue(name, x_queue_type=("classic", "quorum")[number % 2])
+        move.old.fill(name, ["a", "b"])
+    move.run()
+    eq([move.new.bodies(name, 2) for name in NAMES], [["a", "b"]] * len(NAMES))
+    eq([move.old.ch.count(name) for name in NAMES], [0] * len(NAMES))
 
 
 @check
-def following_is_refused_before_anything_changes():
-    move = Move("import-from", new, remote)
-    vhost, api = move.new.vhost, move.new.api
-    move.old.fill(move.old.queue("q"), ["a"])
-    eq(named(move.report(), "limits", "Finish the upgrade"), [])
-    assert "Finish the upgrade" in move.run("--follow", code=69)
-    forwarding = keys(dict(migration="forwarding", src_uri=move.old.uri, dest_uri=move.new.local, dest_protocol="local",
-                           management={"uri": f"http://127.0.0.1:{remote.http_port()}"}))
-    status, _, body = api.send("PUT", f"/parameters/shovel/{vhost}/tokkimq.migration", {"value": forwarding})
-    eq((status, b"0.12.0 on all nodes" in body), (400, True))
-    eq((api.get(f"/queues/{vhost}"), api.get(f"/parameters/shovel/{vhost}"), move.old.ch.count("q")), ([], [], 1))
+def unsafe_moves_are_refused_before_anything_changes():
+    old.binary = os.environ["TOKKI_BIN"]  # The new tools are installed, but the node has not been restarted.
+    for node, command, queue_type, options, what in (
+        (new, "import-from", "classic", ["--follow"], "--follow"),
+        (new, "import-from", "stream", [], "the copy of a stream"),
+        (new, "export-to", "quorum", [], "export-to"),
+        (old, "import-from", "classic", [], "import-from"),
+    ):
+        move, reason = Move(command, node, remote), f"{what} needs version 0.12.0 on all nodes"
+        move.old.fill(move.old.queue("q", x_queue_type=queue_type), ["a"])
+        assert reason in move.run(*options, code=69)
+        eq(named(move.report(), "limits", reason), [])
+        eq(move.new.api.get(f"/queues/{move.new.vhost}"), [])
+        move.run("--no-messages")
+        eq(move.new.ch.count("q"), 0)
+
+
+@check
+def the_node_refuses_the_shovels_of_unsafe_moves():
+    site = Site(new)
+    path = f"/parameters/shovel/{site.vhost}/tokkimq.migration"
+    inbound = dict(src_uri=Site(remote).uri, dest_uri=site.local, dest_protocol="local")
+    for value in (
+        dict(inbound, migration="forwarding", management={"uri": f"http://127.0.0.1:{remote.http_port()}"}),
+        dict(inbound, migration="queue", src_queue="q", src_consumer_args={"x-stream-offset": "first"}),
+        dict(migration="queue", src_queue="q", src_uri=site.local, src_protocol="local", dest_uri=inbound["src_uri"]),
+    ):
+        status, _, body = site.api.send("PUT", path, {"value": keys(value)})
+        eq((status, b"0.12.0 on all nodes" in body), (400, True))
 
 
 @check
@@ -96,11 +119,37 @@ def the_upgraded_cluster_follows_and_runs_each_shovel_once():
     await_shovels(Site(new, "named"), [new.name, old.name])
     upgrade(last)
     move = Move("import-from", new, remote)
-    until(lambda: "has_nodes_before_0_12" not in move.new.api.get("/overview"), "the end of the upgrade")
+    until(lambda: named(move.report(), "limits", "Finish the upgrade") is None, "the end of the upgrade")
     await_shovels(Site(new, "named"), [node.name for node in nodes])
     move.old.fill(move.old.queue("q"), ["a"])
     move.run("--follow")
     eq(move.new.bodies("q", 1), ["a"])
+
+
+@check
+def stream_copies_that_the_old_release_began_are_taken_over_without_duplicates():
+    def running():
+        rows = begun.new.api.get(f"/shovels/{begun.new.vhost}")
+        return [row["state"] for row in rows] == ["running"] * len(NAMES)
+
+    def publish():
+        sent.append(str(len(sent)))
+        for stream in NAMES:
+            begun.old.fill(stream, sent[-1:])
+
+    until(running, "all copies")
+    sent = []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        publish()
+        command = pool.submit(begun.run, "--follow", "--no-definitions")
+        while not command.done():
+            publish()
+        command.result()
+    publish()
+    for stream in NAMES:
+        channel = begun.new.channel()
+        streams.subscribe(channel, stream, "first")
+        eq([body.decode() for _, body in streams.receive(channel, len(sent))], sent, stream)
 
 
 main()

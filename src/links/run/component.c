@@ -247,6 +247,14 @@ uint32_t shovel_needed_version(struct str definition)
     return 0;
 }
 
+bool shovel_needs_upgraded_cluster(struct str definition)
+{
+    return has(definition, "migration") &&
+           (definition_says(definition, "migration", "forwarding") ||
+            definition_says(definition, "src-protocol", "local") ||
+            has(definition_bytes(definition, "src-consumer-args"), "x-stream-offset"));
+}
+
 static void check_migration(struct str definition, struct mistakes *mistakes)
 {
     struct str management = definition_text(definition, "management", STR(""));

@@ -49,6 +49,11 @@ bool shovel_is_of_move(struct str name);
 bool shovel_is_forwarding(struct str definition);
 /* Returns the lowest peer_facts.version of a node that can run the shovel. Older nodes reject its definition. */
 uint32_t shovel_needed_version(struct str definition);
+/* Returns true for the parts of a migration that could lose or hide messages while any node is older than 0.12.0:
+ *   - a forwarding, because such a node does not forward what its clients publish;
+ *   - an export, because such a leader counts an interruption against the queue's delivery limit;
+ *   - the copy of a stream, because such a leader stores it so that no filter matches. */
+bool shovel_needs_upgraded_cluster(struct str definition);
 void shovel_check(struct str definition, struct mistakes *mistakes);
 void upstream_check(struct str definition, struct mistakes *mistakes);
 

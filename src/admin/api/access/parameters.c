@@ -236,12 +236,12 @@ static int put_of_component(struct request *request, const struct component *com
                       "user '%s' may not connect to this vhost or URL; with limited permissions, a "
                       "URI without a host must name the user: amqp://USER@/VHOST",
                       identity_text(&request->caller.identity));
-    /* An older node would confirm its clients' messages without forwarding them. */
     if (str_equals(names[0], STR(COMPONENT_SHOVEL)) &&
-        definition_says(definition_bytes(setting, "value"), "migration", "forwarding") &&
+        shovel_needs_upgraded_cluster(definition_bytes(setting, "value")) &&
         request->node->agreed && !peer_versions_are_stated(request->node, PEER_VERSION_0_12))
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "forwarding needs version 0.12.0 on all nodes: upgrade the cluster first");
+        return refuse(
+            refusal, REFUSAL_PRECONDITION_FAILED,
+            "this migration needs version 0.12.0 on all nodes: upgrade the cluster first");
     return setting_put(request->node, caller_identity(&request->caller), names[1], &parameter,
                        was_there);
 }

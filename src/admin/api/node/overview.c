@@ -184,9 +184,10 @@ static void get_overview(struct request *request)
         add_facts(request, overview);
     if (request->node && caller_is_monitor(&request->caller))
         add_listeners(request, overview);
-    if (request->node && request->node->agreed && caller_is_monitor(&request->caller) &&
-        !peer_versions_are_stated(request->node, PEER_VERSION_0_12))
-        row_add_flag(request, overview, "has_nodes_before_0_12", true);
+    if (request->caller.is_local)
+        row_add_flag(request, overview, "has_nodes_before_0_12",
+                     request->node && request->node->agreed &&
+                         !peer_versions_are_stated(request->node, PEER_VERSION_0_12));
     if (request->program->rabbitmq_data && caller_is_monitor(&request->caller))
         row_add_text(request, overview, "unread_rabbitmq_data",
                      str_from_c(request->program->rabbitmq_data));

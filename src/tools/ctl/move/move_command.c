@@ -124,18 +124,33 @@ static int check_direction(struct move *move)
     return EXIT_SUCCESS;
 }
 
-/* The node would refuse the forwarding, but only after the definitions have been imported. */
+/* Names the part of the move that the node would refuse (shovel_needs_upgraded_cluster), or returns NULL. A node that is
+ * older itself does not report on versions, and refuses every shovel of a move. */
+static const char *what_needs_upgrade(struct move *move)
+{
+    const json_t *overview = move_own_side(move)->overview;
+    const json_t *has_older = json_object_get(overview, "has_nodes_before_0_12");
+
+    if (!overview || json_is_false(has_older) || !move->options.with_messages)
+        return NULL;
+    if (!has_older || move->options.is_export)
+        return move->options.command;
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        if (object_says(queue, "type", "stream") && !survey_why_it_stays(move, queue))
+            return "the copy of a stream";
+    return move->options.follows || move->options.is_dry_run ? "--follow" : NULL;
+}
+
+/* The command refuses before it imports any definitions. */
 static int check_versions(struct move *move)
 {
-    static const char why[] = "--follow needs version 0.12.0 on all nodes, because older ones "
-                              "forward no messages. Finish the upgrade first";
+    const char *what = what_needs_upgrade(move);
 
-    if (!object_flag(move_own_side(move)->overview, "has_nodes_before_0_12"))
-        return EXIT_SUCCESS;
-    if (move->options.is_dry_run) {
-        report_warn(&move->report, PART_LIMITS, NULL, "%s", why);
-    } else if (move->options.follows && move->options.with_messages) {
-        print_error(why);
+    if (what && move->options.is_dry_run) {
+        report_warn(&move->report, PART_LIMITS, NULL,
+                    "Finish the upgrade first, because %s needs version 0.12.0 on all nodes", what);
+    } else if (what) {
+        print_errorf("%s needs version 0.12.0 on all nodes: finish the upgrade first", what);
         return EXIT_UNAVAILABLE;
     }
     return EXIT_SUCCESS;
@@ -317,11 +332,11 @@ static int run(struct move *move, struct invocation *invocation)
     if (code == EXIT_SUCCESS)
         code = check_direction(move);
     if (code == EXIT_SUCCESS)
-        code = check_versions(move);
-    if (code == EXIT_SUCCESS)
         code = record_load(move);
     if (code == EXIT_SUCCESS)
         code = choose_what_moves(move, move->options.with_definitions);
+    if (code == EXIT_SUCCESS)
+        code = check_versions(move);
     if (code == EXIT_SUCCESS)
         code = move->options.is_dry_run ? rehearse(move, invocation)
                                         : perform(move, invocation, topics);
