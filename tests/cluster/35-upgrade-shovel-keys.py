@@ -82,6 +82,17 @@ def queues_on_an_old_node_are_imported():
 
 
 @check
+def a_backlog_with_equal_keys_waits_for_the_upgrade():
+    site, source = Site(new, "equal"), Site(remote)
+    Site(old, site.vhost).queue("q", x_message_deduplication=True)
+    source.fill(source.queue("q"), NAMES, headers={"x-deduplication-header": "same"})
+    site.shovel(migration="queue", src_uri=source.uri, src_queue="q", dest_uri=site.local, dest_protocol="local",
+                dest_queue="q", src_predeclared=True, dest_predeclared=True, dest_keep_address=True)
+    site.status(reason="Finish the upgrade")
+    eq(source.ch.count("q"), len(NAMES))
+
+
+@check
 def unsafe_moves_are_refused_before_anything_changes():
     old.binary = os.environ["TOKKI_BIN"]  # The new tools are installed, but the node has not been restarted.
     for node, command, queue_type, options, what in (
@@ -124,6 +135,11 @@ def the_upgraded_cluster_follows_and_runs_each_shovel_once():
     move.old.fill(move.old.queue("q"), ["a"])
     move.run("--follow")
     eq(move.new.bodies("q", 1), ["a"])
+
+
+@check
+def the_backlog_with_equal_keys_arrives_after_the_upgrade():
+    Site(new, "equal").expect_with_duplicates("q", NAMES)
 
 
 @check

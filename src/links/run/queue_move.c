@@ -2,6 +2,7 @@
 /* The shovel counts its queue regularly, and reopens its ends to change direction or protocol. */
 #include "links/run/queue_move.h"
 
+#include "broker/state/peers.h"
 #include "links/endpoint/amqp10_parcel.h"
 #include "links/endpoint/stream_batch.h"
 #include "links/run/destination_room.h"
@@ -37,6 +38,9 @@
 #define STRICTER_LIMIT_REASON                                                                      \
     "the destination has a stricter %s, and could drop messages. Raise that limit; without "       \
     "--follow, run the command again"
+#define OLDER_NODE_REASON                                                                          \
+    "a node before 0.12.0 would deduplicate its backlog. Finish the upgrade, and run the command " \
+    "again"
 #define NO_SNAPSHOT_REASON                                                                         \
     "it waits until the other broker's management API shows the queue's limits"
 
@@ -60,11 +64,12 @@ struct queue_move {
     enum course course;
     const char *stricter_limit; /* The shovel rests while the destination has one. */
     bool awaits_snapshot;       /* It also rests while the limits cannot be compared. */
-    uint64_t compared_version;  /* of the vhost, when the limits were compared */
-    int64_t length;             /* of the source queue; -1: not known */
-    uint32_t source_consumers;  /* without this shovel */
-    uint64_t room_limit;        /* destination_room.h */
-    uint64_t quota;             /* The consumer ends after so many more messages; 0: it goes on. */
+    bool awaits_upgrade; /* It also rests while an older node could drop messages as duplicates. */
+    uint64_t compared_version; /* of the vhost, when the limits were compared */
+    int64_t length;            /* of the source queue; -1: not known */
+    uint32_t source_consumers; /* without this shovel */
+    uint64_t room_limit;       /* destination_room.h */
+    uint64_t quota;            /* The consumer ends after so many more messages; 0: it goes on. */
     uint64_t grace_ends_ms;
     uint64_t old_consumers_ms; /* since when only the old broker has consumers, or 0 */
     uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
@@ -133,6 +138,8 @@ static void compare_limits(struct queue_move *self)
     self->room_limit = destination_room_limit(&effective, remote, is_source_local);
     self->awaits_snapshot =
         !is_current && (is_source_local || stricter_limit_is_possible(&effective));
+    self->awaits_upgrade = effective.deduplicates && !is_source_local &&
+                           peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
     if (key && is_current && !self->stricter_limit)
         log_to(LOG_DEFAULT, LOG_WARN, "Shovel '%.*s' in vhost '%.*s' waits: " STRICTER_LIMIT_REASON,
                STR_ARG(bridge->plan.name), STR_ARG(bridge->plan.vhost->name), key);
@@ -142,7 +149,7 @@ static void compare_limits(struct queue_move *self)
 
 static bool may_drop_messages(const struct queue_move *self)
 {
-    return self->stricter_limit || self->awaits_snapshot;
+    return self->stricter_limit || self->awaits_snapshot || self->awaits_upgrade;
 }
 
 static void on_room_counted(void *context, const struct end_reply *reply)
@@ -744,6 +751,8 @@ static void describe(const struct bridge *bridge, struct writer *row)
     shovel_describe(bridge, row);
     if (self->awaits_snapshot && !bridge_trouble(bridge)) {
         table_put_longstr(row, STR("reason"), STR(NO_SNAPSHOT_REASON));
+    } else if (self->awaits_upgrade && !bridge_trouble(bridge)) {
+        table_put_longstr(row, STR("reason"), STR(OLDER_NODE_REASON));
     } else if (self->stricter_limit && !bridge_trouble(bridge)) {
         snprintf(reason, sizeof reason, STRICTER_LIMIT_REASON, self->stricter_limit);
         table_put_longstr(row, STR("reason"), str_from_c(reason));
