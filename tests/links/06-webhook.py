@@ -4,11 +4,14 @@
 import base64
 import hmac
 import http.server
+import os
 import queue
 import ssl
 import threading
+import time
 
 from certificates import Authority
+from cluster import Node
 from harness import *
 from links import *
 
@@ -73,6 +76,26 @@ def the_last_attempt_makes_a_dead_letter():
     here.fill("in", ["bad", "good"])
     eq([server.answer(status)[1] for status in (400, 400, 200)], [b"bad", b"bad", b"good"])
     eq(here.bodies("dead", 1), ["bad"])
+
+
+@check
+def a_stream_shovel_that_changes_its_node_repeats_nothing():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("a busy machine may miss the time for a handover; set TOKKI_LONG_WAITS")
+    with Node("a") as first, Node("b") as second, Node("c") as third:
+        second.join(first)
+        here, server, names = Site(first), Server(), numbers(24)
+        here.fill(here.queue("in", x_queue_type="stream"), ["before"])
+        for name in names:
+            server.shovel(here, name=name, src_consumer_args={"x-stream-offset": "first"})
+            eq(server.answer(200)[1], b"before")
+        here.fill("in", ["during"])
+        third.join(first)
+        until(lambda: third.name in [row["node"] for row in here.api.get("/shovels")], "a successor")
+        time.sleep(0.5)  # The predecessors are still waiting for these answers.
+        eq({server.answer(200)[1] for _ in names}, {b"during"})
+        here.fill("in", ["after"])
+        eq({server.answer(200)[1] for _ in names}, {b"after"})
 
 
 @check

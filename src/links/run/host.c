@@ -3,6 +3,7 @@
 #include "links/run/host.h"
 
 #include "broker/state/names.h"
+#include "links/run/stream_offset.h"
 
 #define SCAN_PAUSE_MS 10U
 /* While the catalog keeps changing, scans take at most this part of a shard's time. */
@@ -41,8 +42,10 @@ void host_want(struct bridge_host *host, const struct bridge_plan *plan, uint64_
     if (bridge ? bridge->scan == host->scan : !is_here)
         return;
     if (!bridge) {
+        uint32_t handover_ms = stream_offset_handover_ms(host->site.broker->node, plan);
+
         /* One each millisecond: a thousand at once would hold up the shard's clients. */
-        bridge = bridge_new(host, plan, id, ++host->started);
+        bridge = bridge_new(host, plan, id, handover_ms + ++host->started);
         list_push_back(&host->buckets[id % HOST_BUCKETS], &bridge->link);
         host->count++;
     } else if (!is_here || !follows_plan(bridge, plan)) {

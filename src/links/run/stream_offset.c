@@ -15,6 +15,7 @@
 #define NAME_ROOM 256
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
+#define HANDOVER_MS 2000U
 #define MARK_POLL_MS 900U
 #define MARK_POLLS 10U
 
@@ -77,6 +78,16 @@ static const struct setting *find_stored(const struct bridge *bridge)
                            : catalog_settings(bridge_broker(bridge)->node->catalog);
 
     return settings_find(settings, key.kind, key.name, key.second);
+}
+
+uint32_t stream_offset_handover_ms(const struct node *node, const struct bridge_plan *plan)
+{
+    bool can_change_node = plan->vhost && plan->kind->check == shovel_check && node->agreed;
+
+    if (can_change_node && settings_find(catalog_view(plan->vhost)->settings, SETTING_PARAMETER,
+                                         STR(COMPONENT_SHOVEL_OFFSET), plan->name))
+        return HANDOVER_MS;
+    return 0;
 }
 
 /* import-from and export-to decide themselves whether a copy goes on, and delete the offset if it does not. */

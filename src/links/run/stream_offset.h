@@ -39,6 +39,9 @@ struct stream_offset {
     uint64_t next_poll_ms;
 };
 
+/* Returns how long a new bridge waits, so that a predecessor on another node can store its last offset. Nodes do not
+ * tell each other when a bridge has stopped. If the predecessor takes longer, messages repeat, but none is lost. */
+uint32_t stream_offset_handover_ms(const struct node *node, const struct bridge_plan *plan);
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge);
 /* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
