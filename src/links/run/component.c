@@ -24,7 +24,7 @@
     }
 #define ACK_MODES "on-confirm on-publish no-ack"
 
-/* A new key also belongs in shovel_needed_version. */
+/* Older nodes reject unknown keys, so shovel_needed_version must know each key that is added here. */
 static const struct definition_key shovel_keys[] = {
     {.name = "dest-uri", .type = KEY_URIS, .is_required = true},
     {.name = "src-uri", .type = KEY_URIS, .is_required = true},

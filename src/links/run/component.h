@@ -47,7 +47,7 @@ bool component_uris_pass(struct str setting, uri_judge *allows, void *context);
 /* Returns true for the names that import-from and export-to give to the shovels of queues. */
 bool shovel_is_of_move(struct str name);
 bool shovel_is_forwarding(struct str definition);
-/* Returns the lowest peer_facts.version of a node that can run the shovel. Older nodes reject its definition. */
+/* Returns the version of the cluster protocol that a node needs to accept the shovel's definition, or 0 for any. */
 uint32_t shovel_needed_version(struct str definition);
 /* Returns true for the parts of a migration that could lose or hide messages while any node is older than 0.12.0:
  *   - a forwarding, because such a node does not forward what its clients publish;

@@ -103,7 +103,7 @@ static void get_shovels(struct request *request)
     answer(request, (struct choice){.group = BRIDGES_SHOVELS, .vhost = vhost_in(request)});
 }
 
-/* The caller holds a reclaim_pin. */
+/* Returns true if the node that reported this status is too old to run the shovel. The caller must pin the catalog. */
 static bool is_from_too_old_node(const struct node *node, const json_t *row)
 {
     const struct vhost *vhost =

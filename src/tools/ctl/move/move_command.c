@@ -141,7 +141,7 @@ static const char *what_needs_upgrade(struct move *move)
     return move->options.follows || move->options.is_dry_run ? "--follow" : NULL;
 }
 
-/* The command refuses before it imports any definitions. */
+/* Refuses a move that is unsafe during a rolling upgrade, before either broker is changed. A dry run only warns. */
 static int check_versions(struct move *move)
 {
     const char *what = what_needs_upgrade(move);
