@@ -69,6 +69,7 @@ sources += files(
   'run/source_keeper.c',
   'run/static_shovels.c',
   'run/stream_offset.c',
+  'run/stream_probe.c',
   'run/stricter_limit.c',
   'run/tap_sieve.c',
   'run/tap_strays.c',

@@ -11,6 +11,8 @@ from links import Cable, Site, numbers, start_other, start_ours
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
+# Over AMQP 1.0, RabbitMQ does not say that a source is a stream.
+DETECTED = [AMQP091, AMQP10] if TOKKI else [AMQP091]
 
 
 def shovel(queue_type, source):
@@ -33,7 +35,7 @@ def move(here, there, bodies, offset):
 
 @check
 def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
-    for source in AMQP091, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
+    for source in *DETECTED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
         here, there, cable, definition = shovel("stream", source)
         move(here, there, numbers(3), 3)
         for first in 3, 6:
@@ -62,6 +64,36 @@ def a_local_or_declared_stream_skips_nothing_before_its_first_message():
             until(lambda: not here.has_reader("in"))
             here.fill("in", numbers(3))
         eq(here.bodies("out", 3), numbers(3))
+        here.delete_shovel()
+
+
+@check
+def a_remote_stream_skips_nothing_before_its_first_message():
+    for source, is_redefined in itertools.product([*DETECTED, {"src_queue": "주문" * 35}], (False, True)):
+        here, there, cable, definition = shovel("stream", {**source, "reconnect_delay": 1})
+        with cable.unplugged():
+            there.fill(source.get("src_queue", "in"), numbers(3))
+            if is_redefined:
+                here.shovel(state="terminated", src_prefetch_count=7, **definition)
+        eq(here.bodies("out", 3), numbers(3))
+        here.delete_shovel()
+        until(lambda: not stored(here))
+
+
+@check
+def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
+    for source in DETECTED:
+        here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
+        for queue_type in "classic", "stream":
+            with cable.unplugged():
+                here.status(state="terminated")
+                there.ch.rpc("queue.delete", queue="in")
+                there.queue("in", x_queue_type=queue_type)
+            here.status(state="running")
+            with cable.unplugged():
+                there.fill("in", [queue_type])
+            eq(here.bodies("out", 1), [queue_type])
+            until(lambda: stored(here) == ([1] if queue_type == "stream" else []))
         here.delete_shovel()
 
 
@@ -171,7 +203,7 @@ def with_offset_parameters(export):
 
 @check
 def an_export_has_the_offset_where_rabbitmq_ignores_it():
-    here, there, _, _ = shovel("stream", {**AMQP091, "src_consumer_args": {"x-stream-offset": "first"}})
+    here, there, _, _ = shovel("stream", {"src_queue": "in", "src_consumer_args": {"x-stream-offset": "first"}})
     move(here, there, ["a"], 1)
     export = here.api.get(f"/definitions/{here.vhost}")
     [row] = export["parameters"]

@@ -202,6 +202,11 @@ int streams_check_consumer(struct broker_shard *here, struct consume *consume, s
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "the consumer arguments " STREAM_AS_CHUNKS ", " STREAM_GROUP
                       " and " STREAM_UNLISTED " are reserved for the broker");
+    if (table_is_true(arguments, STR(STREAM_PROBE)))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "invalid arg '" STREAM_PROBE "': this tells a shovel that queue '%.*s' in "
+                      "vhost '%.*s' is a stream",
+                      STR_ARG(consume->queue_name), STR_ARG(consume->vhost->name));
     if (consume->prefetch == 0)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "consumer prefetch count is not set for stream queue '%.*s' in vhost '%.*s'",

@@ -62,6 +62,8 @@
 #define STREAM_PROPERTIES "x-stream-properties"
 /* True: the consumer only serves another one or a query, so it is neither listed nor counted. */
 #define STREAM_UNLISTED "x-stream-unlisted"
+/* A stream refuses a consumer that sets this, and a queue ignores it. A shovel thus tells the two apart. */
+#define STREAM_PROBE "x-tokkimq-stream-probe"
 
 enum stream_turn { STREAM_TURN_ENDS, STREAM_TURN_BEGINS };
 

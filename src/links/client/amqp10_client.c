@@ -191,8 +191,19 @@ static void note_product(struct amqp10_client *client, const struct frame *open)
     struct amqp10_value product = amqp10_find(properties, STR("product"));
     bool is_tokkimq = amqp10_find(properties, STR("tokkimq_version")).type != AMQP10_NULL;
 
-    client->reader.stays_small = is_tokkimq;
+    client->is_tokkimq = client->reader.stays_small = is_tokkimq;
     client->is_rabbitmq = is_tokkimq || str_equals(amqp10_text(&product), STR("RabbitMQ"));
+    snprintf(client->container_id, sizeof client->container_id, "%.*s",
+             STR_ARG(amqp10_text(&open->fields.at[OPEN_CONTAINER])));
+}
+
+static void note_source(struct amqp10_client *client, const struct frame *attach)
+{
+    struct fields source;
+
+    fields_read(&attach->fields.at[ATTACH_SOURCE], &source);
+    client->source_copies = source.kind == TERMINUS_SOURCE &&
+                            str_equals(amqp10_text(&source.at[SOURCE_DISTRIBUTION]), STR("copy"));
 }
 
 /* Returns the bytes that it has used. Behind our close the engine would only pile messages up. */
@@ -209,6 +220,8 @@ static size_t take_frame(struct amqp10_client *client, struct str input)
         return frame.used;
     if (frame.original.fields.kind == AMQP10_OPEN)
         note_product(client, &frame.original);
+    else if (frame.original.fields.kind == AMQP10_ATTACH)
+        note_source(client, &frame.original);
     feed_engine(client, str_of(frame.head, frame.head_len));
     if (!frame.is_transfer)
         feed_engine(client, frame.payload);

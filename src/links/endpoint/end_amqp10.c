@@ -22,14 +22,30 @@ static void on_attached(struct amqp10_end *self)
     if (pn_terminus_get_type(is_source ? pn_link_remote_source(self->link)
                                        : pn_link_remote_target(self->link)) == PN_UNSPECIFIED)
         return;
+    self->end.is_stream = self->client.source_copies;
     if (!is_source)
         end_set_open(&self->end);
     else if (self->end.is_asking)
         end_answer(&self->end, &(struct end_reply){0});
 }
 
+/* TokkiMQ uses the name of its cluster as its container id. */
+static void note_cluster_and_vhost(struct amqp10_end *self)
+{
+    const struct str prefix = STR("vhost:");
+    const char *hostname = pn_connection_get_hostname(self->client.driver.connection);
+
+    snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%s",
+             self->client.container_id);
+    if (hostname && str_starts_with(str_from_c(hostname), prefix))
+        snprintf(self->end.vhost, sizeof self->end.vhost, "%s", hostname + prefix.len);
+}
+
 static void on_connected(struct amqp10_end *self)
 {
+    if (self->client.is_tokkimq)
+        note_cluster_and_vhost(self);
+    self->end.reports_streams = self->client.is_tokkimq;
     self->end.is_rabbitmq = self->client.is_rabbitmq;
     self->end.owns_queue = self->is_exchange && self->end.is_rabbitmq;
     pn_session_open(pn_link_session(self->link));

@@ -159,6 +159,28 @@ static void tick(struct bridge *bridge)
         ask_length(self, on_length);
 }
 
+static void consume(struct shovel *self);
+
+/* A stream's start time is noted at once, because the connection may fail before the first tick. */
+static void activate(struct bridge *bridge, const struct end_reply *reply)
+{
+    bridge_activate(bridge, reply);
+    if (bridge->state == BRIDGE_RUNNING)
+        stream_offset_update(&shovel_of(bridge)->offset, bridge);
+}
+
+static void on_consume_reply(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    if (stream_offset_note_reply(&shovel_of(bridge)->offset, bridge, reply))
+        consume(shovel_of(bridge));
+    else if (reply->code != 0)
+        end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
+    else
+        activate(bridge, reply);
+}
+
 static void consume(struct shovel *self)
 {
     struct bridge *bridge = &self->bridge;
@@ -176,7 +198,7 @@ static void consume(struct shovel *self)
     check_limit(bridge);
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_activate);
+    end_try(bridge->mover.source, AMQP_BASIC_CONSUME, &request, on_consume_reply);
 }
 
 static void on_measured(void *context, const struct end_reply *reply)

@@ -7,6 +7,7 @@
 #include "broker/state/peers.h"
 #include "links/run/component.h"
 #include "links/run/host.h"
+#include "links/run/stream_probe.h"
 
 #include <stdio.h>
 
@@ -321,16 +322,16 @@ static void follow_start_time(struct stream_offset *offset, struct bridge *bridg
 /* ---- a definition without x-stream-offset ---- */
 
 /* An older node would run the shovel without updating the offset, and its messages would be moved again afterwards. */
-static bool may_be_stream(const struct stream_offset *offset, const struct bridge *bridge)
+static bool may_be_stream(const struct bridge *bridge)
 {
     const struct queue_record *record = find_local_source(bridge);
     const struct end *source = bridge->mover.source;
 
-    if (offset->is_refuted || source->owns_queue || bridge->mover.mode == ACK_NEVER ||
+    if (source->owns_queue || bridge->mover.mode == ACK_NEVER ||
         peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
         return false;
     return source->is_local ? record && record->ref.type == QUEUE_STREAM
-                            : source->refuses_queue_offsets;
+                            : source->refuses_queue_offsets || source->reports_streams;
 }
 
 /* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
@@ -402,18 +403,48 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
     }
 }
 
-static void begin_presumed(struct stream_offset *offset, struct bridge *bridge)
+static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
+                           struct writer *arguments, struct str given)
+{
+    const struct end *source = bridge->mover.source;
+    bool resumes = offset->next >= 0 || offset->since_s != 0;
+    bool expects_stream = offset->is_proven || (declares_stream(bridge) && !offset->is_refuted);
+
+    if (!resumes && find_stored(bridge)) /* It is of another source. */
+        store(bridge, offset, on_stored);
+    bridge->mover.needs_delivery &= expects_stream;
+    if (source->reports_streams)
+        return;
+    offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
+    offset->is_probing = !resumes && !expects_stream && stream_probe_put(arguments, source, given);
+    offset->may_crash_server =
+        (resumes || offset->is_probing) &&
+        !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
+}
+
+static void note_proof(struct stream_offset *offset)
+{
+    offset->is_proven = true;
+    offset->is_probing = offset->is_refuted = false;
+}
+
+bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridge,
+                              const struct end_reply *reply)
 {
     const struct end *source = bridge->mover.source;
 
-    if (offset->next < 0 && offset->since_s == 0 &&
-        find_stored(bridge)) /* It is of another source. */
-        store(bridge, offset, on_stored);
-    bridge->mover.needs_delivery &= declares_stream(bridge);
-    offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
-    offset->may_crash_server =
-        (offset->next >= 0 || offset->since_s != 0) &&
-        !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
+    if (offset->is_probing && stream_probe_is_refused(source, reply)) {
+        note_proof(offset);
+        return true;
+    }
+    offset->is_probing = offset->may_crash_server = false;
+    if (reply->code != 0 || !offset->is_presumed)
+        return false;
+    if (source->reports_streams ? !source->is_stream : offset->is_refuted)
+        forget(offset, bridge);
+    else if (source->reports_streams)
+        bridge->mover.needs_delivery = offset->next < 0;
+    return false;
 }
 
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
@@ -424,8 +455,12 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
     if (!offset->is_presumed ||
         !(has_crashed || strstr(bridge->error, "invalid arg 'x-stream-offset'")))
         return;
-    offset->is_refuted = true;
-    forget(offset, bridge);
+    if (offset->is_probing) {
+        note_proof(offset);
+    } else {
+        offset->is_refuted = true;
+        forget(offset, bridge);
+    }
     bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
@@ -439,12 +474,14 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
 
     if (!has_offset(given) && !offset->detects_streams)
         return given;
-    if (!has_offset(given) && !may_be_stream(offset, bridge)) {
+    if (!has_offset(given) && !may_be_stream(bridge)) {
         forget(offset, bridge);
         return given;
     }
     offset->is_presumed = !has_offset(given) && !bridge->mover.source->is_local;
-    if (!offset->arguments.data)
+    offset->is_probing = false;
+    /* The deletion of a refused offset may still be under way. */
+    if (!offset->arguments.data && !offset->is_refuted)
         load(offset, bridge);
     if (!has_offset(given))
         follow_cluster(offset, bridge);
@@ -459,7 +496,7 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     offset->polls_left = expects_imported_mark(offset, bridge) ? MARK_POLLS : 0;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
-        begin_presumed(offset, bridge);
+        begin_presumed(offset, bridge, &w, given);
     rewrite_keep_others(&w, given);
     str_free(offset->arguments);
     offset->arguments = writer_text(&w);
@@ -498,7 +535,6 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         return true;
     }
     offset->polls_left = 0;
-    offset->may_crash_server = false;
     if (is_first && has_filter_skipped_mark(offset, bridge, mark.offset)) {
         log_warn("the source stream of a shovel no longer has the shovel's last message; the "
                  "shovel goes on with the stream's first message",

@@ -27,11 +27,14 @@ struct stream_offset {
 
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
-     * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset. */
+     * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset, or that reports
+     * its streams. Before the first delivery, only such a report or a probe (stream_probe.h) shows a stream. */
     bool detects_streams; /* The owner may set this. */
     bool is_presumed;
+    bool is_probing;       /* The consumer that is starting has the probe's argument. */
+    bool is_proven;        /* The server has refused a probe. */
     bool is_refuted;       /* The server has refused an offset. */
-    bool may_crash_server; /* That refusal would come as an internal error (end_can_refuse). */
+    bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
     int64_t stored_s;    /* A new offset was last stored at this time, in seconds since 1970. */
@@ -44,6 +47,10 @@ struct stream_offset {
 uint32_t stream_offset_handover_ms(const struct node *node, const struct bridge_plan *plan);
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge);
+/* An owner that sets `detects_streams` calls this with the reply to each new consumer. It returns true if the source has
+ * refused only a probe, and the owner must begin another consumer. */
+MUST_CHECK bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridge,
+                                         const struct end_reply *reply);
 /* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);
