@@ -4,6 +4,7 @@
 import itertools
 import json
 import pathlib
+import time
 
 from harness import TOKKI, check, eq, main, until
 from links import Cable, Site, numbers, start_other, start_ours
@@ -12,7 +13,7 @@ ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 # Over AMQP 1.0, RabbitMQ does not say that a source is a stream.
-DETECTED = [AMQP091, AMQP10] if TOKKI else [AMQP091]
+DETECTED = [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}] if TOKKI else [AMQP091]
 
 
 def shovel(queue_type, source):
@@ -110,6 +111,25 @@ def a_shorter_stream_of_the_same_name_is_read():
     until(lambda: here.ch.count("out"), "the new stream", 60)
     eq(here.bodies("out", 2), ["a", "b"])
     here.delete_shovel()
+
+
+@check
+def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
+    for source, count in itertools.product(DETECTED, (2, 50)):
+        here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
+        for bodies in numbers(20), ["last"]:
+            there.fill("in", bodies)
+            eq(here.bodies("out", len(bodies)), bodies)
+        with cable.unplugged():
+            there.ch.rpc("queue.delete", queue="in")
+            there.fill(there.queue("in", x_queue_type="stream"), numbers(count, 100))
+            time.sleep(0 if TOKKI else 2)  # At RabbitMQ, the shovel resumes by a time in whole seconds.
+            here.status(state="terminated")
+        here.status(state="running")
+        there.fill("in", ["new"])
+        until(lambda: here.ch.count("out"), "the new stream", 60)
+        eq(here.bodies("out", count + 1), [*numbers(count, 100), "new"])
+        here.delete_shovel()
 
 
 def send_for_filters(site, **values):

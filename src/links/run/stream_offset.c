@@ -327,7 +327,7 @@ static bool may_be_stream(const struct bridge *bridge)
     const struct queue_record *record = find_local_source(bridge);
     const struct end *source = bridge->mover.source;
 
-    if (source->owns_queue || bridge->mover.mode == ACK_NEVER ||
+    if (source->owns_queue || (bridge->mover.mode == ACK_NEVER && !source->reports_streams) ||
         peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
         return false;
     return source->is_local ? record && record->ref.type == QUEUE_STREAM
@@ -521,6 +521,10 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
 
     if (!offset->arguments.data)
         return true;
+    /* A no-ack consumer still delivers while it restarts. Its successor reads those messages from the stream's start. */
+    if (is_first && bridge->state == BRIDGE_DRAINING && bridge->mover.mode == ACK_NEVER &&
+        offset->next == 0)
+        return false;
     offset->since_s = 0;
     if (bridge->mover.needs_delivery) {
         bridge->mover.needs_delivery = false;
@@ -585,7 +589,9 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     if (now_ms >= offset->next_store_ms) {
         offset->next_store_ms = now_ms + STORE_MS;
         offset->stored = offset->next;
-        offset->stored_s = (int64_t)clock_wall_s();
+        /* The offset of an earlier connection keeps its time, because the stream may have been replaced since. */
+        if (offset->delivered.offset >= 0)
+            offset->stored_s = (int64_t)clock_wall_s();
         store(bridge, offset, on_stored);
     } else if (!timer_is_running(&bridge->timer)) {
         bridge_tick_in(bridge, STORE_MS);

@@ -37,7 +37,7 @@ struct stream_offset {
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
-    int64_t stored_s;    /* A new offset was last stored at this time, in seconds since 1970. */
+    int64_t stored_s; /* The stream was last seen to deliver at this time, in seconds since 1970. */
     uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
     uint64_t next_poll_ms;
 };
