@@ -524,6 +524,8 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
     bool has_key =
         classic->queue.settings.effective.deduplicates && message_key_read(message, &key);
 
+    /* No dispatch follows for a message that is dropped or delivered at once, but the counters change. */
+    queue_note_change(&classic->queue);
     if (has_key && !image_is_migrated(message) && classic_has_duplicate(classic, &key))
         return drop_duplicate(lane, message);
     if (UNLIKELY(message->flags & MESSAGE_DELAYED))
