@@ -8,6 +8,7 @@ from links import Cable, Site, numbers, start_other, start_ours, start_static
 
 ours, other = start_ours(), start_other()
 EXPIRES = 9000
+AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 FULL = {"max-length": 0, "overflow": "reject-publish"}
 
 
@@ -30,11 +31,11 @@ def temporary_queues_outlast_an_unreachable_destination():
     cable, links = Cable(ours.port), []
     queues = [{"auto_delete": True}, {"auto_delete": True, "durable": False}, {"arguments": {"x-expires": EXPIRES}},
               {"arguments": {"x-expires": EXPIRES, "x-queue-type": "quorum", "x-delivery-limit": 2}}]
-    sources = {"src_queue": "in"}, {"src_queue": "in", "is_local": True}
-    for queue, source in itertools.product(queues, sources):
+    sources = {"src_queue": "in"}, {"src_queue": "in", "is_local": True}, AMQP10
+    for queue, source, mode in itertools.product(queues, sources, ("on-confirm", "on-publish")):
         there = Site(ours if "is_local" in source else other)
         there.ch.queue("in", **{"exclusive": False, "durable": True, **queue})
-        links.append((shovel(cable, there, **source), there))
+        links.append((shovel(cable, there, ack_mode=mode, **source), there))
     here = Site(ours)
     here.queue("in", x_queue_type="quorum")
     here.api.put(f"/policies/{here.vhost}/p", {"pattern": "^in$", "definition": {"expires": EXPIRES}})
@@ -65,6 +66,13 @@ def a_new_shovel_prevents_expiry_and_causes_no_auto_delete():
             there.ch.queue(name, exclusive=False, durable=True, auto_delete=name == "in", arguments=arguments)
             there.fill(name, numbers(3))
             links.append(shovel(cable, there, src_queue=name, src_queue_args=arguments, state="terminated"))
+        # AMQP 1.0 has its own ways to name a vhost, to escape a name and to log in anonymously.
+        there, here = sources.setdefault("a/b", Site(other)), Site(ours)
+        there.fill(there.queue("a/b", x_expires=EXPIRES), numbers(3))
+        here.shovel(state="terminated", src_uri=f"amqp://127.0.0.1:{other.port}?hostname=vhost:{there.vhost}",
+                    src_protocol="amqp10", src_address="/amq/queue/a%2Fb", dest_uri=here.uri_at(cable.port),
+                    dest_queue="out", reconnect_delay=1)
+        links.append(here)
         # A user who may not configure a queue cannot find out that it is auto-delete.
         there, here, arguments = sources.setdefault("read", Site(other)), Site(ours), {"x-expires": EXPIRES}
         there.ch.queue("read", exclusive=False, durable=True, auto_delete=True, arguments=arguments)
@@ -79,6 +87,25 @@ def a_new_shovel_prevents_expiry_and_causes_no_auto_delete():
             here.delete_shovel()
     for name, there in sources.items():
         eq(there.bodies(name, 3), numbers(3))
+
+
+@check
+def a_link_that_recovers_from_a_stall_ends_its_placeholder_and_goes_on():
+    links = []
+    for source in {"src_queue": "in"}, AMQP10:
+        here, there = Site(ours), Site(other)
+        there.fill(there.ch.queue("in", exclusive=False, durable=True, auto_delete=True), numbers(20))
+        here.api.put(f"/policies/{here.vhost}/p", {"pattern": "", "definition": FULL})
+        here.shovel(src_uri=there.uri, src_prefetch_count=5, dest_uri=here.local, dest_queue="out", **source)
+        links.append((here, there))
+    for here, there in links:
+        until(lambda: there.consumers("in") == 2, "the placeholder", 30)
+        here.api.delete(f"/policies/{here.vhost}/p")
+    for here, there in links:
+        until(lambda: there.consumers("in") == 1, "the end of the placeholder", 40)
+        there.fill("in", numbers(20, 20))
+        eq(here.bodies("out", 40), numbers(40))
+        here.delete_shovel()
 
 
 @check

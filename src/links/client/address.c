@@ -3,6 +3,7 @@
 #include "links/client/address.h"
 
 #include "base/err.h"
+#include "base/text.h"
 #include "core/table.h"
 
 #include <stdio.h>
@@ -58,6 +59,29 @@ struct str address_response(const struct address *address, enum address_mechanis
         table_put_longstr(&w, STR("PASSWORD"), str_from_c(uri->password));
     }
     return writer_text(&w);
+}
+
+enum address_mechanism address_amqp10_mechanism(const struct address *address)
+{
+    if (address->mechanisms & MECHANISM_EXTERNAL)
+        return MECHANISM_EXTERNAL;
+    return (address->mechanisms & MECHANISM_PLAIN) && address->uri.has_user ? MECHANISM_PLAIN
+                                                                            : MECHANISM_ANONYMOUS;
+}
+
+void address_convert_to_amqp091(struct address *address)
+{
+    struct str hostname = str_from_c(address->hostname);
+
+    address->mechanisms =
+        address->skips_sasl ? MECHANISM_ANONYMOUS : address_amqp10_mechanism(address);
+    /* A server that offers ANONYMOUS only in AMQP 1.0 lets it stand for guest, as AMQP 0-9-1 does a missing user. */
+    if (address->mechanisms == MECHANISM_ANONYMOUS && !address->uri.has_user)
+        address->fallback_mechanism = MECHANISM_PLAIN;
+    if (text_skip(&hostname, STR("vhost:")))
+        snprintf(address->uri.vhost, sizeof address->uri.vhost, "%.*s", STR_ARG(hostname));
+    else if (hostname.len > 0)
+        memcpy(address->uri.vhost, "/", 2);
 }
 
 static bool take_mechanism(struct address *address, const char *value)

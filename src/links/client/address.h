@@ -24,7 +24,9 @@ struct address {
     uint32_t channel_max;
     uint32_t depth;      /* of the server's certificate chain */
     unsigned mechanisms; /* enum address_mechanism */
-    bool trusts_anyone;  /* verify=verify_none */
+    enum address_mechanism
+        fallback_mechanism; /* It is used if none of those is offered, or is 0. */
+    bool trusts_anyone;     /* verify=verify_none */
     bool has_verify;
     bool has_depth;
     bool
@@ -58,6 +60,9 @@ static inline bool address_is_local(const struct address *address)
 
 /* "PLAIN" */
 const char *address_mechanism_name(enum address_mechanism mechanism);
+enum address_mechanism address_amqp10_mechanism(const struct address *address);
+/* Changes an address that was written for AMQP 1.0, so that AMQP 0-9-1 logs in to the same vhost as the same user. */
+void address_convert_to_amqp091(struct address *address);
 /* The credentials for SASL. */
 #define ADDRESS_RESPONSE_MAX (2U * URI_PART_MAX + 64U)
 struct str address_response(const struct address *address, enum address_mechanism mechanism,

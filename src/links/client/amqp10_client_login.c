@@ -13,17 +13,9 @@ void amqp10_client_begin_login(struct amqp10_client *client)
         stream_write(&client->socket.stream, AMQP10_SASL_HEADER.data, AMQP10_SASL_HEADER.len);
 }
 
-static enum address_mechanism mechanism_of(const struct address *address)
-{
-    if (address->mechanisms & MECHANISM_EXTERNAL)
-        return MECHANISM_EXTERNAL;
-    return (address->mechanisms & MECHANISM_PLAIN) && address->uri.has_user ? MECHANISM_PLAIN
-                                                                            : MECHANISM_ANONYMOUS;
-}
-
 static void send_init(struct amqp10_client *client)
 {
-    enum address_mechanism mechanism = mechanism_of(&client->address);
+    enum address_mechanism mechanism = address_amqp10_mechanism(&client->address);
     struct writer w =
         writer_of(stream_reserve(&client->socket.stream, FRAME_MAX_BYTES), FRAME_MAX_BYTES);
     char response[ADDRESS_RESPONSE_MAX];

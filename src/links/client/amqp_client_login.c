@@ -17,7 +17,7 @@ static enum address_mechanism choose_mechanism(const struct address *address, st
         if ((address->mechanisms & order[i]) &&
             str_has_word(offered, str_from_c(address_mechanism_name(order[i]))))
             return order[i];
-    return 0;
+    return address->fallback_mechanism;
 }
 
 static struct str write_properties(struct writer w, struct str title)

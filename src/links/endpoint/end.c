@@ -227,6 +227,14 @@ void end_count(struct end *end, struct str queue, end_replied *then)
             then);
 }
 
+void end_ping(struct end *end, struct str queue, end_replied *then)
+{
+    if (end->is_amqp10)
+        end_ask(end, AMQP_CHANNEL_FLOW, &(struct amqp_channel_flow){.active = true}, then);
+    else
+        end_count(end, queue, then);
+}
+
 void end_then(struct end *end, end_replied *then)
 {
     add_request(end, NO_METHOD, NULL, then, REQUEST_MUST_WORK);

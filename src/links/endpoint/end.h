@@ -143,8 +143,9 @@ struct end {
     uint64_t answers;
     uint64_t partial_bytes; /* A remote source has received so much that it has not handed over. */
     bool is_local;          /* it is this broker */
-    bool is_open;           /* it takes requests */
-    bool is_asking;         /* the first request is under way */
+    bool is_amqp10;
+    bool is_open;   /* it takes requests */
+    bool is_asking; /* the first request is under way */
     bool is_starting_requests;
     bool is_closed; /* the owner hears nothing more */
     bool is_paused;
@@ -213,6 +214,9 @@ bool end_can_refuse(const struct end *end, struct str queue);
 void end_ensure(struct end *end, uint32_t method, const void *args, end_replied *then);
 /* Ask for the numbers of ready messages and of consumers of a queue, which must exist. */
 void end_count(struct end *end, struct str queue, end_replied *then);
+/* Call `then` when a source's server has answered, and all that it sent before has arrived. The source must be consuming
+ * from `queue`. Over AMQP 1.0 it may get one message beyond its prefetch. */
+void end_ping(struct end *end, struct str queue, end_replied *then);
 /* Call `then` when the end is open and all earlier requests are done. */
 void end_then(struct end *end, end_replied *then);
 /* The same, but a source's server has also read all acks, which a close could lose. An end of AMQP 1.0 fails instead

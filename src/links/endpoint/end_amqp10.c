@@ -45,7 +45,7 @@ static void on_connected(struct amqp10_end *self)
 {
     if (self->client.is_tokkimq)
         note_cluster_and_vhost(self);
-    self->end.reports_streams = self->client.is_tokkimq;
+    self->end.is_tokkimq = self->end.reports_streams = self->client.is_tokkimq;
     self->end.is_rabbitmq = self->client.is_rabbitmq;
     self->end.owns_queue = self->is_exchange && self->end.is_rabbitmq;
     pn_session_open(pn_link_session(self->link));
@@ -149,6 +149,10 @@ static void request(struct end *end, uint32_t method, const union amqp_args *arg
         amqp10_client_wake(&self->client);
         return;
     }
+    if (method == AMQP_CHANNEL_FLOW) {
+        amqp10_end_ping(self);
+        return;
+    }
     if (method == AMQP_BASIC_CONSUME) {
         if (end->gives_no_credit)
             set_priority(self->link, args->basic_consume.arguments);
@@ -248,6 +252,7 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
     struct amqp10_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);
+    self->end.is_amqp10 = true;
     if (amqp10_client_start(&self->client, end_spool_account(&self->end), address, title, &events,
                             why) != 0) {
         mem_free(self);

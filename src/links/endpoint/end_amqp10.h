@@ -21,6 +21,7 @@ struct amqp10_end {
     struct ring unsettled; /* of pn_delivery_t *; NULL: it is settled */
     uint64_t settled;      /* deliveries before these */
     uint32_t prefetch;
+    bool is_pinging;
     char *partial; /* This heap buffer has the end.partial_bytes of a message of several frames. */
     size_t partial_room;
     uint64_t last_large_bytes;
@@ -38,6 +39,7 @@ static inline struct amqp10_end *amqp10_end_of(struct end *end)
 /* end_amqp10_source.c */
 void amqp10_end_receive(struct amqp10_end *self, struct str payload);
 void amqp10_end_give_credit(struct amqp10_end *self);
+void amqp10_end_ping(struct amqp10_end *self);
 void amqp10_end_drain(struct end *end);
 void amqp10_end_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
 

@@ -86,6 +86,21 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
     drop_partial(self);
 }
 
+/* Proton cannot ask for an echo. But a server can use up or return an additional credit only after it has read this flow. */
+void amqp10_end_ping(struct amqp10_end *self)
+{
+    self->is_pinging = true;
+    pn_link_drain(self->link, 1 - MIN(pn_link_credit(self->link), 0));
+    amqp10_client_wake(&self->client);
+}
+
+static void finish_ping(struct amqp10_end *self)
+{
+    self->is_pinging = false;
+    amqp10_client_wake(&self->client);
+    end_answer(&self->end, &(struct end_reply){0});
+}
+
 /* A server that does not read our outcomes gets no more credit. */
 void amqp10_end_give_credit(struct amqp10_end *self)
 {
@@ -93,6 +108,11 @@ void amqp10_end_give_credit(struct amqp10_end *self)
     int64_t more = (int64_t)self->prefetch - self->unsettled.count - credit;
 
     self->end.owes_deliveries &= credit > 0;
+    if (self->is_pinging) {
+        if (credit <= 0)
+            finish_ping(self);
+        return;
+    }
     if (self->unsettled.count >= self->prefetch || more <= 0 || more < credit ||
         !(pn_link_state(self->link) & PN_REMOTE_ACTIVE) ||
         self->client.socket.stream.out_bytes > END_BUFFER_BYTES)

@@ -256,10 +256,11 @@ static bool source_outlives_destination(struct bridge *bridge)
 
     if (!mover->has_source || bridge->state == BRIDGE_STARTING)
         return false;
-    if (mover->mode != ACK_ON_CONFIRM)
-        return mover->source->owns_queue && mover_in_flight(mover) == 0;
-    return mover->source->owns_queue || bridge->state == BRIDGE_RUNNING ||
-           source_keeper_delay_close(bridge);
+    if (mover->source->owns_queue)
+        return mover->mode == ACK_ON_CONFIRM || mover_in_flight(mover) == 0;
+    /* A no-ack consumer has no prefetch, so it would draw the queue's backlog meanwhile, and lose it at the close. */
+    return mover->mode != ACK_NEVER &&
+           (bridge->state == BRIDGE_RUNNING || source_keeper_delay_close(bridge));
 }
 
 static void fail(struct bridge *bridge, bool at_source, const char *reason)

@@ -72,6 +72,17 @@ struct end *bridge_open_as_amqp10(const struct end_owner *owner, struct address 
     return end_open_amqp10(owner, address, title, definition, why);
 }
 
+struct end *bridge_open_beside_amqp10(const struct end_owner *owner, struct address *address,
+                                      struct str title, struct str definition,
+                                      char why[END_ERROR_MAX])
+{
+    address_add_defaults(address, &owner->site->settings->amqp10_tls);
+    if (definition.len > 0)
+        return end_open_amqp10(owner, address, title, definition, why);
+    address_convert_to_amqp091(address);
+    return end_open_remote(owner, address, title, why);
+}
+
 struct end *bridge_open_address(const struct bridge *bridge, const struct end_owner *owner,
                                 struct address *address, bool is_source, char why[END_ERROR_MAX])
 {

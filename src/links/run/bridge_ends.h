@@ -19,5 +19,9 @@ MUST_CHECK struct end *bridge_open_address(const struct bridge *bridge,
 MUST_CHECK struct end *bridge_open_as_amqp10(const struct end_owner *owner, struct address *address,
                                              struct str title, struct str definition,
                                              char why[END_ERROR_MAX]);
+/* Opens a further end at an address that was written for AMQP 1.0. It speaks AMQP 0-9-1 if `definition` is empty. */
+MUST_CHECK struct end *bridge_open_beside_amqp10(const struct end_owner *owner,
+                                                 struct address *address, struct str title,
+                                                 struct str definition, char why[END_ERROR_MAX]);
 
 #endif

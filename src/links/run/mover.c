@@ -483,7 +483,7 @@ static void close_source(struct mover *mover)
 void mover_close_source(struct mover *mover)
 {
     close_source(mover);
-    keep_oldest(mover, 1);
+    keep_oldest(mover, mover->mode == ACK_ON_CONFIRM);
 }
 
 void mover_close_ends(struct mover *mover)

@@ -3,6 +3,7 @@
 #include "links/run/source_keeper.h"
 
 #include "links/run/bridge_ends.h"
+#include "proto/amqp10/address.h"
 
 #define LOOK_MS 5000U
 #define POLL_MS 2000U
@@ -41,6 +42,24 @@ static void give_up(struct bridge *bridge)
 {
     source_keeper_release(bridge);
     bridge->keeper.queue = STR("");
+}
+
+static bool reads_amqp10(const struct bridge *bridge)
+{
+    return definition_says(bridge->plan.definition, "src-protocol", "amqp10");
+}
+
+/* Any kind of server may have a bare name as an address, so such a name counts only if the server is known to be RabbitMQ. */
+static struct str queue_in_address(struct bridge *bridge, bool is_rabbitmq)
+{
+    struct str text = definition_bytes(bridge->plan.definition, "src-address");
+    char *room = bridge->keeper.queue_room;
+    struct amqp10_address address;
+
+    if ((!is_rabbitmq && !str_starts_with(text, STR("/"))) ||
+        !amqp10_address_parse(text, &address) || !address.is_queue)
+        return STR("");
+    return str_place(address.key, &room);
 }
 
 /* ---- the keeper's ends ---- */
@@ -106,6 +125,9 @@ static struct end *open_end(struct bridge *bridge, struct str amqp10_definition)
 
     if (address_parse(bridge_uri(bridge, true), &address, why) != 0)
         return NULL;
+    if (reads_amqp10(bridge))
+        return bridge_open_beside_amqp10(&owner, &address, bridge_title(bridge, title),
+                                         amqp10_definition, why);
     if (amqp10_definition.len == 0 || address_is_local(&address))
         return bridge_open_address(bridge, &owner, &address, true, why);
     return bridge_open_as_amqp10(&owner, &address, bridge_title(bridge, title), amqp10_definition,
@@ -279,7 +301,7 @@ static void release_if_safe(struct bridge *bridge)
         source_keeper_release(bridge);
     } else if (!self->checks_consumer) {
         self->checks_consumer = true;
-        end_count(bridge->mover.source, self->queue, on_consumer_alive);
+        end_ping(bridge->mover.source, self->queue, on_consumer_alive);
     }
 }
 
@@ -332,7 +354,8 @@ void source_keeper_await_destination(struct bridge *bridge)
     self->outage_ms =
         now_ms(bridge) + (bridge->mover.has_source ? OUTAGE_MS : OUTAGE_WITHOUT_SOURCE_MS);
     if (!timer_is_running(&self->timer)) {
-        self->queue = definition_bytes(bridge->plan.definition, "src-queue");
+        self->queue = reads_amqp10(bridge) ? queue_in_address(bridge, false)
+                                           : definition_bytes(bridge->plan.definition, "src-queue");
         timer_init(&self->timer, on_timer);
     } else if (self->placeholder) {
         return;
@@ -352,6 +375,8 @@ void source_keeper_note_source(struct bridge *bridge, struct str queue)
 {
     struct source_keeper *self = &bridge->keeper;
 
+    if (reads_amqp10(bridge) && bridge->mover.source->is_rabbitmq)
+        queue = queue_in_address(bridge, true);
     self->queue = bridge->mover.source->owns_queue ? STR("") : queue;
     self->checks_consumer = false;
     if (self->placeholder)

@@ -8,8 +8,8 @@
  *   - An auto-delete queue gets a placeholder, which is a consumer without credit.
  *   - A quorum queue expires despite declarations, so a placeholder visits a queue with a known expiry now and then.
  *
- * No other queue gets a placeholder, because it keeps exclusive consumers out, and can become the single active one. An
- * AMQP 1.0 source has no keeper, because that protocol neither declares nor describes a queue. */
+ * No other queue gets a placeholder, because it keeps exclusive consumers out, and can become the single active one.
+ * AMQP 1.0 neither declares nor describes a queue, so the watcher always speaks AMQP 0-9-1, which RabbitMQ has on the same port. */
 #ifndef TOKKI_LINKS_RUN_SOURCE_KEEPER_H
 #define TOKKI_LINKS_RUN_SOURCE_KEEPER_H
 
@@ -19,8 +19,9 @@ struct bridge;
 
 /* Owner: a bridge. Thread: its shard. Freed by: source_keeper_stop. */
 struct source_keeper {
-    /* The name is borrowed from the bridge. It is empty if the keeper cannot help. */
+    /* The name is borrowed from the bridge, or lies in `queue_room`. It is empty if the keeper cannot help. */
     struct str queue;
+    char queue_room[UINT8_MAX];
     struct queue_lifetime lifetime;
     struct timer timer;
     /* The link's wait for its destination counts as an outage from this time on. It is 0 if the link does not wait. */
