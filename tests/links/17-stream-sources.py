@@ -6,14 +6,15 @@ import json
 import pathlib
 import time
 
-from harness import TOKKI, check, eq, main, until
+from harness import TARGET, TOKKI, check, eq, main, until
 from links import Cable, Site, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
-# Over AMQP 1.0, RabbitMQ does not say that a source is a stream.
-DETECTED = [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}] if TOKKI else [AMQP091]
+# Over AMQP 1.0, a stream of RabbitMQ 3 shows only by its first delivery.
+DETECTED = [AMQP091] if TARGET == "rabbitmq3" else [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}]
+RESUMED = [AMQP091, AMQP10] if TARGET == "rabbitmq3" else DETECTED
 
 
 def shovel(queue_type, source):
@@ -36,7 +37,7 @@ def move(here, there, bodies, offset):
 
 @check
 def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
-    for source in *DETECTED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
+    for source in *RESUMED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
         here, there, cable, definition = shovel("stream", source)
         move(here, there, numbers(3), 3)
         for first in 3, 6:
@@ -115,7 +116,7 @@ def a_shorter_stream_of_the_same_name_is_read():
 
 @check
 def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
-    for source, count in itertools.product(DETECTED, (2, 50)):
+    for source, count in itertools.product(RESUMED, (2, 50)):
         here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
         for bodies in numbers(20), ["last"]:
             there.fill("in", bodies)
@@ -241,7 +242,7 @@ def an_export_has_the_offset_where_rabbitmq_ignores_it():
     elsewhere = Site(other, here.vhost)
     elsewhere.api.post(f"/definitions/{here.vhost}", export)
     eq(elsewhere.names("parameters/shovel"), ["s"])
-    elsewhere.delete_shovel()
+    elsewhere.api.delete(f"/parameters/shovel/{here.vhost}/s")  # RabbitMQ 3 may go on listing its status.
     row["stream_offset"] = 5
     assert "stream_offset" in here.api.post(f"/definitions/{here.vhost}", export, 400)["reason"]
     eq(here.names("parameters/shovel"), [])

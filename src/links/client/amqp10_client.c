@@ -185,16 +185,21 @@ static void feed_engine(struct amqp10_client *client, struct str bytes)
     }
 }
 
+/* TokkiMQ uses the name of its cluster as its container id. */
 static void note_product(struct amqp10_client *client, const struct frame *open)
 {
     const struct amqp10_value *properties = &open->fields.at[OPEN_PROPERTIES];
     struct amqp10_value product = amqp10_find(properties, STR("product"));
     bool is_tokkimq = amqp10_find(properties, STR("tokkimq_version")).type != AMQP10_NULL;
+    struct amqp10_value version = amqp10_find(properties, STR("version"));
+    struct amqp10_value cluster =
+        is_tokkimq ? open->fields.at[OPEN_CONTAINER] : amqp10_find(properties, STR("cluster_name"));
 
     client->is_tokkimq = client->reader.stays_small = is_tokkimq;
     client->is_rabbitmq = is_tokkimq || str_equals(amqp10_text(&product), STR("RabbitMQ"));
-    snprintf(client->container_id, sizeof client->container_id, "%.*s",
-             STR_ARG(amqp10_text(&open->fields.at[OPEN_CONTAINER])));
+    snprintf(client->cluster_name, sizeof client->cluster_name, "%.*s",
+             STR_ARG(amqp10_text(&cluster)));
+    snprintf(client->version, sizeof client->version, "%.*s", STR_ARG(amqp10_text(&version)));
 }
 
 static void note_source(struct amqp10_client *client, const struct frame *attach)

@@ -54,7 +54,8 @@ struct amqp10_client {
     bool is_rabbitmq; /* The server's open has named RabbitMQ or TokkiMQ. */
     bool is_tokkimq;
     bool source_copies;     /* The server's attach has named the distribution mode "copy". */
-    char container_id[256]; /* This is the start of the server's id. */
+    char cluster_name[256]; /* This may be cut off, as may the version. */
+    char version[8];
 };
 
 /* Connect, in zeroed storage. The owner may use driver.connection at once. ERR_USAGE: `why` says what is wrong. */

@@ -167,6 +167,7 @@ struct end {
     bool is_rabbitmq; /* The other broker calls itself RabbitMQ, as TokkiMQ does too. */
     bool is_tokkimq;
     bool refuses_queue_offsets; /* Only its streams accept a consumer with x-stream-offset. */
+    bool ignores_queue_offsets; /* Only its streams look at x-stream-offset. */
     bool reports_streams;       /* `is_stream` is known once a consumer has started. */
     bool is_stream;
     bool stores_amqp10; /* The other broker keeps messages of AMQP 1.0 in their own format. */

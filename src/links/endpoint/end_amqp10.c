@@ -29,22 +29,27 @@ static void on_attached(struct amqp10_end *self)
         end_answer(&self->end, &(struct end_reply){0});
 }
 
-/* TokkiMQ uses the name of its cluster as its container id. */
 static void note_cluster_and_vhost(struct amqp10_end *self)
 {
     const struct str prefix = STR("vhost:");
     const char *hostname = pn_connection_get_hostname(self->client.driver.connection);
 
     snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%s",
-             self->client.container_id);
+             self->client.cluster_name);
     if (hostname && str_starts_with(str_from_c(hostname), prefix))
         snprintf(self->end.vhost, sizeof self->end.vhost, "%s", hostname + prefix.len);
 }
 
 static void on_connected(struct amqp10_end *self)
 {
-    if (self->client.is_tokkimq)
+    struct str version = str_from_c(self->client.version);
+
+    if (self->client.is_rabbitmq)
         note_cluster_and_vhost(self);
+    if (self->client.is_rabbitmq && !self->client.is_tokkimq) {
+        self->end.refuses_queue_offsets = str_starts_with(version, STR("3.13."));
+        self->end.ignores_queue_offsets = str_starts_with(version, STR("4."));
+    }
     self->end.is_tokkimq = self->end.reports_streams = self->client.is_tokkimq;
     self->end.is_rabbitmq = self->client.is_rabbitmq;
     self->end.owns_queue = self->is_exchange && self->end.is_rabbitmq;

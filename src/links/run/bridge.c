@@ -379,8 +379,13 @@ static void on_flow(void *context)
 static void on_failed(void *context, struct end *end, const char *reason)
 {
     struct bridge *bridge = context;
+    const struct bridge_kind *kind = bridge->plan.kind;
+    bool at_source = bridge->mover.has_source && end == bridge->mover.source;
 
-    fail(bridge, bridge->mover.has_source && end == bridge->mover.source, reason);
+    if (at_source && bridge->stop == BRIDGE_STAYS && kind->expects_failure &&
+        kind->expects_failure(bridge, reason))
+        bridge->stop = BRIDGE_RESTARTS;
+    fail(bridge, at_source, reason);
 }
 
 /* Each new connection would meet the same message, and use up its delivery limit. */

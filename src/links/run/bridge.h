@@ -53,6 +53,8 @@ struct bridge_kind {
     void (*stopping)(struct bridge *bridge); /* it has drained, and its ends are closed next */
     void (*failed)(struct bridge *bridge);   /* an end has failed, and is closed */
     void (*finished)(struct bridge *bridge); /* after BRIDGE_FINISHES */
+    /* The source has failed. If this returns true, the bridge restarts at once and reports nothing. */
+    bool (*expects_failure)(struct bridge *bridge, const char *reason);
     void (*fini)(struct bridge *bridge);
 };
 

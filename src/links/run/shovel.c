@@ -338,6 +338,11 @@ static void on_stopping(struct bridge *bridge)
     stream_offset_stop(&shovel_of(bridge)->offset, bridge);
 }
 
+static bool expects_failure(struct bridge *bridge, const char *reason)
+{
+    return stream_offset_expects_failure(&shovel_of(bridge)->offset, reason);
+}
+
 static void on_failed(struct bridge *bridge)
 {
     stream_offset_note_failure(&shovel_of(bridge)->offset, bridge);
@@ -498,6 +503,7 @@ const struct bridge_kind shovel_kind = {
     .prepare_destination = prepare_destination,
     .confirmed = on_progress,
     .stopping = on_stopping,
+    .expects_failure = expects_failure,
     .failed = on_failed,
     .tick = tick,
     .finished = shovel_delete_parameter,

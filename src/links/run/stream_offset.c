@@ -327,11 +327,18 @@ static bool may_be_stream(const struct bridge *bridge)
     const struct queue_record *record = find_local_source(bridge);
     const struct end *source = bridge->mover.source;
 
-    if (source->owns_queue || (bridge->mover.mode == ACK_NEVER && !source->reports_streams) ||
-        peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
+    if (source->owns_queue || peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12))
         return false;
-    return source->is_local ? record && record->ref.type == QUEUE_STREAM
-                            : source->refuses_queue_offsets || source->reports_streams;
+    if (source->reports_streams || source->ignores_queue_offsets)
+        return true;
+    if (bridge->mover.mode == ACK_NEVER)
+        return false;
+    if (source->is_local)
+        return record && record->ref.type == QUEUE_STREAM;
+    /* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection. */
+    return source->refuses_queue_offsets &&
+           (!source->is_amqp10 ||
+            end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-address")));
 }
 
 /* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
@@ -390,11 +397,12 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 
     if (!timer_is_running(&bridge->timer))
         bridge_tick_in(bridge, MARK_POLL_MS / 2);
-    if (source->is_asking || source->is_paused || now_ms < offset->next_poll_ms)
+    if (source->is_asking || source->is_paused || bridge->mover.is_source_idle ||
+        now_ms < offset->next_poll_ms)
         return;
     offset->next_poll_ms = now_ms + MARK_POLL_MS;
     if (--offset->polls_left > 0) {
-        end_count(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
+        end_ping(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
     } else if (source->is_local) {
         begin_anew(offset, bridge);
         restart_consumer(bridge);
@@ -416,7 +424,9 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
     if (source->reports_streams)
         return;
     offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
-    offset->is_probing = !resumes && !expects_stream && stream_probe_put(arguments, source, given);
+    offset->is_probing = !resumes && !expects_stream && !offset->skips_probe &&
+                         stream_probe_put(arguments, source, given);
+    offset->skips_probe = false;
     offset->may_crash_server =
         (resumes || offset->is_probing) &&
         !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
@@ -426,6 +436,14 @@ static void note_proof(struct stream_offset *offset)
 {
     offset->is_proven = true;
     offset->is_probing = offset->is_refuted = false;
+}
+
+/* A queue that ignores offsets cannot refute a presumption later, so it needs a proof now, or an earlier one's position. */
+static bool is_queue(const struct stream_offset *offset, const struct end *source)
+{
+    if (source->ignores_queue_offsets)
+        return !offset->is_proven && offset->next < 0 && offset->since_s == 0;
+    return source->reports_streams ? !source->is_stream : offset->is_refuted;
 }
 
 bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridge,
@@ -440,10 +458,22 @@ bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridg
     offset->is_probing = offset->may_crash_server = false;
     if (reply->code != 0 || !offset->is_presumed)
         return false;
-    if (source->reports_streams ? !source->is_stream : offset->is_refuted)
+    if (is_queue(offset, source))
         forget(offset, bridge);
     else if (source->reports_streams)
         bridge->mover.needs_delivery = offset->next < 0;
+    return false;
+}
+
+bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason)
+{
+    if (!offset->is_probing)
+        return false;
+    if (stream_probe_has_ended_session(reason)) {
+        note_proof(offset);
+        return true;
+    }
+    offset->skips_probe = stream_probe_may_have_crashed_session(reason);
     return false;
 }
 
@@ -469,7 +499,7 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
 {
     struct str given = definition_bytes(bridge->plan.definition, "src-consumer-args");
-    size_t room = given.len + OFFSET_ENTRY_BYTES;
+    size_t room = given.len + MAX(OFFSET_ENTRY_BYTES, STREAM_PROBE_BYTES_MAX);
     struct writer w;
 
     if (!has_offset(given) && !offset->detects_streams)

@@ -27,11 +27,12 @@ struct stream_offset {
 
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
-     * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset, or that reports
-     * its streams. Before the first delivery, only such a report or a probe (stream_probe.h) shows a stream. */
+     * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset, that reports
+     * its streams, or that has refused a probe (stream_probe.h). Only the last two show a stream before its first delivery. */
     bool detects_streams; /* The owner may set this. */
     bool is_presumed;
     bool is_probing;       /* The consumer that is starting has the probe's argument. */
+    bool skips_probe;      /* The next consumer goes without it. */
     bool is_proven;        /* The server has refused a probe. */
     bool is_refuted;       /* The server has refused an offset. */
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
@@ -60,6 +61,8 @@ MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
+/* This implements bridge_kind.expects_failure. */
+bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason);
 /* bridge_kind.failed */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge);
 /* bridge_kind.stopping */
