@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-boundaries torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli differ-auth differ-protocols bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-boundaries torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli differ-auth differ-protocols differ-links bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -130,7 +130,7 @@ test-clients: build ## the client libraries of every language, operators' tools 
 	@tools/install-deps test clients
 	tests/run --bin $(BUILD)/release/tokkimq --suite clients-all $(ARGS)
 
-differ: differ-amqp $(if $(ARGS),,differ-api differ-cli differ-auth differ-protocols) ## the five comparisons below; with ARGS, only the first
+differ: differ-amqp $(if $(ARGS),,differ-api differ-cli differ-auth differ-protocols differ-links) ## the six comparisons below; with ARGS, only the first
 
 differ-amqp: build ## random programs on RabbitMQ and TokkiMQ, compared step by step; LEVEL=4.2 ARGS='routing --seeds 1-500'
 	@tools/rabbitmq $(if $(filter 4.2,$(LEVEL)),4,3) install
@@ -153,6 +153,11 @@ differ-protocols: build ## random programs of the other protocols on RabbitMQ 3.
 	@tools/rabbitmq 3 install
 	@tools/rabbitmq 4 install
 	tests/differ/protocols/run --bin $(BUILD)/release/tokkimq $(ARGS)
+
+differ-links: build ## links with streams and temporary queues of RabbitMQ 3.13 and 4.2 as their sources
+	@tools/rabbitmq 3 install
+	@tools/rabbitmq 4 install
+	for target in rabbitmq3 rabbitmq4; do TOKKI_BIN=$(abspath $(BUILD))/release/tokkimq tests/run --target $$target --suite links --slow 4 16-kept 17-stream || exit; done
 
 PEER_OPTIONS = $(foreach peer,$(PEERS),--peer $(peer))
 
