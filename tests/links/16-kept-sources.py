@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 300
+# timeout: 400
 # A shovel that cannot move messages must not let its source queue vanish, whatever makes that queue temporary.
 import itertools
 
@@ -12,11 +12,11 @@ AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 FULL = {"max-length": 0, "overflow": "reject-publish"}
 
 
-def wait_for_expiry():
+def wait_for_expiry(expires=EXPIRES):
     """An unused queue shows that the expiry time has passed."""
     clock = Site(other)
-    clock.queue("clock", x_expires=EXPIRES + 3000)
-    until(lambda: not clock.names("queues"), "an expiry", 40)
+    clock.queue("clock", x_expires=expires + 3000)
+    until(lambda: not clock.names("queues"), "an expiry", expires / 1000 + 30)
 
 
 def shovel(cable, there, is_local=False, **values):
@@ -109,9 +109,30 @@ def a_link_that_recovers_from_a_stall_ends_its_placeholder_and_goes_on():
 
 
 @check
+def a_remote_quorum_queue_outlasts_the_expiry_of_a_policy():
+    cable, links, expires = Cable(ours.port), [], 35000
+    quorum = {"x_queue_type": "quorum"}
+    for arguments, source in (quorum, AMQP10), ({}, {}), ({**quorum, "x_message_ttl": 10**7}, {}):
+        there = Site(other)
+        if not arguments:
+            there.api.put(f"/vhosts/{there.vhost}", {"default_queue_type": "quorum"})
+        there.api.put(f"/policies/{there.vhost}/p", {"pattern": "", "definition": {"expires": expires}})
+        there.queue("in", **arguments)
+        links.append((shovel(cable, there, **source or {"src_queue": "in"}), there))
+    with cable.unplugged():
+        for here, there in links:
+            until(lambda: there.consumers("in") == 0)
+            there.fill("in", numbers(3))
+        wait_for_expiry(expires + 5000)  # RabbitMQ looks at a quorum queue's expiry every 5 s.
+    for here, _ in links:
+        eq(here.bodies("out", 3), numbers(3))
+        here.delete_shovel()
+
+
+@check
 def an_ordinary_queue_gets_one_connection_and_no_consumer():
     cable, to_source, there, here = Cable(ours.port), Cable(other.port), Site(other), Site(ours)
-    there.queue("in", x_queue_type="quorum")
+    there.queue("in")
     with cable.unplugged():
         here.shovel(state="terminated", src_uri=there.uri_at(to_source.port), src_queue="in",
                     dest_uri=here.uri_at(cable.port), dest_queue="out", reconnect_delay=1)

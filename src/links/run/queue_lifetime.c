@@ -5,7 +5,8 @@
 #include "base/text.h"
 #include "links/run/bridge.h"
 
-#define DIFFERS_IN(name) STR("PRECONDITION_FAILED - inequivalent arg '" name "'")
+#define INEQUIVALENT "PRECONDITION_FAILED - inequivalent arg '"
+#define DIFFERS_IN(name) STR(INEQUIVALENT name "'")
 /* A reply text has at most 255 bytes, so long names can cut off the value of x-expires. This one is then assumed. */
 #define ASSUMED_EXPIRY_MS 60000U
 
@@ -19,6 +20,13 @@ static void finish(struct bridge *bridge, bool is_auto_delete, uint64_t expires_
         is_auto_delete && self->has_consumer && bridge->plan.kind == &shovel_kind;
     self->expires_ms = is_auto_delete ? 0 : expires_ms;
     self->then(bridge, NULL);
+}
+
+static void finish_without_auto_delete(struct bridge *bridge, uint64_t expires_ms,
+                                       bool may_be_quorum)
+{
+    bridge->keeper.lifetime.may_expire_by_policy = may_be_quorum && expires_ms == 0;
+    finish(bridge, false, expires_ms);
 }
 
 /* The current value is the last quoted number. */
@@ -38,12 +46,19 @@ static struct str defined_arguments(const struct bridge *bridge)
     return definition_bytes(bridge->plan.definition, "src-queue-args");
 }
 
+/* A declaration without a type would fit a quorum queue too, if that is the vhost's default type. */
 static void compare(struct bridge *bridge, bool is_durable, end_replied *then)
 {
-    const struct amqp_queue_declare declare = {.queue = bridge->keeper.queue,
-                                               .durable = is_durable,
-                                               .arguments = defined_arguments(bridge)};
+    char classic[32];
+    struct writer w = writer_of(classic, sizeof classic);
+    struct amqp_queue_declare declare = {.queue = bridge->keeper.queue,
+                                         .durable = is_durable,
+                                         .arguments = defined_arguments(bridge)};
 
+    if (declare.arguments.len == 0) {
+        table_put_longstr(&w, STR("x-queue-type"), STR("classic"));
+        declare.arguments = writer_text(&w);
+    }
     end_try(bridge->keeper.watcher, AMQP_QUEUE_DECLARE, &declare, then);
 }
 
@@ -51,11 +66,22 @@ static void compare(struct bridge *bridge, bool is_durable, end_replied *then)
 static void trust_definition(struct bridge *bridge)
 {
     struct str arguments = defined_arguments(bridge);
+    bool is_quorum = definition_says(arguments, "x-queue-type", "quorum");
 
-    finish(bridge, false,
-           definition_says(arguments, "x-queue-type", "quorum")
-               ? table_number(arguments, STR("x-expires"))
-               : 0);
+    finish_without_auto_delete(bridge, is_quorum ? table_number(arguments, STR("x-expires")) : 0,
+                               is_quorum);
+}
+
+static bool may_be_quorum(const struct bridge *bridge, const struct end_reply *reply)
+{
+    struct str arguments = defined_arguments(bridge);
+    const struct str stream = STR("current is 'stream'");
+
+    if (reply->code != 0)
+        return str_starts_with(reply->text, STR(INEQUIVALENT "x-")) &&
+               !memmem(reply->text.data, reply->text.len, stream.data, stream.len);
+    return arguments.len > 0 &&
+           str_equals(definition_text(arguments, "x-queue-type", STR("quorum")), STR("quorum"));
 }
 
 static void on_compared(void *bridge, const struct end_reply *reply)
@@ -67,7 +93,9 @@ static void on_compared(void *bridge, const struct end_reply *reply)
     else if (str_starts_with(reply->text, DIFFERS_IN("x-expires")))
         finish(bridge, false, expiry_in(reply->text));
     else
-        finish(bridge, false, table_number(defined_arguments(bridge), STR("x-expires")));
+        finish_without_auto_delete(bridge,
+                                   table_number(defined_arguments(bridge), STR("x-expires")),
+                                   may_be_quorum(bridge, reply));
 }
 
 static void on_compared_with_durable(void *bridge, const struct end_reply *reply)
@@ -102,7 +130,9 @@ static void on_found(void *context, const struct end_reply *reply)
     if (keeper->watcher->is_local)
         read_catalog(bridge);
     else if (bridge->plan.kind == &exchange_link_kind)
-        finish(bridge, false, (uint64_t)definition_number(bridge->plan.definition, "expires", 0));
+        finish_without_auto_delete(
+            bridge, (uint64_t)definition_number(bridge->plan.definition, "expires", 0),
+            !definition_says(bridge->plan.definition, "queue-type", "classic"));
     else if (str_starts_with(keeper->queue, STR("amq.gen-")))
         finish(bridge, true, 0);
     else if (str_equals(reply->queue, keeper->queue) &&

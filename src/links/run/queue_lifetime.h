@@ -16,6 +16,8 @@ struct queue_lifetime {
     /* The queue is auto-delete and has a consumer. Without one it is safe, and a first consumer would endanger it. */
     bool needs_consumer;
     uint64_t expires_ms; /* It is 0 for an auto-delete queue, and if no expiry was found. */
+    /* The queue is remote, is not auto-delete, and may be a quorum queue, which a policy can make expire. */
+    bool may_expire_by_policy;
     bool has_consumer;
     end_replied *then;
 };

@@ -18,6 +18,8 @@
 /* A placeholder that stays is replaced this often, which passes the place of the single active consumer on. */
 #define RENEW_MS 15000U
 #define VISITS_PER_EXPIRY 3U
+/* A queue whose expiry cannot be known is visited this often, and not at all in a shorter outage. */
+#define BLIND_VISIT_MS 20000U
 /* A federated queue fetches nothing from its upstream for a consumer with a negative priority. */
 #define PLACEHOLDER_PRIORITY (-1000000)
 
@@ -204,10 +206,12 @@ static void on_polled(void *context, const struct end_reply *reply)
     struct bridge *bridge = context;
     struct source_keeper *self = &bridge->keeper;
 
-    (void)reply;
     self->failures = 0;
     if (self->lifetime.expires_ms != 0)
         renew_placeholder(bridge, self->lifetime.expires_ms / VISITS_PER_EXPIRY);
+    else if (self->lifetime.may_expire_by_policy && reply->consumer_count == 0 &&
+             now_ms(bridge) >= self->progress_ms + BLIND_VISIT_MS)
+        renew_placeholder(bridge, BLIND_VISIT_MS);
 }
 
 static void watch(struct bridge *bridge)
@@ -258,7 +262,8 @@ static bool is_needed(const struct bridge *bridge)
     if (self->outage_ms != 0)
         return now_ms(bridge) >= self->outage_ms;
     if (redelivery_is_waiting(bridge))
-        return !self->lifetime.is_known || self->lifetime.expires_ms != 0;
+        return !self->lifetime.is_known || self->lifetime.expires_ms != 0 ||
+               self->lifetime.may_expire_by_policy;
     return bridge->state == BRIDGE_RUNNING && now_ms(bridge) >= self->progress_ms + STALL_MS &&
            is_stall_risky(bridge);
 }
@@ -356,6 +361,7 @@ void source_keeper_await_destination(struct bridge *bridge)
     if (!timer_is_running(&self->timer)) {
         self->queue = reads_amqp10(bridge) ? queue_in_address(bridge, false)
                                            : definition_bytes(bridge->plan.definition, "src-queue");
+        self->progress_ms = now_ms(bridge);
         timer_init(&self->timer, on_timer);
     } else if (self->placeholder) {
         return;

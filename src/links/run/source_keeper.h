@@ -7,6 +7,7 @@
  *   - The watcher declares the queue passively every few seconds, which keeps a classic queue from expiring.
  *   - An auto-delete queue gets a placeholder, which is a consumer without credit.
  *   - A quorum queue expires despite declarations, so a placeholder visits a queue with a known expiry now and then.
+ *     It also visits an unused remote queue that may be a quorum queue, because AMQP does not show policies.
  *
  * No other queue gets a placeholder, because it keeps exclusive consumers out, and can become the single active one.
  * AMQP 1.0 neither declares nor describes a queue, so the watcher always speaks AMQP 0-9-1, which RabbitMQ has on the same port. */
