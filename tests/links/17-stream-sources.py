@@ -52,6 +52,18 @@ def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
 
 
 @check
+def a_distant_stream_keeps_delivering_after_it_was_resumed():
+    here, there, cable, _ = shovel("stream", AMQP10)
+    move(here, there, numbers(3), 3)
+    cable.latency = 0.05
+    with cable.unplugged():
+        here.status(state="terminated")
+    for first in 3, 6, 9:
+        move(here, there, numbers(3, first), first + 3)
+    here.delete_shovel()
+
+
+@check
 def a_local_or_declared_stream_skips_nothing_before_its_first_message():
     for is_local in True, False:
         here, cable = Site(ours), Cable(ours.port)

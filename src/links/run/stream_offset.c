@@ -388,6 +388,13 @@ static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
     bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
+/* A ping over AMQP 1.0 can leave a stream consumer of RabbitMQ 3.13 without credit for good. So only the last poll pings
+ * there, and the consumer is replaced whatever the result is. */
+static bool is_ping_harmful(const struct end *source)
+{
+    return source->is_amqp10 && source->refuses_queue_offsets;
+}
+
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
  * tell that from a silent network. A local stream that is shorter than an imported offset is silent until its next message. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
@@ -397,12 +404,13 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 
     if (!timer_is_running(&bridge->timer))
         bridge_tick_in(bridge, MARK_POLL_MS / 2);
-    if (source->is_asking || source->is_paused || bridge->mover.is_source_idle ||
-        now_ms < offset->next_poll_ms)
+    if (source->is_asking || source->is_paused || source->partial_bytes > 0 ||
+        bridge->mover.is_source_idle || now_ms < offset->next_poll_ms)
         return;
     offset->next_poll_ms = now_ms + MARK_POLL_MS;
     if (--offset->polls_left > 0) {
-        end_ping(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
+        if (offset->polls_left == 1 || !is_ping_harmful(source))
+            end_ping(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
     } else if (source->is_local) {
         begin_anew(offset, bridge);
         restart_consumer(bridge);
@@ -555,6 +563,10 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     if (is_first && bridge->state == BRIDGE_DRAINING && bridge->mover.mode == ACK_NEVER &&
         offset->next == 0)
         return false;
+    if (offset->polls_left == 1 && is_ping_harmful(bridge->mover.source)) {
+        restart_consumer(bridge);
+        return false;
+    }
     offset->since_s = 0;
     if (bridge->mover.needs_delivery) {
         bridge->mover.needs_delivery = false;
