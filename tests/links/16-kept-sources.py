@@ -12,11 +12,11 @@ AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
 FULL = {"max-length": 0, "overflow": "reject-publish"}
 
 
-def wait_for_expiry(expires=EXPIRES):
+def wait_for_expiry():
     """An unused queue shows that the expiry time has passed."""
     clock = Site(other)
-    clock.queue("clock", x_expires=expires + 3000)
-    until(lambda: not clock.names("queues"), "an expiry", expires / 1000 + 30)
+    clock.queue("clock", x_expires=EXPIRES + 3000)
+    until(lambda: not clock.names("queues"), "an expiry", 40)
 
 
 def shovel(cable, there, is_local=False, **values):
@@ -123,7 +123,11 @@ def a_remote_quorum_queue_outlasts_the_expiry_of_a_policy():
         for here, there in links:
             until(lambda: there.consumers("in") == 0)
             there.fill("in", numbers(3))
-        wait_for_expiry(expires + 5000)  # RabbitMQ looks at a quorum queue's expiry every 5 s.
+        # The shovel of a new definition must not postpone the next visit.
+        for prefetch in range(1, 5):
+            here.shovel(state="terminated", src_uri=there.uri, src_queue="in", src_prefetch_count=prefetch,
+                        dest_uri=here.uri_at(cable.port), dest_queue="out", reconnect_delay=1)
+            wait_for_expiry()
     for here, _ in links:
         eq(here.bodies("out", 3), numbers(3))
         here.delete_shovel()
@@ -284,6 +288,22 @@ def an_auto_delete_queue_outlasts_the_consumer_timeout():
     here.shovel(src_uri=there.uri, src_queue="in", src_prefetch_count=5, dest_uri=here.local, dest_queue="out")
     until(lambda: there.ch.count("in") == 15, "the prefetch")
     until(lambda: there.ch.count("in") == 20, "the timeout", 60)
+    here.api.delete(f"/policies/{here.vhost}/p")
+    here.expect_with_duplicates("out", numbers(20))
+    here.delete_shovel()
+
+
+@only("rabbitmq3")  # It looks for timeouts once a minute. RabbitMQ 4.2 has none for AMQP 1.0.
+def an_expiring_queue_outlasts_a_timeout_that_waits_behind_deliveries():
+    here, there = Site(ours), Site(other)
+    there.api.put(f"/policies/{there.vhost}/p", {"pattern": "", "definition": {"consumer-timeout": 5000}})
+    here.api.put(f"/policies/{here.vhost}/p", {"pattern": "", "definition": FULL})
+    there.fill(there.queue("in", x_queue_type="quorum", x_expires=EXPIRES), numbers(20))
+    here.shovel(src_uri=there.uri, src_prefetch_count=5, dest_uri=here.local, dest_queue="out", **AMQP10)
+    until(lambda: there.ch.count("in") < 20, "the prefetch")
+    until(lambda: there.ch.count("in") == 20, "the timeout", 150)
+    for _ in range(2):
+        wait_for_expiry()
     here.api.delete(f"/policies/{here.vhost}/p")
     here.expect_with_duplicates("out", numbers(20))
     here.delete_shovel()

@@ -18,7 +18,8 @@
 /* A placeholder that stays is replaced this often, which passes the place of the single active consumer on. */
 #define RENEW_MS 15000U
 #define VISITS_PER_EXPIRY 3U
-/* A queue whose expiry cannot be known is visited this often, and not at all in a shorter outage. */
+/* A queue whose expiry cannot be known is visited this often. A new link visits it at once, because it may have been
+ * unused for long. */
 #define BLIND_VISIT_MS 20000U
 /* A federated queue fetches nothing from its upstream for a consumer with a negative priority. */
 #define PLACEHOLDER_PRIORITY (-1000000)
@@ -240,15 +241,15 @@ static bool may_be_auto_delete(const struct source_keeper *self)
     return !self->lifetime.is_known || self->lifetime.needs_consumer;
 }
 
-/* A stalled link notices the loss of its consumer early enough to prevent an expiry, except behind the small spool that it
- * keeps for TokkiMQ (client_reader.h). A local source ignores the timeout of an auto-delete queue. */
+/* A stalled link notices the loss of its consumer early enough to prevent an expiry, except over AMQP 1.0, and behind the
+ * small spool that it keeps for TokkiMQ (client_reader.h). A local source ignores the timeout of an auto-delete queue. */
 static bool is_stall_risky(const struct bridge *bridge)
 {
     struct end *source = bridge->mover.source;
 
     if (source->is_local || bridge->plan.kind == &exchange_link_kind)
         return false;
-    return may_be_auto_delete(&bridge->keeper) ||
+    return may_be_auto_delete(&bridge->keeper) || source->is_amqp10 ||
            (source->is_tokkimq && end_spooled_bytes(source) > END_BUFFER_BYTES);
 }
 
@@ -361,7 +362,6 @@ void source_keeper_await_destination(struct bridge *bridge)
     if (!timer_is_running(&self->timer)) {
         self->queue = reads_amqp10(bridge) ? queue_in_address(bridge, false)
                                            : definition_bytes(bridge->plan.definition, "src-queue");
-        self->progress_ms = now_ms(bridge);
         timer_init(&self->timer, on_timer);
     } else if (self->placeholder) {
         return;
