@@ -29,6 +29,12 @@ def stored(site, key="offset"):
     return [row["value"].get(key) for row in site.api.get(f"/parameters/shovel-offset/{site.vhost}")]
 
 
+def export_of(site, *vhost):
+    """Returns the definitions without the operator policy that --move-leaders gives each vhost."""
+    export = site.api.get("/".join(["/definitions", *vhost]))
+    return export | {"parameters": [row for row in export["parameters"] if row["component"] != "operator_policy"]}
+
+
 def move(here, there, bodies, offset):
     there.fill("in", bodies)
     eq(here.bodies("out", len(bodies)), bodies)
@@ -221,7 +227,7 @@ def a_queue_whose_messages_have_offsets_loses_none():
 def an_offset_that_nobody_asked_for_is_not_exported():
     here, there, _, _ = shovel("stream", AMQP091)
     move(here, there, ["a"], 1)
-    [row] = here.api.get(f"/definitions/{here.vhost}")["parameters"]
+    [row] = export_of(here, here.vhost)["parameters"]
     eq((row["component"], row.get("stream_offset")), ("shovel", None))
     here.delete_shovel()
 
@@ -238,7 +244,7 @@ def with_offset_parameters(export):
 def an_export_has_the_offset_where_rabbitmq_ignores_it():
     here, there, _, _ = shovel("stream", {"src_queue": "in", "src_consumer_args": {"x-stream-offset": "first"}})
     move(here, there, ["a"], 1)
-    export = here.api.get(f"/definitions/{here.vhost}")
+    export = export_of(here, here.vhost)
     [row] = export["parameters"]
     eq((row["component"], row["stream_offset"]["value"]["offset"]), ("shovel", 1))
     here.delete_shovel()
@@ -273,7 +279,7 @@ def an_imported_offset_does_not_prove_that_a_local_stream_is_the_same():
             here.queue("in", x_queue_type="stream")
             here.shovel(**definition)
             move(here, here, bodies, len(bodies))
-            export = here.api.get(f"/definitions/{here.vhost}")
+            export = export_of(here, here.vhost)
             here.delete_shovel()
             until(lambda: not stored(here))
             return export, export["parameters"][0]["stream_offset"]["value"]
@@ -321,7 +327,7 @@ def an_offset_that_is_copied_from_another_cluster_skips_nothing():
 def an_imported_start_time_does_not_replace_an_offset_of_the_same_source():
     here, there, _, _ = shovel("stream", {**AMQP091, "src_consumer_args": {"x-stream-offset": "next"}})
     until(lambda: stored(here, "since"), "the start time")
-    [row] = here.api.get(f"/definitions/{here.vhost}")["parameters"]
+    [row] = export_of(here, here.vhost)["parameters"]
     move(here, there, ["a"], 1)
     for path, entry in (f"/definitions/{here.vhost}", row), ("/definitions", row | {"vhost": here.vhost}):
         here.api.post(path, {"parameters": [entry]})
@@ -356,7 +362,7 @@ def a_definitions_file_does_not_move_an_offset_back():
         here.api.put(static, {"value": {"offset": 1}})
         here.queue("restored")
         export, config = (pathlib.Path(broker.directory, name) for name in ("export.json", "boot.conf"))
-        definitions = here.api.get("/definitions")
+        definitions = export_of(here)
         config.write_text(f"load_definitions = {export}\n")
         move(here, here, ["b"], 2)
         here.api.put(static, {"value": {"offset": 2}})
