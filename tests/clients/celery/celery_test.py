@@ -106,14 +106,13 @@ def pool_child(worker):
 def group_with_deaths(workers, broker):
     """kill -9 for a whole worker at a quarter and for a process of a pool at the half."""
     first, _, pooled = workers.all
-    group = celery.group(tasks.note.s(i) for i in range(TASKS)).apply_async()
+    # The last quarter waits, because on a busy machine the workers finish as soon as the publisher does.
+    group = celery.group(tasks.note.s(i, i >= TASKS * 3 // 4) for i in range(TASKS)).apply_async()
     broker.wait("a quarter of the tasks is done", lambda: len(done()) >= TASKS // 4)
     first.kill()
-    finished = len(done())
-    if finished >= TASKS:
-        raise Failure("the first worker was killed too late: all tasks were done")
     broker.wait("half of the tasks is done", lambda: len(done()) >= TASKS // 2)
     os.kill(pool_child(pooled), 9)
+    (home / "killed").touch()
     equal("results of the group", result_of("group", group), list(range(TASKS)))
     equal("tasks that left no file", sorted(set(range(TASKS)) - done()), [])
     counts = executions_by_pid()

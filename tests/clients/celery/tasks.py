@@ -33,8 +33,10 @@ def sign(name):
 
 
 @app.task
-def note(number):
+def note(number, awaits_deaths):
     """Leaves a file with its number and the process that did it."""
+    while awaits_deaths and not (HOME / "killed").exists():
+        time.sleep(0.01)
     time.sleep(0.004)  # long enough that a worker dies with tasks in its hands
     with open(HOME / "done" / f"{number}", "a", encoding="ascii") as file:
         file.write(f"{os.getpid()}\n")
