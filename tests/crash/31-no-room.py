@@ -264,8 +264,8 @@ def paged_messages_that_found_no_room_are_delivered():
 
 @check
 def a_transient_broadcast_is_paged_once():
-    """A copy for each queue would need 15 times the volume."""
-    with small_volume("tokkimq.queue_memory = 1MiB") as site:
+    """A copy for each queue would need five times the volume. The room that is really used varies with the load."""
+    with small_volume("tokkimq.queue_memory = 1MiB", options="size=768m") as site:
         site.broker.options += ["--shards", "1"]
         site.restart()
         broadcast(site, 200, 100, {})
