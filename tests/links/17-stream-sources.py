@@ -113,6 +113,7 @@ def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
             with cable.unplugged():
                 there.fill("in", [queue_type])
             eq(here.bodies("out", 1), [queue_type])
+            here.status(pending=0)  # Otherwise the next cut repeats the message.
             until(lambda: stored(here) == ([1] if queue_type == "stream" else []))
         here.delete_shovel()
 
