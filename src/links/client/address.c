@@ -75,7 +75,7 @@ void address_convert_to_amqp091(struct address *address)
 
     address->mechanisms =
         address->skips_sasl ? MECHANISM_ANONYMOUS : address_amqp10_mechanism(address);
-    /* A server that offers ANONYMOUS only in AMQP 1.0 lets it stand for guest, as AMQP 0-9-1 does a missing user. */
+    /* RabbitMQ 3 has no ANONYMOUS in AMQP 0-9-1. Its anonymous user is guest by default, so PLAIN logs in as guest. */
     if (address->mechanisms == MECHANISM_ANONYMOUS && !address->uri.has_user)
         address->fallback_mechanism = MECHANISM_PLAIN;
     if (text_skip(&hostname, STR("vhost:")))

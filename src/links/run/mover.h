@@ -71,7 +71,7 @@ void mover_set_destination(struct mover *mover, struct end *destination);
 void mover_close_destination(struct mover *mover);
 /* Close both ends. The oldest copy stays as a probe: while no destination takes it, a new source would be of no use. */
 void mover_close_ends(struct mover *mover);
-/* The same, but a destination that has not been started stays. */
+/* Closes the source as mover_close_ends does, but keeps the destination, which must not have been started. */
 void mover_close_source(struct mover *mover);
 /* Close both ends and drop all copies. */
 void mover_close(struct mover *mover);

@@ -446,7 +446,7 @@ static void note_proof(struct stream_offset *offset)
     offset->is_probing = offset->is_refuted = false;
 }
 
-/* A queue that ignores offsets cannot refute a presumption later, so it needs a proof now, or an earlier one's position. */
+/* Where queues ignore offsets, a source is a queue unless it has refused a probe, or the shovel has a position in it. */
 static bool is_queue(const struct stream_offset *offset, const struct end *source)
 {
     if (source->ignores_queue_offsets)

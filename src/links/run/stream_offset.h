@@ -61,7 +61,7 @@ MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
-/* This implements bridge_kind.expects_failure. */
+/* Call this when the source fails. It returns true if a stream has only refused the probe. */
 bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason);
 /* bridge_kind.failed */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge);

@@ -14,7 +14,7 @@
 bool stream_probe_put(struct writer *arguments, const struct end *source, struct str given);
 /* Returns true if this reply to a probing consumer comes from a stream. */
 bool stream_probe_is_refused(const struct end *source, const struct end_reply *reply);
-/* Over AMQP 1.0 a refusal fails the source. Returns true if the reason of that failure comes from a stream. */
+/* Over AMQP 1.0, a stream refuses the probe by ending the session. Returns true if `reason` is that refusal. */
 bool stream_probe_has_ended_session(const char *reason);
 /* Returns true if the reason proves nothing, but a consumer without the probe might succeed. */
 bool stream_probe_may_have_crashed_session(const char *reason);
