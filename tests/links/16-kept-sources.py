@@ -150,30 +150,39 @@ def an_ordinary_queue_gets_one_connection_and_no_consumer():
 
 
 class FailingCable(Cable):
-    """It passes the first connection and refuses the second. The third hangs until `flows` is set."""
+    """It passes the first connection and refuses the next ones. The attempt `hanging` waits until `flows` is set."""
 
     attempts = 0
+
+    def __init__(self, port, hanging):
+        self.hanging = hanging
+        super().__init__(port)
 
     @property
     def is_plugged(self):
         self.attempts += 1
-        if self.attempts == 2:
+        if self.attempts == self.hanging:
             self.flows.clear()
-        return self.attempts != 2 and self.flows.wait()
+        return not 1 < self.attempts < self.hanging and self.flows.wait()
 
 
 @check
 def a_hanging_connection_attempt_does_not_keep_messages_from_other_consumers():
-    cable, there, here = FailingCable(ours.port), Site(other), Site(ours)
-    here.shovel(src_uri=there.uri, src_queue="in", dest_uri=here.uri_at(cable.port) + "?connection_timeout=600000",
-                dest_queue="out")
-    cable.cut()
-    until(lambda: cable.attempts == 3)
-    there.fill("in", numbers(3))
-    until(lambda: there.ch.count("in") == 3 and there.consumers("in") == 0, "messages for other consumers", 15)
-    cable.flows.set()
-    here.expect_with_duplicates("out", numbers(3))
-    here.delete_shovel()
+    links = []
+    for hanging, auto_delete in itertools.product((2, 3), (False, True)):
+        cable, there, here = FailingCable(ours.port, hanging), Site(other), Site(ours)
+        there.ch.queue("in", exclusive=False, durable=True, auto_delete=auto_delete)
+        here.shovel(src_uri=there.uri, src_queue="in", dest_queue="out",
+                    dest_uri=here.uri_at(cable.port) + "?connection_timeout=600000")
+        cable.cut()
+        until(lambda: cable.attempts == hanging)
+        there.fill("in", numbers(3))
+        links.append((cable, here, there, int(auto_delete)))
+    for cable, here, there, placeholders in links:
+        until(lambda: (there.ch.count("in"), there.consumers("in")) == (3, placeholders), "messages for others", 15)
+        cable.flows.set()
+        here.expect_with_duplicates("out", numbers(3))
+        here.delete_shovel()
 
 
 @check

@@ -11,7 +11,7 @@
 /* A destination that is back within this time has had no outage. A link without a source has longer, as at a busy start. */
 #define OUTAGE_MS 500U
 #define OUTAGE_WITHOUT_SOURCE_MS 3000U
-/* The link waits at most this long for the keeper. */
+/* In an outage, the link keeps its source at most this long, whether it waits for the keeper or for a connection. */
 #define SETUP_MS 5000U
 /* RabbitMQ may close a stalled link after 30 s, and its spool may give way to a disk alarm after about 20 s. */
 #define STALL_MS 10000U
@@ -319,10 +319,21 @@ static bool needs_time(const struct bridge *bridge)
            is_useful(bridge) && now_ms(bridge) < self->outage_ms + SETUP_MS;
 }
 
+/* A link gives up its source when its first attempt to reconnect fails, but a firewall can make that attempt hang. */
+static bool is_close_due(const struct bridge *bridge)
+{
+    const struct source_keeper *self = &bridge->keeper;
+
+    if (self->outage_ms == 0 || !bridge->mover.has_source || bridge->mover.source->owns_queue)
+        return false;
+    return now_ms(bridge) >= self->outage_ms + SETUP_MS ||
+           (self->owes_close && !needs_time(bridge));
+}
+
 /* A probe is sent only without a source, so the destination of a link that has one is not started during an outage. */
 static void close_source_if_due(struct bridge *bridge)
 {
-    if (!bridge->keeper.owes_close || !bridge->mover.has_source || needs_time(bridge))
+    if (!is_close_due(bridge))
         return;
     mover_close_source(&bridge->mover);
     redelivery_end_wait(bridge);
