@@ -321,7 +321,9 @@ int node_stop(struct node *node)
     log_stop(node->log);
     if (log_failure(node->log) != 0)
         return log_failure(node->log);
-    return rc == 0 && node->spill ? log_failure(node->spill) : rc;
+    if (rc == 0 && node->spill && log_failure(node->spill) != ERR_STOPPED)
+        return log_failure(node->spill);
+    return rc;
 }
 
 static void free_queues(struct node *node, uint16_t shard)

@@ -16,21 +16,25 @@
 
 void log_fail(struct log *log, int error, const char *what)
 {
+    /* The next start empties a transient log, so what it cannot write at its stop is no loss. */
+    bool is_harmless = log->room.is_transient && atomic_load(&log->is_stopping);
     int none = 0;
     char name[DISK_NAME_MAX];
 
-    if (!atomic_compare_exchange_strong(&log->failure, &none, error))
+    if (!atomic_compare_exchange_strong(&log->failure, &none, is_harmless ? ERR_STOPPED : error))
         return;
     segment_name(log->position.segment, name);
-    log_error("the message store has failed: nothing is confirmed from now on, and the node stops. "
-              "Check the disk",
-              "what='%s' file=%s offset=%llu error='%s'", what, name,
-              (unsigned long long)log->position.offset, err_text(error));
+    if (!is_harmless)
+        log_error(
+            "the message store has failed: nothing is confirmed from now on, and the node stops. "
+            "Check the disk",
+            "what='%s' file=%s offset=%llu error='%s'", what, name,
+            (unsigned long long)log->position.offset, err_text(error));
     pthread_mutex_lock(&log->mutex);
     pthread_cond_broadcast(&log->changed);
     pthread_mutex_unlock(&log->mutex);
     log->hooks->failed(log);
-    if (log->settings.events.failed)
+    if (log->settings.events.failed && !is_harmless)
         log->settings.events.failed(log->settings.events.context, error);
 }
 
