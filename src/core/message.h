@@ -66,7 +66,8 @@ struct message_shared {
     uint64_t *logged_chunks; /* heap, or NULL: records of a chained body's chunks */
     uint32_t logged_chunk_count;
     uint32_t spilled_span;
-    uint64_t spilled_id; /* its record in this shard's spill (queue/paging/page.c), or 0 */
+    uint64_t spilled_id;    /* its record in this shard's spill (queue/paging/spill.h), or 0 */
+    uint64_t spilled_sweep; /* That record outlives the shard's sweeps up to this one. */
 };
 
 /* An entry. Two of them fit a cache line, and a queue reads them in order. */

@@ -241,8 +241,8 @@ def a_backlog_is_dead_lettered_on_a_full_disk():
             site.is_served_again()
 
 
-@check
-def paged_messages_that_found_no_room_are_delivered():
+@contextlib.contextmanager
+def full_spill():
     """The transient messages of one transaction exceed the volume."""
     with small_volume("tokkimq.queue_memory = 1MiB", "disk_free_limit.absolute = 0", options="size=64m") as site:
         names, large = [f"copy{index}" for index in range(30)], os.urandom(3_000_000)
@@ -254,6 +254,12 @@ def paged_messages_that_found_no_room_are_delivered():
             ch.publish("", name, large)
         ch.rpc("tx.commit")
         until(site.has_alarm, "the alarm")
+        yield site, names, large
+
+
+@check
+def paged_messages_that_found_no_room_are_delivered():
+    with full_spill() as (site, names, large):
         # Without acknowledgements nothing is freed meanwhile.
         for name in names:
             assert site.ch.get(name, no_ack=False).body == large
@@ -263,15 +269,27 @@ def paged_messages_that_found_no_room_are_delivered():
 
 
 @check
-def a_transient_broadcast_is_paged_once():
-    """A copy for each queue would need five times the volume. The room that is really used varies with the load."""
-    with small_volume("tokkimq.queue_memory = 1MiB", options="size=768m") as site:
-        site.broker.options += ["--shards", "1"]
-        site.restart()
-        broadcast(site, 200, 100, {})
-        for name in "copy0", "copy199":
-            eq(consume(site.ch, name, 100), list(range(100)))
-        site.is_served_again()
+def paged_messages_that_found_no_room_do_not_fail_a_stop():
+    with full_spill() as (site, _, _):
+        eq(site.broker.halt(PATIENCE), [])
+        site.start()
+
+
+@check
+def a_transient_broadcast_is_paged_once_for_each_thread():
+    """The broadcast is large enough to make sweeps of the spill due while its queues page it out."""
+    for shards in 1, 2:
+        with small_volume("tokkimq.queue_memory = 1MiB") as site:
+            site.broker.options += ["--shards", str(shards)]
+            site.restart()
+            broadcast(site, 200, 100, {})
+            for name in "copy0", "copy100", "copy199":
+                eq(consume(site.ch, name, 100), list(range(100)))
+            site.is_served_again()
+            site.broker.kill()
+            spill = b"".join(path.read_bytes() for path in Path(site.mount.outside, "data/transient").glob("segment-*"))
+            copies = len(re.findall(re.escape(b"/" + FILLER[:32]), spill))
+            assert 50 <= copies <= 120 * shards, copies
 
 
 @check

@@ -83,12 +83,24 @@ static struct live live_in_log(const struct sim *sim)
 
 /* ---- the same of the spill ---- */
 
+/* Another queue has paged the message out, and the sweeps keep that record for this one. */
+static bool shares_record(const struct queue *queue, uint64_t position)
+{
+    const struct entry_chunk *chunk = chunk_at(queue, position);
+    const struct message *message =
+        chunk ? chunk_message(chunk, (uint32_t)(position % ENTRIES_PER_CHUNK)) : NULL;
+
+    return message && (message->flags & MESSAGE_SHARED) && message->shared->spilled_id != 0;
+}
+
 static bool is_in_spill(const struct sim_queue *queue, const struct live_message *live)
 {
     const struct entry_page *page = page_at(queue->queue, live->position);
     uint32_t i = (uint32_t)(live->position % ENTRIES_PER_CHUNK);
 
-    return page ? !bits_has(&page->kept, i) : spill_has(queue->queue, live->position);
+    if (page)
+        return !bits_has(&page->kept, i);
+    return spill_has(queue->queue, live->position) || shares_record(queue->queue, live->position);
 }
 
 static struct live live_in_spill(const struct sim *sim)

@@ -162,8 +162,8 @@ struct queue_host {
     uint64_t behind_turn;
     uint32_t behind_length;
     struct load_budget load_budget;
-    uint64_t last_spilled; /* the id of the newest body in the spill */
-    uint64_t last_swept;   /* the same, when a sweep last looked at these queues */
+    uint64_t sweeps;  /* So many sweeps of the spill have begun to look at these queues. */
+    bool is_sweeping; /* The last of them has not seen all queues yet. */
 };
 
 /* The new host knows no queue type. classic_type_add and stream_host_new add them. */

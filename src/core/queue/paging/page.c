@@ -9,6 +9,7 @@
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/sizes.h"
+#include "core/queue/paging/spill.h"
 
 /* The log has the bodies already: they were written when the messages were published. So leaving
  * memory costs one PAGE record per 128 messages, and nothing when the chunk was a page before.
@@ -38,24 +39,6 @@ static bool is_live(const struct entry_chunk *chunk, uint32_t i)
     return i >= chunk->first && chunk_message(chunk, i)->state != MESSAGE_GONE;
 }
 
-/* The queues of a broadcast share one record. A sweep frees the records to which it saw no reference, so a record from
- * before a sweep gets no further references. */
-static uint64_t spill_once(struct queue_host *host, struct message *message, uint32_t *span)
-{
-    struct message_shared *shared = message->flags & MESSAGE_SHARED ? message->shared : NULL;
-
-    if (shared && shared->spilled_id > host->last_swept) {
-        *span = shared->spilled_span;
-        return shared->spilled_id;
-    }
-    host->last_spilled = stage_spill(host->spill, message, span);
-    if (shared) {
-        shared->spilled_id = host->last_spilled;
-        shared->spilled_span = *span;
-    }
-    return host->last_spilled;
-}
-
 /* Make sure that the log or the spill has the body of entry `i`. `*span` as in record.h. False: it
  * has to stay in memory. */
 static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint32_t i,
@@ -65,7 +48,7 @@ static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint
         *span = record_span(chunk_message(chunk, i), *chunk_body(chunk, i) & ~SPILLED);
         return true;
     }
-    if (!host->spill)
+    if (!host->spill || spill_awaits_sweep(host, chunk_message(chunk, i)))
         return false;
     if (!chunk->bodies)
         entries_add_bodies(&host->store, chunk);

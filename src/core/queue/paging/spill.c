@@ -31,7 +31,7 @@ struct spilled_page {
 /* A SPILL_STATE that is being filled. */
 struct spill_state {
     struct log_gather *gather;
-    struct log_stream *stream; /* of the spill */
+    const struct queue_host *host;
     uint64_t incarnation;
     uint64_t items_left; /* until this call ends */
     uint32_t bodies;
@@ -39,6 +39,33 @@ struct spill_state {
     struct spilled_body body[ITEMS_MAX];
     struct spilled_page page[ITEMS_MAX];
 };
+
+/* ---- shared records ---- */
+
+static bool has_record_up_to(const struct message *message, uint64_t sweep)
+{
+    return (message->flags & MESSAGE_SHARED) && message->shared->spilled_id != 0 &&
+           message->shared->spilled_sweep == sweep;
+}
+
+bool spill_awaits_sweep(const struct queue_host *host, const struct message *message)
+{
+    return host->is_sweeping && has_record_up_to(message, host->sweeps - 1);
+}
+
+uint64_t spill_once(struct queue_host *host, struct message *message, uint32_t *span)
+{
+    struct message_shared *shared = message->flags & MESSAGE_SHARED ? message->shared : NULL;
+
+    if (!shared)
+        return stage_spill(host->spill, message, span);
+    if (!has_record_up_to(message, host->sweeps)) {
+        shared->spilled_id = stage_spill(host->spill, message, &shared->spilled_span);
+        shared->spilled_sweep = host->sweeps;
+    }
+    *span = shared->spilled_span;
+    return shared->spilled_id;
+}
 
 /* ---- writing ---- */
 
@@ -81,11 +108,9 @@ static void write_state(struct spill_state *state)
 
 /* ---- collecting ---- */
 
-static void add_body(struct spill_state *state, const struct message *message, uint64_t body)
+static void add_body(struct spill_state *state, const struct message *message, uint64_t id,
+                     uint32_t span)
 {
-    uint64_t id = body & ~SPILLED;
-    uint32_t span = record_span(message, id);
-
     if (state->bodies == ITEMS_MAX)
         write_state(state);
     state->body[state->bodies++] = (struct spilled_body){id, message->length, span};
@@ -118,6 +143,18 @@ static void gather_page(struct spill_state *state, const struct entry_page *page
                           page->body_bytes * count / bits_count(&page->live));
 }
 
+static void gather_entry(struct spill_state *state, const struct message *message, uint64_t body)
+{
+    if (body & SPILLED) {
+        add_body(state, message, body & ~SPILLED, record_span(message, body & ~SPILLED));
+    } else if (body == 0 && spill_awaits_sweep(state->host, message)) {
+        struct message_shared *shared = message->shared;
+
+        add_body(state, message, shared->spilled_id & ~SPILLED, shared->spilled_span);
+        shared->spilled_sweep = state->host->sweeps;
+    }
+}
+
 /* The chunk is in memory and its bodies are named one by one. So the page that it was before, if
  * any, is not needed any more, and may be gone when the chunk leaves memory again: forget it. The
  * cleaner counts it as so many messages. */
@@ -128,16 +165,13 @@ static void gather_chunk(struct spill_state *state, const struct entries *entrie
     uint64_t p = chunk->number * ENTRIES_PER_CHUNK;
 
     if ((chunk->page & SPILLED) || chunk->spilled_page != 0)
-        log_settled(state->stream, ENTRIES_PER_CHUNK);
+        log_settled(state->host->spill->stream, ENTRIES_PER_CHUNK);
     if (chunk->page & SPILLED)
         chunk->page = 0;
     chunk->spilled_page = 0;
     for (p = entries_next_live(entries, p); p < end && p < entries->tail;
-         p = entries_next_live(entries, p + 1)) {
-        uint64_t body = entries_body(entries, p);
-        if (body & SPILLED)
-            add_body(state, entries_at(entries, p), body);
-    }
+         p = entries_next_live(entries, p + 1))
+        gather_entry(state, entries_at(entries, p), entries_body(entries, p));
 }
 
 /* Go on at `walk`. When there is more, it is left in the middle of the queue. */
@@ -179,12 +213,12 @@ static void gather_queue(struct spill_state *state, const struct queue *queue,
 bool queue_host_gather_spilled(struct queue_host *host, struct queue_walk *walk, uint32_t slots,
                                struct log_gather *gather, uint64_t max_items)
 {
-    struct spill_state state = {.gather = gather, .items_left = max_items};
+    struct spill_state state = {.gather = gather, .host = host, .items_left = max_items};
 
     if (!host->spill)
         return true; /* this shard has not spilled anything yet */
-    host->last_swept = host->last_spilled;
-    state.stream = host->spill->stream;
+    host->sweeps += !host->is_sweeping;
+    host->is_sweeping = true;
     while (walk->slot < slots) {
         struct queue *queue = queue_table_get(host->table, walk->slot);
         if (state.items_left == 0)
@@ -196,5 +230,6 @@ bool queue_host_gather_spilled(struct queue_host *host, struct queue_walk *walk,
             walk->incarnation = 0;
         walk->slot += walk->incarnation == 0;
     }
+    host->is_sweeping = false;
     return true;
 }
