@@ -97,6 +97,7 @@ unit_tests += {
   'core-queue-pick': files('features/pick_test.c'),
   'core-queue-receipts': files('index/receipts_test.c'),
   'core-queue-set_aside': files('paging/set_aside_test.c'),
+  'core-queue-spill': files('paging/spill_test.c'),
   'core-queue-spans': files('index/spans_test.c'),
   'core-queue-stamps': files('index/stamps_test.c'),
   'core-queue-relocate': files('paging/relocate_test.c'),
