@@ -149,6 +149,30 @@ def an_ordinary_queue_gets_one_connection_and_no_consumer():
     here.delete_shovel()
 
 
+@check
+def an_auto_delete_source_stays_if_it_is_slow_or_has_room_for_only_two_connections():
+    cable, to_slow, slow, tight = Cable(ours.port), Cable(other.port), Site(other), Site(ours)
+    tight.api.put("/users/tight", {"password": "p", "tags": ""})
+    tight.api.put(f"/permissions/{tight.vhost}/tight", {"configure": ".*", "write": ".*", "read": ".*"})
+    tight.api.put("/user-limits/tight/max-connections", {"value": 2})
+    links = []
+    for there, uri in (slow, slow.uri_at(to_slow.port)), (tight, f"amqp://tight:p@/{tight.vhost}"):
+        here = Site(ours)
+        there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+        here.shovel(src_uri=uri, src_queue="in", dest_uri=here.uri_at(cable.port), dest_queue="out", reconnect_delay=1)
+        links.append((here, there))
+    to_slow.latency = 0.4
+    with cable.unplugged():
+        for _, there in links:
+            there.fill("in", numbers(3))
+        for _, there in links:
+            until(lambda: there.ch.count("in") == 3, "messages for other consumers", 30)
+        to_slow.latency = 0
+    for here, _ in links:
+        here.expect_with_duplicates("out", numbers(3))
+        here.delete_shovel()
+
+
 class FailingCable(Cable):
     """It passes the first connection and refuses the next ones. The attempt `hanging` waits until `flows` is set."""
 

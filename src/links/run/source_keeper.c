@@ -11,8 +11,10 @@
 /* A destination that is back within this time has had no outage. A link without a source has longer, as at a busy start. */
 #define OUTAGE_MS 500U
 #define OUTAGE_WITHOUT_SOURCE_MS 3000U
-/* In an outage, the link keeps its source at most this long, whether it waits for the keeper or for a connection. */
+/* In an outage, the link keeps its source this long, whether it waits for the keeper or for a connection. */
 #define SETUP_MS 5000U
+/* It waits this long if the keeper is still talking to a slow server. */
+#define SLOW_SETUP_MS 60000U
 /* RabbitMQ may close a stalled link after 30 s, and its spool may give way to a disk alarm after about 20 s. */
 #define STALL_MS 10000U
 /* A placeholder that stays is replaced this often, which passes the place of the single active consumer on. */
@@ -314,9 +316,10 @@ static void release_if_safe(struct bridge *bridge)
 static bool needs_time(const struct bridge *bridge)
 {
     const struct source_keeper *self = &bridge->keeper;
+    uint64_t patience_ms = self->watcher || self->next_placeholder ? SLOW_SETUP_MS : SETUP_MS;
 
     return self->outage_ms != 0 && !self->placeholder && may_be_auto_delete(self) &&
-           is_useful(bridge) && now_ms(bridge) < self->outage_ms + SETUP_MS;
+           is_useful(bridge) && now_ms(bridge) < self->outage_ms + patience_ms;
 }
 
 /* A link gives up its source when its first attempt to reconnect fails, but a firewall can make that attempt hang. */
@@ -326,8 +329,8 @@ static bool is_close_due(const struct bridge *bridge)
 
     if (self->outage_ms == 0 || !bridge->mover.has_source || bridge->mover.source->owns_queue)
         return false;
-    return now_ms(bridge) >= self->outage_ms + SETUP_MS ||
-           (self->owes_close && !needs_time(bridge));
+    return (self->owes_close || now_ms(bridge) >= self->outage_ms + SETUP_MS) &&
+           !needs_time(bridge);
 }
 
 /* A probe is sent only without a source, so the destination of a link that has one is not started during an outage. */
@@ -355,6 +358,9 @@ static void on_timer(struct timer *timer)
         watch(bridge);
     else
         close_end(&self->watcher);
+    /* A connection limit may have refused the first placeholder only because the watcher had not gone yet. */
+    if (needs_time(bridge) && !self->next_placeholder)
+        self->next_placeholder_ms = 0;
     if (keeps_placeholder(bridge))
         renew_placeholder(bridge, RENEW_MS);
 }
