@@ -85,4 +85,17 @@ def rejected_out_of_a_long_queue(node):
     eq([int(body) for body in bodies(ch, dead)], list(range(1000)))
 
 
+@after("restart", options=["--queue-memory", "1MiB"])
+def expired_messages_keep_their_order(node):
+    """Some are in memory and some are paged out. Those with the long TTL have not been read since the start."""
+    p = Publisher(node)
+    for ttl, count in (300, 2000), (300, 20000), (3000, 20000):
+        queue, dead = with_dead_letters(p.ch, **{"x-message-ttl": ttl})
+        p.put(queue, *(f"{number:100}" for number in range(count)))
+        ch = node.again() if ttl > 300 else p.ch
+        until(lambda: ch.count(dead) >= count, "all dead letters")
+        order = list(dict.fromkeys(map(int, bodies(ch, dead))))
+        eq([pair for pair in zip(order, order[1:]) if pair[0] + 1 != pair[1]][:5], [], f"jumps with a TTL of {ttl}")
+
+
 main()

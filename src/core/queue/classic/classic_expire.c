@@ -98,15 +98,6 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk)
         expiry_wake(&lane->host->store, &chunk->expiry, next);
 }
 
-void lane_chunk_due(struct timer *timer)
-{
-    struct entry_chunk *chunk = CONTAINER_OF(timer, struct entry_chunk, expiry);
-    struct lane *lane = lane_of(chunk->owner);
-
-    if (lane_has_turn(lane, timer))
-        expire_in_chunk(lane, chunk);
-}
-
 /* ---- pages ---- */
 
 /* The page was not read since the start, so its times are only in the log. */
@@ -138,6 +129,60 @@ static void expire_in_page(struct lane *lane, struct page_expiry *expiry)
     start_page_expiry(lane, page);
 }
 
+/* ---- timers ---- */
+
+/* A page that was not read may have an expired message from its earliest time on. */
+static bool may_be_due(const struct lane *lane, uint64_t position)
+{
+    const struct entry_page *page = entries_page(&lane->entries, position);
+    uint64_t now_ms = lane->host->shard->now_ms;
+    struct entry_bits one = {0};
+
+    if (!page)
+        return is_expired(lane, entries_at(&lane->entries, position));
+    if (!page->expiry)
+        return false;
+    if (page->expiry->kind == PAGE_EXPIRES_UNREAD)
+        return page->expiry->from_ms <= now_ms;
+    bits_set(&one, (uint32_t)(position % ENTRIES_PER_CHUNK));
+    one = page_expiry_due(page->expiry, &one, now_ms);
+    return bits_count(&one) > 0;
+}
+
+/* Timers fire in any order, but dead letters must keep that of their queue. So the timer of chunk `number` first lets the
+ * expired messages at the head of the lane die. Returns false if it has been started again, because some remain. */
+static bool expire_older(struct lane *lane, uint64_t number, struct timer *timer)
+{
+    struct shard *shard = lane->host->shard;
+    uint64_t head;
+
+    while (has_dead_letters(lane) && first_ready(lane, &head) &&
+           head / ENTRIES_PER_CHUNK < number && may_be_due(lane, head)) {
+        struct entry_page *page = entries_page(&lane->entries, head);
+
+        if (page && page->expiry->kind == PAGE_EXPIRES_UNREAD) {
+            timer_start(&shard->timers, timer, shard->now_ms + READ_AGAIN_MS);
+            return false;
+        }
+        if (page)
+            expire_in_page(lane, page->expiry);
+        else
+            expire_in_chunk(lane, entries_chunk(&lane->entries, head));
+        if (!lane_has_turn(lane, timer))
+            return false;
+    }
+    return true;
+}
+
+void lane_chunk_due(struct timer *timer)
+{
+    struct entry_chunk *chunk = CONTAINER_OF(timer, struct entry_chunk, expiry);
+    struct lane *lane = lane_of(chunk->owner);
+
+    if (lane_has_turn(lane, timer) && expire_older(lane, chunk->number, timer))
+        expire_in_chunk(lane, chunk);
+}
+
 void lane_page_due(struct timer *timer)
 {
     struct page_expiry *expiry = CONTAINER_OF(timer, struct page_expiry, timer);
@@ -147,6 +192,6 @@ void lane_page_due(struct timer *timer)
         return;
     if (expiry->kind == PAGE_EXPIRES_UNREAD)
         read_times(lane, expiry);
-    else
+    else if (expire_older(lane, expiry->number, timer))
         expire_in_page(lane, expiry);
 }
