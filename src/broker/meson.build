@@ -166,6 +166,7 @@ sources += files(
   'remote/zones.c',
   'session/access.c',
   'session/broadcast.c',
+  'session/remote_fanout.c',
   'session/byte_window.c',
   'session/client_ack.c',
   'session/commit_waits.c',

@@ -1,17 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # A log that grows by large messages writes each byte once, and its files that had no zeros survive kill -9.
-import re
-from pathlib import Path
-
-from broker import TokkiMQ
+from broker import TokkiMQ, written
 from harness import eq, main, only
 from wire import connect
 
 BODY, COUNT = bytes(range(256)) * 1024, 200
-
-
-def written(broker):
-    return int(re.search(r"wchar: (\d+)", Path(f"/proc/{broker.pid}/io").read_text())[1])
 
 
 @only("tokkimq")

@@ -86,6 +86,12 @@ def has_sanitizer(binary):
     return b"__asan_init" in program or b"__tsan_init" in program
 
 
+def written(broker):
+    """Returns how many bytes the broker's process has written."""
+    with open(f"/proc/{broker.pid}/io") as counters:
+        return next(int(line.split()[1]) for line in counters if line.startswith("wchar:"))
+
+
 def rss_kib(pid, field="VmRSS"):
     """Resident memory of a process. The field VmHWM has its peak."""
     with open(f"/proc/{pid}/status") as status:

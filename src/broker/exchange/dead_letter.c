@@ -569,9 +569,10 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
     vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;
     if (!vhost)
         return NULL;
-    if (!share_copies_fit(vhost, message,
-                          MAX(route_count_copies(here->node, to.list, to.count),
-                              letters->copies_behind_memories)))
+    if (!share_copies_fit(
+            vhost, message,
+            MAX(route_count_copies(here->node, catalog_view(vhost), to.list, to.count),
+                letters->copies_behind_memories)))
         return COPIES_DO_NOT_FIT;
     if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
         share_is_full_without(vhost, meter_bytes(queue)))
@@ -586,7 +587,7 @@ static const char *find_obstacle(struct dead_letters *letters, const struct queu
 {
     const struct letter_queues to = queues_of_letter(letters, is_new);
 
-    if (!letter_pace_take_room(&letters->pace, message, to.list, to.count))
+    if (!letter_pace_take_room(&letters->pace, queue->vhost, message, to.list, to.count))
         return "the disk has no room for it";
     if (reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message)))
         return "its properties leave no room for x-death";

@@ -70,8 +70,9 @@ bool letter_pace_allows(const struct letter_pace *pace)
     return pace->unconfirmed_bytes < pace->window_bytes || !timer_is_running(&pace->timer);
 }
 
-bool letter_pace_take_room(const struct letter_pace *pace, const struct message *message,
-                           const struct queue_ref *targets, uint32_t count)
+bool letter_pace_take_room(const struct letter_pace *pace, struct str vhost,
+                           const struct message *message, const struct queue_ref *targets,
+                           uint32_t count)
 {
     struct node *node = pace->here->node;
     struct disk_need need = {0};
@@ -79,7 +80,8 @@ bool letter_pace_take_room(const struct letter_pace *pace, const struct message 
 
     if (LIKELY(entry_bytes(message) * count <= pace->window_bytes))
         return true;
-    disk_need_add_for(&need, node, message, targets, count);
+    disk_need_add_for(&need, node, catalog_find_vhost(node->catalog, vhost), message, targets,
+                      count);
     return need.bytes <= pace->window_bytes ||
            disk_budget_take(node, need, "dead letter", &refusal) == DISK_GRANTED;
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_LETTER_PACE_H
 #define TOKKI_BROKER_LETTER_PACE_H
 
+#include "base/str.h"
 #include "io/timer.h"
 
 #include <stdbool.h>
@@ -33,8 +34,9 @@ void letter_pace_fini(struct letter_pace *pace);
 void letter_pace_update(struct letter_pace *pace);
 bool letter_pace_allows(const struct letter_pace *pace);
 /* A letter that is larger than the whole window needs a grant of the disk budget. False: the letter must wait. */
-bool letter_pace_take_room(const struct letter_pace *pace, const struct message *message,
-                           const struct queue_ref *targets, uint32_t count);
+bool letter_pace_take_room(const struct letter_pace *pace, struct str vhost,
+                           const struct message *message, const struct queue_ref *targets,
+                           uint32_t count);
 /* The numbers of letters rise, and are never 0. */
 void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes);
 void letter_pace_note_answered(struct letter_pace *pace, uint64_t number, uint64_t bytes);

@@ -127,7 +127,7 @@ static bool is_persistent(const struct message *message)
 }
 
 /* A transient message in classic queues needs no room: it is delivered from memory if it cannot be paged out. */
-void disk_need_add_for(struct disk_need *need, const struct node *node,
+void disk_need_add_for(struct disk_need *need, const struct node *node, const struct vhost *vhost,
                        const struct message *message, const struct queue_ref *targets,
                        uint32_t count)
 {
@@ -141,8 +141,10 @@ void disk_need_add_for(struct disk_need *need, const struct node *node,
     if (!is_always_stored && !is_persistent(message))
         return;
     need->is_remote |= is_remote;
-    need->bytes += entry_bytes(message) * route_count_copies(node, targets, count) +
-                   (uint64_t)count * ENTRY_OVERHEAD_BYTES;
+    need->bytes +=
+        entry_bytes(message) *
+            route_count_copies(node, vhost ? catalog_view(vhost) : NULL, targets, count) +
+        (uint64_t)count * ENTRY_OVERHEAD_BYTES;
 }
 
 void disk_need_add(struct disk_need *need, const struct session *session,
@@ -151,7 +153,8 @@ void disk_need_add(struct disk_need *need, const struct session *session,
     const struct route_cache *route = session->route;
     uint64_t before = need->bytes;
 
-    disk_need_add_for(need, session->broker->node, message, route->targets, route->count);
+    disk_need_add_for(need, session->broker->node, session->vhost, message, route->targets,
+                      route->count);
     need->is_remote |=
         need->bytes > before && (route->replicated_in != NULL || route->is_leaderless);
 }

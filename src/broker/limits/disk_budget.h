@@ -26,8 +26,8 @@ enum disk_verdict {
 /* Adds the message that the session has just routed. */
 void disk_need_add(struct disk_need *need, const struct session *session,
                    const struct message *message);
-/* Adds a message for these queues. */
-void disk_need_add_for(struct disk_need *need, const struct node *node,
+/* Adds a message for these queues of `vhost`, which may be NULL. */
+void disk_need_add_for(struct disk_need *need, const struct node *node, const struct vhost *vhost,
                        const struct message *message, const struct queue_ref *targets,
                        uint32_t count);
 /* Call it before anything is staged. A grant is not given back: it expires when measurements include the write.

@@ -11,6 +11,7 @@
 #include "broker/session/itinerary.h"
 #include "broker/session/deliver.h"
 #include "broker/session/publish_internal.h"
+#include "broker/session/remote_fanout.h"
 #include "broker/stats/sampler.h"
 #include "core/catalog/replicated.h"
 
@@ -91,9 +92,7 @@ void publish_each(struct session *session, const struct route_cache *cache, stru
             stage_body(&broker->stage, message);
         message_ref(message, cache->count - 1);
     }
-    for (uint32_t i = 0; i < cache->count; i++)
-        if (cache->targets[i].shard != broker->shard->id)
-            publish_apart(broker, &part, &cache->targets[i], message);
+    publish_far(session, cache, message, &part);
     for (uint32_t i = 0; i < cache->count; i++)
         if (cache->targets[i].shard == broker->shard->id)
             publish_apart(broker, &part, &cache->targets[i], message);
@@ -104,6 +103,7 @@ void publish_each_with(struct session *session, struct message *message, struct 
     struct broker_shard *broker = session->broker;
     const struct route_cache *cache = session->route;
     const struct publish_part part = count_parts(session, TICKET_NONE);
+    struct remote_fanout fanout = {0};
 
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct queue_ref *target = &cache->targets[i];
@@ -115,9 +115,12 @@ void publish_each_with(struct session *session, struct message *message, struct 
             itinerary_attach(broker, &copy, unrouted->itinerary);
         if (target->slot == DELAY_SLOT)
             delayed_take(session, target->incarnation, &copy, unrouted->delay_ms, part.seq);
+        else if (remote_fanout_fits(broker->node, target))
+            remote_fanout_add(&fanout, broker, &part, target, &copy);
         else
             publish_apart(broker, &part, target, &copy);
     }
+    remote_fanout_send(&fanout, session, &part);
     message_unref(broker->shard, &broker->queues.descriptors, &unrouted->message);
     message_unref(broker->shard, &broker->queues.descriptors, message);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/publish_internal.h"
+#include "broker/session/remote_fanout.h"
 
 /* Each of these queues may have a consumer, whose socket costs the turn about 10 us. */
 #define SLICE_QUEUES 1024U
@@ -51,6 +52,7 @@ static void send_slice(struct broadcast *broadcast)
     struct route_cache slice = {.vhost = broadcast->vhost,
                                 .targets = broadcast->targets + broadcast->sent,
                                 .count = end - broadcast->sent};
+    struct remote_fanout fanout = {0};
     struct message message;
 
     route_follow_leaders(here, &slice);
@@ -63,8 +65,9 @@ static void send_slice(struct broadcast *broadcast)
 
         if (broadcast->part.seq != 0)
             confirms_add_queue(&broadcast->session->confirms, broadcast->part.seq);
-        publish_part_send(here, &broadcast->part, target, &copy);
+        remote_fanout_add(&fanout, here, &broadcast->part, target, &copy);
     }
+    remote_fanout_send(&fanout, broadcast->session, &broadcast->part);
     message_unref(here->shard, &here->queues.descriptors, &message);
 }
 

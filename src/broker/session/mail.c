@@ -3,6 +3,7 @@
 #include "broker/session/mail.h"
 
 #include "base/bug.h"
+#include "base/mem.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
@@ -20,6 +21,7 @@ enum mail_kind {
     MAIL_PUBLISH = MAIL_USER, /* its entry is full, so the kind tells the enum ticket_offer */
     MAIL_PUBLISH_OFFERED = MAIL_PUBLISH + TICKET_OFFERED,
     MAIL_PUBLISH_DEFERRABLE = MAIL_PUBLISH + TICKET_DEFERRABLE,
+    MAIL_FANOUT,
     MAIL_DELIVER,
     MAIL_SETTLE,
     MAIL_CONFIRM,
@@ -51,6 +53,16 @@ struct publish_mail {
     uint32_t session_slot;
     uint32_t session_generation;
     uint64_t seq; /* 0: no confirm asked */
+};
+
+struct fanout_mail {
+    struct mail_header header;
+    uint32_t count;
+    struct queue_ref *targets;
+    struct message message;
+    uint32_t session_slot;
+    uint32_t session_generation;
+    uint64_t seq;
 };
 
 struct deliver_mail {
@@ -143,6 +155,7 @@ struct home_mail {
 };
 
 static_assert(sizeof(struct publish_mail) <= MAIL_BYTES, "one entry");
+static_assert(sizeof(struct fanout_mail) <= MAIL_BYTES, "one entry");
 static_assert(sizeof(struct deliver_mail) <= MAIL_BYTES, "one entry");
 static_assert(sizeof(struct settle_mail) <= MAIL_BYTES, "one entry");
 static_assert(sizeof(struct reply_mail) <= MAIL_BYTES, "one entry");
@@ -253,6 +266,16 @@ static COLD void mark_publishes(struct broker_shard *from, uint16_t to)
     state->unmarked_bytes[to] = 0;
 }
 
+static inline void count_in_transit(struct broker_shard *from, uint16_t to,
+                                    const struct message *message)
+{
+    uint64_t *unmarked_bytes = &state_of(from)->unmarked_bytes[to];
+
+    *unmarked_bytes += MAX(message->length, message->body_bytes);
+    if (UNLIKELY(*unmarked_bytes >= MARK_BYTES))
+        mark_publishes(from, to);
+}
+
 bool mail_is_behind(const struct broker_shard *from, uint64_t shards)
 {
     for (uint64_t rest = shards; rest != 0; rest &= rest - 1)
@@ -266,7 +289,6 @@ bool mail_is_behind(const struct broker_shard *from, uint64_t shards)
 void mail_publish(struct broker_shard *broker, const struct publish_part *part,
                   const struct queue_ref *queue, struct message *message)
 {
-    uint64_t *unmarked_bytes = &state_of(broker)->unmarked_bytes[queue->shard];
     struct publish_mail *mail;
 
     message_export(broker->shard, &broker->queues.descriptors, message);
@@ -278,9 +300,44 @@ void mail_publish(struct broker_shard *broker, const struct publish_part *part,
     mail->session_slot = part->session.slot;
     mail->session_generation = part->session.generation;
     mail->seq = part->seq;
-    *unmarked_bytes += MAX(message->length, message->body_bytes);
-    if (UNLIKELY(*unmarked_bytes >= MARK_BYTES))
-        mark_publishes(broker, queue->shard);
+    count_in_transit(broker, queue->shard, message);
+}
+
+void mail_fanout(struct broker_shard *broker, const struct publish_part *part,
+                 const struct remote_fanout *fanout)
+{
+    uint16_t to = node_link_shard(broker->node);
+    struct fanout_mail *mail;
+
+    transaction_reaches(broker, to);
+    mail = put(broker, to, MAIL_FANOUT);
+    mail->count = fanout->count;
+    mail->targets = fanout->targets;
+    mail->message = fanout->message;
+    mail->session_slot = part->session.slot;
+    mail->session_generation = part->session.generation;
+    mail->seq = part->seq;
+    count_in_transit(broker, to, &fanout->message);
+}
+
+static void on_fanout(struct broker_shard *broker, uint16_t from, const struct fanout_mail *mail)
+{
+    const struct publish_part part = {
+        .session = {from, mail->session_slot, mail->session_generation}, .seq = mail->seq};
+    struct message message = mail->message;
+
+    message_import(&broker->queues.descriptors, &message);
+    if (far_is_here(broker)) {
+        transaction_enter(broker, from);
+        broker->far->ops->publish_to_all(broker, mail->targets, mail->count, &message,
+                                         &part.session, part.seq);
+        transaction_leave(broker);
+    } else {
+        for (uint32_t i = 0; i < mail->count; i++)
+            publish_part_answer(broker, &part, true);
+        message_unref(broker->shard, &broker->queues.descriptors, &message);
+    }
+    mem_free(mail->targets);
 }
 
 static void forget_broadcast(struct broker_shard *here)
@@ -621,6 +678,9 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         transaction_enter(broker, from);
         on_publish(broker, from, entry);
         transaction_leave(broker);
+        return;
+    case MAIL_FANOUT:
+        on_fanout(broker, from, entry);
         return;
     case MAIL_TRANSACTION:
         transaction_from(broker, from, ((const struct transaction_mail *)entry)->transaction);

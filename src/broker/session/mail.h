@@ -6,7 +6,7 @@
 #include "broker/session/byte_window.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/far.h"
-#include "broker/session/publish_part.h"
+#include "broker/session/remote_fanout.h"
 
 /* Senders. Each fills one mailbox entry; none fails or blocks. */
 
@@ -16,6 +16,9 @@ void broker_move(struct broker_shard *from, uint16_t to, void *moving,
 /* A message for a queue of another shard; takes its reference. `seq` 0: no confirm asked. */
 void mail_publish(struct broker_shard *broker, const struct publish_part *part,
                   const struct queue_ref *queue, struct message *message);
+/* Hands the fan-out's message and targets over to the link shard. */
+void mail_fanout(struct broker_shard *broker, const struct publish_part *part,
+                 const struct remote_fanout *fanout);
 /* Has one of these shards (bit i: shard i) yet to take many bytes that were published to it? A message counts for max-bytes
  * only when its queue has it, so publishers with that limit wait then. The mail that ends this state wakes the shard. */
 bool mail_is_behind(const struct broker_shard *from, uint64_t shards);

@@ -97,8 +97,9 @@ MUST_CHECK int publication_copies(const struct publication *publication, struct 
 /* The direct reply-to addresses among all its keys, each once, in an array of the heap. Returns their number. */
 uint32_t publication_replies(const struct publication *publication, struct reply_address **out);
 
-/* Returns how many of these targets store a copy of their own. Classic queues of this node share one. */
-uint32_t route_count_copies(const struct node *node, const struct queue_ref *targets,
-                            uint32_t count);
+/* Returns how many copies one node may store for these targets. The classic queues of a node share one, unless
+ * they are replicated and remote. `view` is of their vhost; if it is NULL, all remote ones count as replicated. */
+uint32_t route_count_copies(const struct node *node, const struct vhost_view *view,
+                            const struct queue_ref *targets, uint32_t count);
 
 #endif

@@ -116,14 +116,17 @@ static struct target_counts count_targets(const struct route_cache *cache,
     return counts;
 }
 
-static void publish_far(struct session *session, const struct route_cache *cache,
-                        const struct message *message, const struct publish_part *part)
+void publish_far(struct session *session, const struct route_cache *cache,
+                 const struct message *message, const struct publish_part *part)
 {
+    struct remote_fanout fanout = {0};
+
     for (uint32_t i = 0; i < cache->count; i++) {
         struct message copy = message_for(&cache->targets[i], message);
         if (cache->targets[i].shard != session->broker->shard->id)
-            publish_part_send(session->broker, part, &cache->targets[i], &copy);
+            remote_fanout_add(&fanout, session->broker, part, &cache->targets[i], &copy);
     }
+    remote_fanout_send(&fanout, session, part);
 }
 
 /* The queues of this shard are counted as one, and this one answers for itself. */

@@ -23,6 +23,10 @@ static inline struct publish_part part_of(const struct session *session, uint64_
     return (struct publish_part){.session = session->ref, .seq = seq};
 }
 
+/* Publishes to the targets that are not on this shard. Each takes a reference of `message`. */
+void publish_far(struct session *session, const struct route_cache *cache,
+                 const struct message *message, const struct publish_part *part);
+
 static inline struct message message_for(const struct queue_ref *target,
                                          const struct message *message)
 {
@@ -34,12 +38,5 @@ static inline struct message message_for(const struct queue_ref *target,
 /* The queues in `route` were found in an earlier turn. Since then any of them may have got replicas and another
  * leader, so this renews their refs. Then it does what route_mind_failovers does. */
 void route_follow_leaders(struct broker_shard *here, struct route_cache *route);
-
-/* Does the message stay in this queue over a restart? */
-static inline bool target_keeps(const struct queue_ref *target, const struct message *message)
-{
-    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable
-                                                 : target->type != QUEUE_CLASSIC;
-}
 
 #endif

@@ -128,12 +128,18 @@ HOT void publish_part_arrive(struct broker_shard *here, const struct publish_par
     publish_part_enqueued(here, part, queue, result);
 }
 
+HOT bool publish_part_send_numbered(struct broker_shard *here, const struct publish_part *part,
+                                    const struct queue_ref *target, struct message *message)
+{
+    return UNLIKELY(part->replicated_in) && publish_by_sender(here, part, target, message);
+}
+
 HOT void publish_part_send(struct broker_shard *here, const struct publish_part *part,
                            const struct queue_ref *target, struct message *message)
 {
     struct session *session;
 
-    if (UNLIKELY(part->replicated_in) && publish_by_sender(here, part, target, message))
+    if (publish_part_send_numbered(here, part, target, message))
         return;
     if (target->shard == here->shard->id) {
         publish_part_arrive(here, part, target, message);

@@ -35,11 +35,22 @@ struct publish_part {
     const struct vhost *replicated_in;
 };
 
+/* Does the message stay in this queue over a restart? */
+static inline bool target_keeps(const struct queue_ref *target, const struct message *message)
+{
+    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable
+                                                 : target->type != QUEUE_CLASSIC;
+}
+
 /* These two run on the session's shard. The second drops the message, and answers in the queue's place. */
 void publish_part_send(struct broker_shard *here, const struct publish_part *part,
                        const struct queue_ref *target, struct message *message);
 void publish_part_drop(struct broker_shard *here, const struct publish_part *part,
                        const struct message *message, bool is_refused);
+/* This is the first step of publish_part_send. It returns false, and leaves the message alone, if the queue has no sender. */
+MUST_CHECK bool publish_part_send_numbered(struct broker_shard *here,
+                                           const struct publish_part *part,
+                                           const struct queue_ref *target, struct message *message);
 
 /* The rest runs on the queue's shard, and the session may be on any. */
 void publish_part_arrive(struct broker_shard *here, const struct publish_part *part,

@@ -43,6 +43,7 @@ struct peer_client {
     uint32_t state;    /* enum peer_state bits of the home */
     uint32_t room;     /* the disk_budget_report of the home */
     struct outstanding outstanding;
+    const struct queue_ref *last_target; /* Only far_publish_to_all uses this, while it runs. */
     /* What sessions here call the position of a delivery is its tag on the link, plus this: so tags of an older link are none
      * of this one's. */
     uint64_t base;

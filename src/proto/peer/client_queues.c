@@ -33,49 +33,82 @@ static COLD void answer_unsent(struct peer_links *links, struct peer_client *cli
         far_transaction_fail(links);
 }
 
-/* `tag` is NULL unless the publish is numbered. */
+/* Returns true if the queue's node must answer the publish. */
+static inline bool expect_answer(struct peer_client *client, const struct queue_ref *queue,
+                                 const struct session_ref *session, uint64_t seq)
+{
+    bool is_in_transaction = client->links->here->stage.transaction != 0;
+    struct outstanding_publish publish = {*session, seq, NULL, queue->incarnation};
+
+    if (UNLIKELY(is_in_transaction))
+        publish.transaction = far_transaction_add(client->links);
+    else if (seq == 0)
+        return false;
+    outstanding_add(&client->outstanding, &publish);
+    return true;
+}
+
+/* `tag` is NULL unless the publish is numbered. The message is borrowed. */
 static inline void send_publish(struct broker_shard *here, const struct queue_ref *queue,
                                 struct message *message, const struct session_ref *session,
                                 uint64_t seq, const struct publish_tag *tag)
 {
     struct peer_links *links = links_of(here);
     struct peer_client *client = client_by_number(links, queue->slot);
-    uint64_t transaction = here->stage.transaction;
     enum peer_frame type = PEER_PUBLISH;
     char head[8 + PEER_TAG_BYTES];
     struct writer w = writer_of(head, sizeof head);
 
     if (UNLIKELY(!client || !client->is_up || (tag && client->version < PEER_VERSION_0_8))) {
         answer_unsent(links, client, queue->incarnation, session, seq);
-        message_unref(here->shard, &here->queues.descriptors, message);
         return;
     }
     client_tell_place(client);
-    if (seq != 0 || UNLIKELY(transaction != 0)) {
-        const struct outstanding_publish publish = {
-            *session, seq, transaction != 0 ? far_transaction_add(links) : NULL,
-            queue->incarnation};
-        outstanding_add(&client->outstanding, &publish);
+    if (expect_answer(client, queue, session, seq))
         type = tag ? PEER_PUBLISH_NUMBERED : PEER_PUBLISH_SAFELY;
-    }
     writer_u64(&w, queue->incarnation);
     if (tag)
         peer_tag_write(&w, tag);
     link_send_message(&client->wire, type, writer_text(&w), message,
                       peer_time_left(message, here->shard->now_ms));
-    message_unref(here->shard, &here->queues.descriptors, message);
 }
 
 HOT void far_publish(struct broker_shard *here, const struct queue_ref *queue,
                      struct message *message, const struct session_ref *session, uint64_t seq)
 {
     send_publish(here, queue, message, session, seq, NULL);
+    message_unref(here->shard, &here->queues.descriptors, message);
+}
+
+/* Each node gets the message with the last of its queues. */
+HOT void far_publish_to_all(struct broker_shard *here, const struct queue_ref *queues,
+                            uint32_t count, struct message *message,
+                            const struct session_ref *session, uint64_t seq)
+{
+    struct peer_client *client;
+
+    for (const struct queue_ref *queue = queues; queue < queues + count; queue++)
+        if ((client = client_by_number(links_of(here), queue->slot)))
+            client->last_target = queue;
+    for (const struct queue_ref *queue = queues; queue < queues + count; queue++) {
+        client = client_by_number(links_of(here), queue->slot);
+        if (!client || !client->is_up || client->version < PEER_VERSION_0_12 ||
+            client->last_target == queue) {
+            send_publish(here, queue, message, session, seq, NULL);
+            continue;
+        }
+        (void)expect_answer(client, queue, session, seq);
+        link_send_note(&client->wire, PEER_TARGET,
+                       &(struct peer_note){.number = queue->incarnation});
+    }
+    message_unref(here->shard, &here->queues.descriptors, message);
 }
 
 HOT void far_publish_numbered(struct broker_shard *here, struct numbered_publish *publish)
 {
     send_publish(here, &publish->leader, &publish->message, &publish->session, publish->seq,
                  &publish->tag);
+    message_unref(here->shard, &here->queues.descriptors, &publish->message);
 }
 
 /* ---- consumers ---- */

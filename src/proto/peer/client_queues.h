@@ -7,6 +7,8 @@
 
 void far_publish(struct broker_shard *here, const struct queue_ref *queue, struct message *message,
                  const struct session_ref *session, uint64_t seq);
+void far_publish_to_all(struct broker_shard *here, const struct queue_ref *queues, uint32_t count,
+                        struct message *message, const struct session_ref *session, uint64_t seq);
 void far_publish_numbered(struct broker_shard *here, struct numbered_publish *publish);
 void far_settle(struct broker_shard *here, const struct ledger_run *run, enum queue_settle_how how);
 void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places,

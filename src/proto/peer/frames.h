@@ -41,6 +41,8 @@
  *                     the EPHEMERAL frames up to the next end of a set are that copy, 0 if there is none; since version 8
  *       ABSENT    ->  consumer: a third node that has been out of reach for long (absence.h). how: 1 if it has
  *                     only just refused a connection; since version 9
+ *       TARGET    ->  number: the incarnation of a further queue for the next PUBLISH or PUBLISH_SAFELY. It counts as such a
+ *                     frame of its own, before that one; since version 9
  *     EPHEMERAL <-  a change of the home's ephemeral queues (cluster/metadata/ephemeral_change.c); since version 7
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message
@@ -97,6 +99,7 @@ enum peer_frame {
     PEER_DECLINE,
     PEER_REPLY_FROM,
     PEER_PING,
+    PEER_TARGET,
 };
 
 #define PEER_VERSION_LOWEST 1U

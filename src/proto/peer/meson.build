@@ -4,6 +4,7 @@
 sources += files('absence.c', 'qos0_queues.c')
 sources += files('client.c', 'client_queues.c', 'ephemeral_copies.c', 'ephemeral_links.c', 'frames.c', 'full_shares.c', 'handshake.c',
   'homes.c', 'link.c', 'link_message.c', 'outstanding.c', 'peers.c', 'questions.c', 'replication.c', 'server.c',
+  'server_publishes.c',
   'server_questions.c', 'transit.c', 'transactions.c', 'usage_reports.c')
 
 unit_tests += {

@@ -204,6 +204,7 @@ static void free_peers(struct broker_shard *here)
 
 static const struct far_ops peer_ops = {
     .publish = far_publish,
+    .publish_to_all = far_publish_to_all,
     .publish_numbered = far_publish_numbered,
     .settle = far_settle,
     .lend = far_lend,

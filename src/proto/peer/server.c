@@ -10,11 +10,9 @@
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/exchange_memory.h"
 #include "broker/ops/session_close.h"
-#include "broker/remote/publish_numbered.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
-#include "broker/state/closed_queues.h"
 #include "broker/state/drops.h"
 #include "broker/state/usage.h"
 #include "io/tls.h"
@@ -157,61 +155,6 @@ static const struct session_events session_events = {
 
 /* ---- frames ---- */
 
-/* Fills `out`; incarnation 0: it is gone. False: this node may not know yet that it has the queue, or leads it. */
-static inline bool find_queue(struct peer_server *server, uint64_t incarnation,
-                              struct queue_ref *out)
-{
-    const struct queue_ref *found;
-
-    if (LIKELY(server->last.incarnation == incarnation)) {
-        *out = server->last;
-        return true;
-    }
-    found = homes_find(&server->links->homes, incarnation);
-    *out = found ? *found : (struct queue_ref){0};
-    if (!found || homes_find(&server->links->followers, incarnation))
-        return links_know(server->links, server->place);
-    server->last = *found;
-    return true;
-}
-
-static void pass_numbered(struct session *session, struct queue_ref queue,
-                          const struct message *message, const struct publish_tag *tag)
-{
-    struct numbered_publish publish = {queue, *message, *tag, session->ref,
-                                       confirms_add(&session->confirms, 1)};
-
-    session->touched |= 1ULL << queue.shard;
-    session->broker->work++;
-    publish_numbered(session->broker, &publish);
-}
-
-static HOT enum link_progress on_publish(struct peer_server *server, struct cursor *in,
-                                         enum peer_frame type)
-{
-    uint64_t incarnation = cursor_u64(in);
-    const struct publish_tag tag =
-        type == PEER_PUBLISH_NUMBERED ? peer_tag_read(in) : (struct publish_tag){0};
-    struct peer_message read;
-    struct message message;
-    struct queue_ref queue;
-
-    if (peer_message_read(in, &read) != 0)
-        return LINK_BROKEN;
-    if (UNLIKELY(!find_queue(server, incarnation, &queue)))
-        return LINK_WAITS;
-    if (link_take_message(&server->wire, &read, &message) != 0)
-        return LINK_BROKEN;
-    server->session.is_confirming = type != PEER_PUBLISH;
-    if (UNLIKELY(queue.incarnation == 0) && closed_queues_have(server->node, incarnation))
-        session_publish_refused(&server->session, &message);
-    else if (type == PEER_PUBLISH_NUMBERED && queue.incarnation != 0)
-        pass_numbered(&server->session, queue, &message, &tag);
-    else
-        session_publish_to(&server->session, &queue, queue.incarnation != 0, &message);
-    return LINK_TAKEN;
-}
-
 static enum link_progress on_settle(struct peer_server *server, const struct peer_note *note)
 {
     if (note->how >= QUEUE_SETTLE_UNREACHABLE || note->how == QUEUE_SETTLE_OVERTAKEN ||
@@ -288,6 +231,8 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         return LINK_BROKEN;
     if (type == PEER_SETTLE)
         return on_settle(server, &note);
+    if (type == PEER_TARGET)
+        return server_on_target(server, note.number);
     if (type == PEER_SETTLE_SAFELY)
         return on_settle_safely(server, &note);
     if (type == PEER_PLACE)
@@ -328,7 +273,7 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
 
     if (type == PEER_PUBLISH || type == PEER_PUBLISH_SAFELY || type == PEER_PUBLISH_NUMBERED)
-        return on_publish(server, in, type);
+        return server_on_publish(server, in, type);
     if (type == PEER_REPLICA)
         return replication_on_order(server, in);
     if (type == PEER_QUESTION)
@@ -405,6 +350,7 @@ void server_ended(struct call *call)
     if (server->fd >= 0)
         close(server->fd);
     mem_free(server->consumers);
+    mem_free(server->targets.items);
     mem_free(server);
 }
 

@@ -35,7 +35,8 @@ struct peer_server {
     uint32_t state;               /* enum peer_state bits that it was told */
     uint32_t room;                /* the disk_budget_report that it was told */
     struct queue_ref last;        /* the queue of the last publish */
-    uint32_t home;                /* of the other node */
+    struct ring targets; /* These are the queues from the TARGET frames since the last publish. */
+    uint32_t home;       /* of the other node */
     char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;
@@ -56,6 +57,12 @@ void servers_look(struct peer_links *links);
 void servers_stop(struct peer_links *links);
 /* far_ops.origin */
 uint32_t server_origin(const struct subscription *subscription, uint32_t *number);
+
+/* ---- server_publishes.c ---- */
+
+enum link_progress server_on_target(struct peer_server *server, uint64_t incarnation);
+enum link_progress server_on_publish(struct peer_server *server, struct cursor *in,
+                                     enum peer_frame type);
 
 /* ---- server_questions.c ---- */
 
