@@ -16,9 +16,9 @@ import stomp_client
 import stream_client
 import streams
 from amqp10_codec import message
-from broker import TokkiMQ, free_port
+from broker import TokkiMQ, free_port, rss_kib
 from durable import FILLER, PERSISTENT, take
-from harness import PATIENCE, TOKKI, Closed, check, eq, main, skip, until
+from harness import PATIENCE, TOKKI, Closed, check, eq, main, memory_below, skip, until
 from management import Api
 from mount import Mount
 
@@ -290,6 +290,26 @@ def a_transient_broadcast_is_paged_once_for_each_thread():
             spill = b"".join(path.read_bytes() for path in Path(site.mount.outside, "data/transient").glob("segment-*"))
             copies = len(re.findall(re.escape(b"/" + FILLER[:32]), spill))
             assert 50 <= copies <= 120 * shards, copies
+
+
+@check
+def the_dead_letters_of_a_broadcast_wait_for_room_without_filling_the_memory():
+    """The letters have 600 MB. After a restart, each queue reads its own copy of the originals."""
+    for props in {}, PERSISTENT:
+        with small_volume("vm_memory_high_watermark.absolute = 100MiB", "tokkimq.queue_memory = 8MiB") as site:
+            broadcast(site, 150, 20, props)
+            dead_letter_all(site, "^copy")
+            until(lambda site=site: b"wait until the disk has room" in site.broker.log(), "the warning")
+            if props:
+                site.restart()
+            site.ch.rpc("basic.qos", prefetch_count=20)
+            site.ch.consume("work")
+            missing = {(f"copy{index}", number) for index in range(150) for number in range(20)}
+            while missing:
+                letter = site.ch.delivery()
+                missing.discard((letter.props["headers"]["x-first-death-queue"], int(letter.body.partition(b"/")[0])))
+                site.ch.ack(letter.delivery_tag)
+            memory_below(rss_kib(site.broker.pid, "VmHWM"), 300 << 10, "the peak in KiB")
 
 
 @check

@@ -11,6 +11,8 @@
 /* So much may have been written since the free space was measured. */
 #define UNSURE_BYTES (2ULL * 1024 * 1024 * 1024)
 #define LOOK_MS 100U
+/* After so long without letters, the backlog of the spill is not theirs. */
+#define IDLE_MS 10000U
 /* Dead letters that are not written yet may take a quarter of the message memory, but at least 16 MiB. */
 #define MEMORY_PART 4U
 #define MEMORY_MIN_BYTES ((uint64_t)16 << 20)
@@ -38,6 +40,26 @@ void letter_pace_fini(struct letter_pace *pace)
     timer_stop(&pace->here->shard->timers, &pace->timer);
 }
 
+static uint64_t memory_for_letters(const struct node *node)
+{
+    return MAX(node_message_room(node) / MEMORY_PART, MEMORY_MIN_BYTES);
+}
+
+/* A transient letter is confirmed at once, so the window does not limit how many wait in memory for a full or slow spill.
+ * Only the growth of that backlog counts, because the letters may be what frees the spill. */
+static bool is_spill_behind(struct letter_pace *pace)
+{
+    const struct node *node = pace->here->node;
+    uint64_t now_ms = pace->here->shard->now_ms;
+    uint64_t bytes = node->spill ? log_unwritten_bytes(node->spill) : 0;
+
+    if (!(node_alarms(node) & ALARM_MEMORY) || now_ms > pace->updated_ms + IDLE_MS ||
+        bytes < pace->least_unspilled_bytes)
+        pace->least_unspilled_bytes = bytes;
+    pace->updated_ms = now_ms;
+    return bytes - pace->least_unspilled_bytes > memory_for_letters(node);
+}
+
 void letter_pace_update(struct letter_pace *pace)
 {
     struct shard *shard = pace->here->shard;
@@ -47,16 +69,16 @@ void letter_pace_update(struct letter_pace *pace)
 
     if (!node->log || log_volume_bytes(node->log) == UINT64_MAX)
         return;
-    bytes = log_sure_room_bytes(node->log);
+    bytes = is_spill_behind(pace) ? 0 : log_sure_room_bytes(node->log);
     pace->is_tight = free_bytes <= UNSURE_BYTES;
-    if (bytes == 0)
+    if (bytes == 0 && (node_alarms(node) & ALARMS_OF_DISK))
         log_warn_rarely(
             "dead letters and delayed messages wait until the disk has room. Consume or "
             "purge a queue, or free disk space",
             "free_bytes=%llu", (unsigned long long)free_bytes);
-    else if (!pace->is_tight)
+    if (bytes > 0 && !pace->is_tight)
         bytes += (free_bytes - UNSURE_BYTES) / 2;
-    bytes = MIN(bytes, MAX(node_message_room(node) / MEMORY_PART, MEMORY_MIN_BYTES));
+    bytes = MIN(bytes, memory_for_letters(node));
     pace->window_bytes = bytes / shard->count;
     if (!timer_is_running(&pace->timer)) {
         pace->has_progressed = false;

@@ -57,7 +57,8 @@ static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint
     return true;
 }
 
-/* Messages of a chunk whose bytes are needed soon: the first of each kind stay, up to LOAD_AHEAD_BYTES. */
+/* Messages of a chunk whose bytes are needed soon: the first of each kind stay, up to LOAD_AHEAD_BYTES. While memory
+ * is short, fewer dead ones stay, because the letters of all queues may wait for a long time. */
 struct needed {
     bool ready;     /* those that are ready, by a consumer */
     uint32_t dead;  /* from here on those that are not, for their dead letters */
@@ -93,7 +94,8 @@ static uint64_t drop_bytes(struct queue_host *host, struct entry_chunk *chunk,
         uint32_t span;
         if (needed->transient && !(message->flags & MESSAGE_PERSISTENT))
             continue;
-        if (kept[is_ready] < LOAD_AHEAD_BYTES && is_needed(needed, chunk, i)) {
+        if (kept[is_ready] < (is_ready ? LOAD_AHEAD_BYTES : load_window_bytes(host)) &&
+            is_needed(needed, chunk, i)) {
             kept[is_ready] += queue_out_bytes(message);
             continue;
         }
