@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 240
+# A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 300
 import contextlib
 import os
 import re
@@ -310,6 +310,27 @@ def the_dead_letters_of_a_broadcast_wait_for_room_without_filling_the_memory():
                 missing.discard((letter.props["headers"]["x-first-death-queue"], int(letter.body.partition(b"/")[0])))
                 site.ch.ack(letter.delivery_tag)
             memory_below(rss_kib(site.broker.pid, "VmHWM"), 300 << 10, "the peak in KiB")
+
+
+@check
+def an_undo_stops_before_its_copies_end_the_undo_window():
+    def undelete(name):
+        site.api.send("POST", f"/deleted-queues/%2F/{name}", {})
+        until(lambda: all(job["state"] != "running" for job in site.api.get("/jobs")), "the job's end", 30)
+        return max(site.api.get("/jobs"), key=lambda job: job["id"])["reason"]
+
+    with small_volume() as site:
+        names = [f"copy{index}" for index in range(12)]
+        broadcast(site, len(names), 100, PERSISTENT)
+        for name in names:
+            site.ch.rpc("queue.delete", queue=name)
+        stopped, reason = next((index, reason) for index, name in enumerate(names) if (reason := undelete(name)))
+        assert "the disk has no room" in reason, reason
+        for name in names[:stopped]:
+            eq(consume(site.ch, name, 100), list(range(100)))
+        for name in names[stopped], names[-1]:
+            until(lambda name=name: not undelete(name), "room for the rest", 60)
+            eq(consume(site.ch, name, 100), list(range(100)))
 
 
 @check

@@ -21,6 +21,8 @@
 #define REMEMBERED_MAX 100U
 /* An alarm blocks publishers, and jobs with them. */
 #define ALARM_PAUSE_NS 200000000U
+/* An undo waits so long for compaction to free the originals of the messages that it has restored. */
+#define UNDO_PATIENCE_MS 12000U
 /* With a rate, messages are changed in parts of a tenth of a second. */
 #define PARTS_PER_SECOND 10U
 
@@ -246,10 +248,31 @@ static bool has_rights(struct job *job)
     return job->refusal.code == 0;
 }
 
+/* An undo writes copies, which must not shrink the undo window: that would drop the rest, and what other queues keep.
+ * The first batch always goes, so that a small queue comes back at once. */
+static bool has_room_for_undo(struct job *job)
+{
+    uint64_t end_ms = clock_mono_ms() + UNDO_PATIENCE_MS;
+
+    while (job->done > 0 && undo_is_about_to_shrink(job->node)) {
+        if (clock_mono_ms() >= end_ms) {
+            refuse(&job->refusal, REFUSAL_PRECONDITION_FAILED,
+                   "the disk has no room for the remaining messages; free disk space or lower "
+                   "disk_free_limit, and repeat this before the undo window ends");
+            return false;
+        }
+        if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS))
+            return false;
+    }
+    return true;
+}
+
 static bool may_go_on(struct job *job)
 {
     struct str vhost = json_text(json_object_get(job->order, "vhost"));
 
+    if (job->choice.action == JOB_UNDO && !has_room_for_undo(job))
+        return false;
     while (job_publishes(job->choice.action) && vhost_alarms_by_name(job->node, vhost) != 0)
         if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS) || !has_rights(job))
             return false;

@@ -159,7 +159,7 @@ void disk_need_add(struct disk_need *need, const struct session *session,
         need->bytes > before && (route->replicated_in != NULL || route->is_leaderless);
 }
 
-static uint64_t used_since_measurement(const struct node *node)
+uint64_t disk_budget_unmeasured(const struct node *node)
 {
     uint64_t measured = budget_of(node)->written_bytes;
     uint64_t unwritten = log_unwritten_bytes(node->log);
@@ -171,7 +171,7 @@ uint64_t disk_budget_least_room(const struct node *node)
 {
     uint64_t remote_mebibytes = budget_of(node)->remote_mebibytes;
     uint64_t room_bytes = budget_of(node)->room_bytes;
-    uint64_t used = node->log ? used_since_measurement(node) : 0;
+    uint64_t used = node->log ? disk_budget_unmeasured(node) : 0;
 
     room_bytes -= MIN(room_bytes, used);
     /* A node without any room reports 1. */
@@ -182,7 +182,7 @@ static bool try_grant(struct node *node, uint64_t bytes, uint64_t room_bytes)
 {
     struct disk_budget *budget = budget_of(node);
     uint64_t granted = budget->granted_bytes;
-    uint64_t used = used_since_measurement(node);
+    uint64_t used = disk_budget_unmeasured(node);
 
     while (used + granted + bytes <= room_bytes)
         if (atomic_compare_exchange_weak(&budget->granted_bytes, &granted, granted + bytes))

@@ -2,6 +2,7 @@
 /* The undo window gives way before publishers have to. */
 #include "base/log.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/ops/undo.h"
 #include "broker/ops/undo_internal.h"
 #include "broker/state/memory_use.h"
@@ -54,14 +55,25 @@ static bool do_queues_fill_memory(const struct node *node)
     return (node_alarms(node) & ALARM_MEMORY) && limit > 0 && node_queue_bytes(node) > limit / 2;
 }
 
-static bool is_disk_tight(const struct node *node)
+static bool is_disk_tight(const struct node *node, uint64_t more_bytes)
 {
     uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
     uint64_t volume_bytes = node->log ? log_volume_bytes(node->log) : UINT64_MAX;
     uint64_t margin_bytes = MIN(DISK_MARGIN_BYTES, volume_bytes / DISK_MARGIN_PART);
 
     return free_bytes > 0 && !atomic_load(&node->ignores_disk) &&
-           free_bytes < node_limits(node)->disk_free_bytes + margin_bytes;
+           free_bytes < node_limits(node)->disk_free_bytes + margin_bytes + more_bytes;
+}
+
+/* The next write can make the log allocate a segment and a spare one. */
+bool undo_is_about_to_shrink(const struct node *node)
+{
+    uint64_t next_bytes;
+
+    if (!node->log || is_disk_tight(node, 0))
+        return false;
+    next_bytes = 2 * log_segment_bytes_for(log_volume_bytes(node->log));
+    return is_disk_tight(node, disk_budget_unmeasured(node) + next_bytes);
 }
 
 void undo_adapt_window(struct node *node)
@@ -74,7 +86,7 @@ void undo_adapt_window(struct node *node)
     if (is_memory || (node_alarms(node) & ALARMS_OF_DISK))
         halvings = HALVINGS_MAX;
     else
-        halvings = is_disk_tight(node) ? MIN(halvings + 1, HALVINGS_MAX) : 0;
+        halvings = is_disk_tight(node, 0) ? MIN(halvings + 1, HALVINGS_MAX) : 0;
     atomic_store(&undo_of(node)->halvings, halvings);
     after_s = window_of(node) / 1000;
     if (after_s < before_s)
