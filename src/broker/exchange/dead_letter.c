@@ -569,10 +569,9 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
     vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;
     if (!vhost)
         return NULL;
-    if (!share_copies_fit(
-            vhost, message,
-            MAX(route_count_copies(here->node, catalog_view(vhost), to.list, to.count),
-                letters->copies_behind_memories)))
+    if (!share_copies_fit(vhost, message,
+                          MAX(route_count_copies(here->node, to.list, to.count),
+                              letters->copies_behind_memories)))
         return COPIES_DO_NOT_FIT;
     if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
         share_is_full_without(vhost, meter_bytes(queue)))

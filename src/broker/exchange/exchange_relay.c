@@ -425,9 +425,8 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
         one.taker_if_confirmed = remembered;
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
     if (UNLIKELY(!is_routed) ||
-        !share_copies_fit(
-            vhost, message,
-            route_count_copies(here->node, view, here->route.queues, here->route.count))) {
+        !share_copies_fit(vhost, message,
+                          route_count_copies(here->node, here->route.queues, here->route.count))) {
         drops_note(here->node, DROP_TOO_COSTLY, vhost->name, publication.exchange);
         refuse_relayed(here, &one, message);
     } else {

@@ -107,8 +107,7 @@ static int check_copies(struct session *session, const struct message *message,
 
     if (LIKELY(!share_if_limited(session->vhost)))
         return 0;
-    copies = route_count_copies(session->broker->node, catalog_view(session->vhost), route->targets,
-                                route->count);
+    copies = route_count_copies(session->broker->node, route->targets, route->count);
     route->copies = copies;
     if (!share_copies_fit(session->vhost, message, copies))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED, COPIES_DO_NOT_FIT);

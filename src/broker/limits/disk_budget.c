@@ -2,7 +2,9 @@
 /* The budget is the store's room at the last measurement, less recent writes and grants. */
 #include "broker/limits/disk_budget.h"
 
+#include "broker/session/remote_fanout.h"
 #include "broker/state/service.h"
+#include "core/catalog/replicated.h"
 #include "storage/log/room.h"
 
 #define MEBIBYTE (1024ULL * 1024)
@@ -126,6 +128,21 @@ static bool is_persistent(const struct message *message)
            content_is_persistent(&props);
 }
 
+/* The classic queues of a node share one copy, unless they are remote and replicated. */
+static uint32_t count_stored_copies(const struct node *node, const struct vhost *vhost,
+                                    const struct queue_ref *targets, uint32_t count)
+{
+    uint32_t own = 0;
+
+    for (const struct queue_ref *target = targets; target < targets + count; target++)
+        if (target->shard == node_link_shard(node))
+            own += !vhost || !remote_fanout_fits(node, target) ||
+                   view_find_replicated(catalog_view(vhost), target->incarnation);
+        else
+            own += target->type != QUEUE_CLASSIC;
+    return own + (own < count);
+}
+
 /* A transient message in classic queues needs no room: it is delivered from memory if it cannot be paged out. */
 void disk_need_add_for(struct disk_need *need, const struct node *node, const struct vhost *vhost,
                        const struct message *message, const struct queue_ref *targets,
@@ -141,10 +158,8 @@ void disk_need_add_for(struct disk_need *need, const struct node *node, const st
     if (!is_always_stored && !is_persistent(message))
         return;
     need->is_remote |= is_remote;
-    need->bytes +=
-        entry_bytes(message) *
-            route_count_copies(node, vhost ? catalog_view(vhost) : NULL, targets, count) +
-        (uint64_t)count * ENTRY_OVERHEAD_BYTES;
+    need->bytes += entry_bytes(message) * count_stored_copies(node, vhost, targets, count) +
+                   (uint64_t)count * ENTRY_OVERHEAD_BYTES;
 }
 
 void disk_need_add(struct disk_need *need, const struct session *session,

@@ -10,8 +10,6 @@
 #include "broker/policy/arguments.h"
 #include "broker/session/deliver.h"
 #include "broker/session/outbox.h"
-#include "broker/session/remote_fanout.h"
-#include "core/catalog/replicated.h"
 #include "core/mqtt_names.h"
 #include "core/queue/index/holds.h"
 #include "core/routing/memory_chain.h"
@@ -300,17 +298,13 @@ static bool route_within_limit(struct broker_shard *here, const struct vhost_vie
     return finish_route(here, view, exchange, input);
 }
 
-uint32_t route_count_copies(const struct node *node, const struct vhost_view *view,
-                            const struct queue_ref *targets, uint32_t count)
+uint32_t route_count_copies(const struct node *node, const struct queue_ref *targets,
+                            uint32_t count)
 {
     uint32_t own = 0;
 
-    for (const struct queue_ref *target = targets; target < targets + count; target++)
-        if (target->shard == node_link_shard(node))
-            own += !view || !remote_fanout_fits(node, target) ||
-                   view_find_replicated(view, target->incarnation);
-        else
-            own += target->type != QUEUE_CLASSIC;
+    for (uint32_t i = 0; i < count; i++)
+        own += targets[i].type != QUEUE_CLASSIC || targets[i].shard == node_link_shard(node);
     return own + (own < count);
 }
 
@@ -327,7 +321,7 @@ static COLD bool route_behind_memories(struct broker_shard *here, const struct v
     is_within_limit = route_within_limit(here, view, exchange, input);
     here->route.passes_memories = false;
     here->route.copies_behind_memories =
-        route_count_copies(here->node, view, here->route.queues, here->route.count);
+        route_count_copies(here->node, here->route.queues, here->route.count);
     if (!is_within_limit || !has_branches)
         return is_within_limit && route_within_limit(here, view, exchange, input);
     route_stop_at_memories(view, exchange, input, CHAIN_BEFORE_MEMORY, &here->route);

@@ -97,9 +97,9 @@ MUST_CHECK int publication_copies(const struct publication *publication, struct 
 /* The direct reply-to addresses among all its keys, each once, in an array of the heap. Returns their number. */
 uint32_t publication_replies(const struct publication *publication, struct reply_address **out);
 
-/* Returns how many copies one node may store for these targets. The classic queues of a node share one, unless
- * they are replicated and remote. `view` is of their vhost; if it is NULL, all remote ones count as replicated. */
-uint32_t route_count_copies(const struct node *node, const struct vhost_view *view,
-                            const struct queue_ref *targets, uint32_t count);
+/* Returns how many copies max-bytes counts for these targets. Classic queues of this node share one. Each remote queue
+ * counts, because its node reports a full vhost only after further messages have been confirmed. */
+uint32_t route_count_copies(const struct node *node, const struct queue_ref *targets,
+                            uint32_t count);
 
 #endif

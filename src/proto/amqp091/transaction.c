@@ -240,7 +240,7 @@ static uint64_t bytes_at_commit(const struct session *session, const struct vhos
     if (!exchange || publication_read(session, NULL, message, &publication, &refusal) != 0 ||
         !publication_route(session->broker, view, exchange, &publication))
         return entry_bytes(message);
-    copies = route_count_copies(session->broker->node, view, route->queues, route->count);
+    copies = route_count_copies(session->broker->node, route->queues, route->count);
     return entry_bytes(message) + share_growth_at_commit(message, copies, route->count);
 }
 
