@@ -313,6 +313,20 @@ def the_dead_letters_of_a_broadcast_wait_for_room_without_filling_the_memory():
 
 
 @check
+def the_dead_letters_of_a_tenant_s_broadcast_raise_no_disk_alarm():
+    with small_volume() as site:
+        site.api.put("/vhost-limits/%2F/max-bytes", {"value": 5_000_000})
+        names = [site.ch.queue(f"copy{index}", exclusive=False, durable=True) for index in range(1000)]
+        site.put(names[0], [body(0)], {**PERSISTENT, "headers": {"CC": names[1:]}})
+        dead_letter_all(site, "^copy")
+        until(lambda: b"the disk is nearly full" in site.broker.log() or site.has_alarm(), "waiting letters")
+        assert b"disk resource limit alarm" not in site.broker.log()
+        site.ch.consume("work", no_ack=True)
+        assert all(site.ch.delivery(patience=4 * PATIENCE).body == body(0) for _ in names)
+        assert b"disk resource limit alarm" not in site.broker.log()
+
+
+@check
 def an_undo_stops_before_its_copies_end_the_undo_window():
     def undelete(name):
         site.api.send("POST", f"/deleted-queues/%2F/{name}", {})

@@ -12,6 +12,7 @@
 #include "broker/exchange/letter_pace.h"
 #include "broker/exchange/overdue.h"
 #include "broker/exchange/serial_letters.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
 #include "broker/remote/failover.h"
@@ -555,6 +556,15 @@ static bool has_outgrown(const struct letter_form *form, const struct message *m
     return message->length - form->old_headers.len + form->headers.len > IMAGE_DEAD_LETTER_MAX;
 }
 
+/* One message for many queues can take a vhost far beyond max-bytes, since they share its body. Their letters do not. */
+static bool may_fill_disk(const struct node *node, const struct queue *queue)
+{
+    const struct vhost *vhost = catalog_find_vhost(node->catalog, queue->vhost);
+
+    return vhost && share_is_far_beyond_without(vhost, meter_bytes(queue)) &&
+           disk_budget_is_nearly_tight(node);
+}
+
 /* A letter for one queue only moves. One for several makes the vhost grow, in a loop or a chain without end. Returns why it
  * has to wait, or NULL. */
 static const char *check_share(struct dead_letters *letters, const struct queue *queue,
@@ -564,6 +574,8 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
     const struct vhost *vhost;
     uint64_t further;
 
+    if (may_fill_disk(here->node, queue))
+        return "the vhost is far beyond max-bytes, and the disk is nearly full";
     /* An exchange that remembers may keep the letter, and passes it on. */
     further = to.count == 0 ? 0 : to.count - 1 + (to.list[0].slot == MEMORY_SLOT);
     vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;

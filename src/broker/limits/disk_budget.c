@@ -18,6 +18,10 @@
 #define READ_BYTES MEBIBYTE
 /* The store's reserve takes the reads of fewer connections. */
 #define CROWD_CONNECTIONS 32U
+/* The disk is tight when it is this close to its alarm: the log needs a checkpoint before it gives files back. */
+#define MARGIN_BYTES (768 * MEBIBYTE)
+/* On a small volume the margin is this part of it, since the log's files are smaller there. */
+#define MARGIN_PART 5U
 #define ANY_DISK_ALARM (ALARMS_OF_DISK | ALARM_FAR_DISK)
 
 /* Owner: the node. Thread: any, but only the disk watch touches `grants` and `older_input_bytes`. */
@@ -174,7 +178,7 @@ void disk_need_add(struct disk_need *need, const struct session *session,
         need->bytes > before && (route->replicated_in != NULL || route->is_leaderless);
 }
 
-uint64_t disk_budget_unmeasured(const struct node *node)
+static uint64_t used_since_measurement(const struct node *node)
 {
     uint64_t measured = budget_of(node)->written_bytes;
     uint64_t unwritten = log_unwritten_bytes(node->log);
@@ -182,11 +186,34 @@ uint64_t disk_budget_unmeasured(const struct node *node)
     return unwritten + log_write_counts(node->log).bytes - measured;
 }
 
+static bool is_tight_after(const struct node *node, uint64_t more_bytes)
+{
+    uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
+    uint64_t volume_bytes = node->log ? log_volume_bytes(node->log) : UINT64_MAX;
+    uint64_t margin_bytes = MIN(MARGIN_BYTES, volume_bytes / MARGIN_PART);
+
+    return free_bytes > 0 && !atomic_load(&node->ignores_disk) &&
+           free_bytes < node_limits(node)->disk_free_bytes + margin_bytes + more_bytes;
+}
+
+bool disk_budget_is_tight(const struct node *node)
+{
+    return is_tight_after(node, 0);
+}
+
+/* The next write can make the log allocate a segment and a spare one. */
+bool disk_budget_is_nearly_tight(const struct node *node)
+{
+    return node->log &&
+           is_tight_after(node, used_since_measurement(node) +
+                                    2 * log_segment_bytes_for(log_volume_bytes(node->log)));
+}
+
 uint64_t disk_budget_least_room(const struct node *node)
 {
     uint64_t remote_mebibytes = budget_of(node)->remote_mebibytes;
     uint64_t room_bytes = budget_of(node)->room_bytes;
-    uint64_t used = node->log ? disk_budget_unmeasured(node) : 0;
+    uint64_t used = node->log ? used_since_measurement(node) : 0;
 
     room_bytes -= MIN(room_bytes, used);
     /* A node without any room reports 1. */
@@ -197,7 +224,7 @@ static bool try_grant(struct node *node, uint64_t bytes, uint64_t room_bytes)
 {
     struct disk_budget *budget = budget_of(node);
     uint64_t granted = budget->granted_bytes;
-    uint64_t used = disk_budget_unmeasured(node);
+    uint64_t used = used_since_measurement(node);
 
     while (used + granted + bytes <= room_bytes)
         if (atomic_compare_exchange_weak(&budget->granted_bytes, &granted, granted + bytes))

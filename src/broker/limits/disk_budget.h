@@ -35,8 +35,10 @@ void disk_need_add_for(struct disk_need *need, const struct node *node, const st
 MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_need need,
                                               const char *what, struct refusal *refusal);
 
-/* Returns how many bytes the node's store, which must exist, has taken since the free space was measured. Any thread. */
-uint64_t disk_budget_unmeasured(const struct node *node);
+/* Returns true if the free space was close to disk_free_limit, or below it, at the last measurement. Any thread. */
+bool disk_budget_is_tight(const struct node *node);
+/* This also counts what the store has taken since, and its next segments. Any thread. */
+bool disk_budget_is_nearly_tight(const struct node *node);
 /* Returns how many bytes the fullest message store of the cluster can still take. Any thread. */
 uint64_t disk_budget_least_room(const struct node *node);
 

@@ -65,6 +65,14 @@ bool share_is_full_without(const struct vhost *vhost, uint64_t bytes)
            ((vhost->alarms & ALARM_FAR_SHARE) || share->firm_bytes >= share->limit_bytes + bytes);
 }
 
+bool share_is_far_beyond_without(const struct vhost *vhost, uint64_t bytes)
+{
+    const struct share *share = share_if_limited(vhost);
+
+    return share && share->firm_bytes >
+                        share->limit_bytes + PASSING_ALLOWANCES * share_allowance(share) + bytes;
+}
+
 bool share_lets_offset_pass(const struct vhost *vhost, struct str stream, struct str name)
 {
     if (share_lets_pass(vhost, OFFSET_BYTES + name.len))

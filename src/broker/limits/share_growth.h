@@ -26,5 +26,7 @@ bool share_lets_pass(const struct vhost *vhost, uint64_t bytes);
 bool share_lets_offset_pass(const struct vhost *vhost, struct str stream, struct str name);
 /* Would the vhost be full even without so many of its bytes on this node? */
 bool share_is_full_without(const struct vhost *vhost, uint64_t bytes);
+/* Returns true if the vhost holds more on this node than its limit and all that may pass it, even without so many bytes. */
+bool share_is_far_beyond_without(const struct vhost *vhost, uint64_t bytes);
 
 #endif

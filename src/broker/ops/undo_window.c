@@ -7,12 +7,7 @@
 #include "broker/ops/undo_internal.h"
 #include "broker/state/memory_use.h"
 #include "broker/state/peers.h"
-#include "storage/log/room.h"
 
-/* The window shrinks when the disk is this close to its alarm: the log needs a checkpoint before it gives files back. */
-#define DISK_MARGIN_BYTES (768ULL << 20)
-/* On a small volume the margin is this part of it, since the log's files are smaller there. */
-#define DISK_MARGIN_PART 5U
 #define HALVINGS_MAX 63U
 #define SHRINKS                                                                                    \
     "the undo window shrinks to free memory or disk: older purges and deletions can no longer be " \
@@ -55,25 +50,9 @@ static bool do_queues_fill_memory(const struct node *node)
     return (node_alarms(node) & ALARM_MEMORY) && limit > 0 && node_queue_bytes(node) > limit / 2;
 }
 
-static bool is_disk_tight(const struct node *node, uint64_t more_bytes)
-{
-    uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
-    uint64_t volume_bytes = node->log ? log_volume_bytes(node->log) : UINT64_MAX;
-    uint64_t margin_bytes = MIN(DISK_MARGIN_BYTES, volume_bytes / DISK_MARGIN_PART);
-
-    return free_bytes > 0 && !atomic_load(&node->ignores_disk) &&
-           free_bytes < node_limits(node)->disk_free_bytes + margin_bytes + more_bytes;
-}
-
-/* The next write can make the log allocate a segment and a spare one. */
 bool undo_is_about_to_shrink(const struct node *node)
 {
-    uint64_t next_bytes;
-
-    if (!node->log || is_disk_tight(node, 0))
-        return false;
-    next_bytes = 2 * log_segment_bytes_for(log_volume_bytes(node->log));
-    return is_disk_tight(node, disk_budget_unmeasured(node) + next_bytes);
+    return !disk_budget_is_tight(node) && disk_budget_is_nearly_tight(node);
 }
 
 void undo_adapt_window(struct node *node)
@@ -86,7 +65,7 @@ void undo_adapt_window(struct node *node)
     if (is_memory || (node_alarms(node) & ALARMS_OF_DISK))
         halvings = HALVINGS_MAX;
     else
-        halvings = is_disk_tight(node, 0) ? MIN(halvings + 1, HALVINGS_MAX) : 0;
+        halvings = disk_budget_is_tight(node) ? MIN(halvings + 1, HALVINGS_MAX) : 0;
     atomic_store(&undo_of(node)->halvings, halvings);
     after_s = window_of(node) / 1000;
     if (after_s < before_s)
