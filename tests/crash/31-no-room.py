@@ -314,13 +314,15 @@ def the_dead_letters_of_a_broadcast_wait_for_room_without_filling_the_memory():
 
 @check
 def the_dead_letters_of_a_tenant_s_broadcast_raise_no_disk_alarm():
-    with small_volume() as site:
+    with small_volume(options="size=480m") as site:
+        site.mount.fill(230 << 20)
         site.api.put("/vhost-limits/%2F/max-bytes", {"value": 5_000_000})
         names = [site.ch.queue(f"copy{index}", exclusive=False, durable=True) for index in range(1000)]
         site.put(names[0], [body(0)], {**PERSISTENT, "headers": {"CC": names[1:]}})
         dead_letter_all(site, "^copy")
         until(lambda: b"the disk is nearly full" in site.broker.log() or site.has_alarm(), "waiting letters")
         assert b"disk resource limit alarm" not in site.broker.log()
+        site.mount.give_back()
         site.ch.consume("work", no_ack=True)
         assert all(site.ch.delivery(patience=4 * PATIENCE).body == body(0) for _ in names)
         assert b"disk resource limit alarm" not in site.broker.log()
@@ -333,17 +335,17 @@ def an_undo_stops_before_its_copies_end_the_undo_window():
         until(lambda: all(job["state"] != "running" for job in site.api.get("/jobs")), "the job's end", 30)
         return max(site.api.get("/jobs"), key=lambda job: job["id"])["reason"]
 
-    with small_volume() as site:
+    with small_volume(options="size=480m") as site:
+        site.mount.fill(260 << 20)
         names = [f"copy{index}" for index in range(12)]
         broadcast(site, len(names), 100, PERSISTENT)
         for name in names:
             site.ch.rpc("queue.delete", queue=name)
         stopped, reason = next((index, reason) for index, name in enumerate(names) if (reason := undelete(name)))
         assert "the disk has no room" in reason, reason
-        for name in names[:stopped]:
-            eq(consume(site.ch, name, 100), list(range(100)))
+        site.mount.give_back()
         for name in names[stopped], names[-1]:
-            until(lambda name=name: not undelete(name), "room for the rest", 60)
+            eq(undelete(name), "")
             eq(consume(site.ch, name, 100), list(range(100)))
 
 

@@ -25,10 +25,10 @@ struct letter_pace {
     uint64_t last_sent;      /* the number of the newest letter */
     uint64_t last_uncounted; /* the letters up to this number are not in unconfirmed_bytes */
     uint64_t updated_ms;
-    uint64_t
-        least_unspilled_bytes; /* The spill had so much to write at best, in this memory alarm. */
-    bool has_progressed;       /* a letter was sent since the timer began */
-    bool is_tight;             /* the disk may be full at any moment */
+    /* This is the smallest backlog of unwritten bytes that the spill has had in this memory alarm. */
+    uint64_t least_unspilled_bytes;
+    bool has_progressed; /* a letter was sent since the timer began */
+    bool is_tight;       /* the disk may be full at any moment */
 };
 
 void letter_pace_init(struct letter_pace *pace, struct broker_shard *here);

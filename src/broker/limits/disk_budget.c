@@ -22,6 +22,8 @@
 #define MARGIN_BYTES (768 * MEBIBYTE)
 /* On a small volume the margin is this part of it, since the log's files are smaller there. */
 #define MARGIN_PART 5U
+/* Whoever finds that the disk is not nearly tight may write about this much before the next question. */
+#define NEXT_WRITES_BYTES (12 * MEBIBYTE)
 #define ANY_DISK_ALARM (ALARMS_OF_DISK | ALARM_FAR_DISK)
 
 /* Owner: the node. Thread: any, but only the disk watch touches `grants` and `older_input_bytes`. */
@@ -201,11 +203,11 @@ bool disk_budget_is_tight(const struct node *node)
     return is_tight_after(node, 0);
 }
 
-/* The next write can make the log allocate a segment and a spare one. */
+/* Large batches can leave half of each segment empty, and the log allocates a segment and a spare one ahead. */
 bool disk_budget_is_nearly_tight(const struct node *node)
 {
     return node->log &&
-           is_tight_after(node, used_since_measurement(node) +
+           is_tight_after(node, 2 * (used_since_measurement(node) + NEXT_WRITES_BYTES) +
                                     2 * log_segment_bytes_for(log_volume_bytes(node->log)));
 }
 
