@@ -78,6 +78,17 @@ static uint64_t count_returned(const struct lane *lane)
     return count;
 }
 
+/* Dead letters keep their order, so a chunk looks again this soon while an older page is being read. */
+#define LOOK_AGAIN_MS 5U
+
+static bool awaits_older_page(const struct sim *sim, const struct queue *queue,
+                              const struct live_message *live, const struct timer *timer)
+{
+    return queue->settings.effective.dead_letter_exchange.data &&
+           (live->position & LANE_REST) >= ENTRIES_PER_CHUNK && timer_is_running(timer) &&
+           timer->due_ms <= sim->now_ms + LOOK_AGAIN_MS;
+}
+
 static bool may_be_late(const struct sim *sim, const struct queue *queue,
                         const struct live_message *live)
 {
@@ -90,6 +101,8 @@ static bool may_be_late(const struct sim *sim, const struct queue *queue,
     if (page && page->expiry->kind == PAGE_EXPIRES_AT_ONCE &&
         page->expiry->from_ms + EXPIRY_STEP_MS > sim->now_ms)
         return page->expiry->from_ms <= live->expires_ms + TOGETHER_MS;
+    if (awaits_older_page(sim, queue, live, timer))
+        return true;
     /* There is more than a turn can do. */
     return queue->host->expiry_work >= 4096 && timer_is_running(timer);
 }
