@@ -110,7 +110,7 @@ struct far_ops {
     /* Takes the message's reference. The session gets its answer as from any other shard; `seq` 0: it wants none. */
     void (*publish)(struct broker_shard *here, const struct queue_ref *queue,
                     struct message *message, const struct session_ref *session, uint64_t seq);
-    /* The same for several queues, of any nodes. The session gets an answer for each (remote_fanout.h). */
+    /* Publishes to several queues, of any nodes. The session gets an answer for each (remote_fanout.h). */
     void (*publish_to_all)(struct broker_shard *here, const struct queue_ref *queues,
                            uint32_t count, struct message *message,
                            const struct session_ref *session, uint64_t seq);

@@ -47,7 +47,7 @@ void publish_part_send(struct broker_shard *here, const struct publish_part *par
                        const struct queue_ref *target, struct message *message);
 void publish_part_drop(struct broker_shard *here, const struct publish_part *part,
                        const struct message *message, bool is_refused);
-/* This is the first step of publish_part_send. It returns false, and leaves the message alone, if the queue has no sender. */
+/* Sends the message if its queue is replicated (remote/senders.h). Otherwise it returns false, and the caller keeps it. */
 MUST_CHECK bool publish_part_send_numbered(struct broker_shard *here,
                                            const struct publish_part *part,
                                            const struct queue_ref *target, struct message *message);
