@@ -110,6 +110,24 @@ bool requeued_find_first(struct lane *lane, uint64_t *position)
     return true;
 }
 
+uint32_t requeued_list_scattered(const struct lane *lane, uint64_t position,
+                                 uint64_t next[REQUEUED_AHEAD])
+{
+    uint32_t count = 0;
+    bool jumps = false;
+
+    if (LIKELY(!lane->requeued) || run_at(lane, 0)->first != position)
+        return 0;
+    for (uint32_t i = 0; i < lane->requeued->count && count < REQUEUED_AHEAD; i++) {
+        const struct requeued_run *run = run_at(lane, i);
+
+        jumps |= MAX(run->first, position) - MIN(run->first, position) > ENTRIES_PER_CHUNK;
+        for (uint64_t p = run->first; p < run->end && count < REQUEUED_AHEAD; p++)
+            next[count++] = p;
+    }
+    return jumps ? count : 0;
+}
+
 void requeued_restore_order(struct lane *lane)
 {
     for (uint32_t i = 0; lane->requeued && i < lane->requeued->count; i++) {

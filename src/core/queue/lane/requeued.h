@@ -19,6 +19,13 @@ bool requeued_find_first(struct lane *lane, uint64_t *position);
 /* The requeued message that requeued_find_first has found is taken. */
 void requeued_take_first(struct lane *lane);
 
+/* A queue reads back this many requeued messages at once, if they are scattered. */
+#define REQUEUED_AHEAD 32U
+/* If the lane's first message is at `position` and begins a series of scattered requeued ones, this stores the first
+ * positions of the series in `next` and returns their number. Otherwise it returns 0. */
+uint32_t requeued_list_scattered(const struct lane *lane, uint64_t position,
+                                 uint64_t next[REQUEUED_AHEAD]);
+
 /* All requeued messages go back to their old places. */
 void requeued_restore_order(struct lane *lane);
 void requeued_free(struct lane *lane);

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/queue/lane/ready.h"
+#include "core/queue/lane/requeued.h"
 #include "core/queue/model/scheduler.h"
 #include "core/queue/paging/load_budget.h"
 #include "core/queue/paging/load_internal.h"
@@ -296,6 +297,40 @@ bool lane_load_from(struct lane *lane, uint64_t position)
     return request_from(lane, position, LOAD_FOR_OTHERS);
 }
 
+/* Requests the page of a ready message, or else its bytes alone. Returns what it takes of the read-ahead. */
+static uint64_t request_one(struct lane *lane, uint64_t position)
+{
+    struct entry_chunk *chunk = entries_chunk(&lane->entries, position);
+    uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
+    struct entry_bits one = bits_range(i, i + 1);
+
+    if (!chunk) {
+        (void)request_from(lane, position, LOAD_FOR_DELIVERY);
+        return usual_bytes(lane, 1);
+    }
+    if (is_wanted(chunk, i))
+        load_bodies_for(lane, chunk, &one, LOAD_FOR_DELIVERY);
+    return queue_out_bytes(chunk_message(chunk, i));
+}
+
+/* Requeued messages are delivered in the order of their return. If that jumps about, their neighbours in the lane would
+ * be read in vain, so they are requested one by one. Returns false if the message at `position` is not among such. */
+static bool request_scattered(struct lane *lane, uint64_t position)
+{
+    uint64_t next[REQUEUED_AHEAD];
+    uint32_t count = requeued_list_scattered(lane, position, next);
+    uint64_t bytes = 0;
+
+    if (count == 0)
+        return false;
+    lane->ahead_to = 0;
+    for (uint32_t i = 0; i < count && bytes < LOAD_BYTES && (i == 0 || load_may_read_ahead(lane));
+         i++)
+        if (lane_is_ready(lane, next[i]))
+            bytes += request_one(lane, next[i]);
+    return true;
+}
+
 void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
 {
     uint64_t number = position / ENTRIES_PER_CHUNK;
@@ -308,7 +343,7 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
         return;
     }
     if (load_waits_for_pause(lane, message ? queue_out_bytes(message) : 0) ||
-        load_must_wait(lane, LOAD_FOR_DELIVERY))
+        load_must_wait(lane, LOAD_FOR_DELIVERY) || request_scattered(lane, position))
         return;
     lane->ahead_from = number;
     lane->ahead_to = number + 1;
@@ -318,6 +353,9 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
         request_ahead(lane, number);
     else
         (void)load_chunk(lane, number, LOAD_BYTES);
+    /* Requeued messages before it in its chunk may have used up the read-ahead. */
+    if (lane->requeued && message && (message->flags & MESSAGE_OUT))
+        (void)request_from(lane, position, LOAD_FOR_DELIVERY);
 }
 
 /* The chunk of the first ready message. The queue has one. */
@@ -374,13 +412,15 @@ bool lane_is_ahead(struct lane *lane, uint64_t number)
 
 void lane_read_ahead(struct lane *lane)
 {
+    uint64_t position;
     uint64_t first;
 
     if (lane->queue->consumer_count == 0 || lane->ready == 0) {
         lane->ahead_to = 0;
         return;
     }
-    if (!load_may_read_ahead(lane))
+    if (!load_may_read_ahead(lane) ||
+        (lane->requeued && first_ready(lane, &position) && request_scattered(lane, position)))
         return;
     first = first_chunk(lane);
     if (first < lane->ahead_from ||
