@@ -51,17 +51,34 @@ void dead_restore(struct queue *queue)
 
 /* ---- reading back ---- */
 
-/* The messages of `run` that are in this chunk, from `position` on, and lack their bytes: as many as stay in memory
- * (page.c). */
-static struct entry_bits missing_bytes(const struct entry_chunk *chunk, uint64_t position,
-                                       const struct dead_run *run, uint64_t window_bytes)
+/* Returns the entries of the first dead message's chunk that are handed over before any of another chunk. */
+static struct entry_bits next_in_chunk(const struct dead_queue *dead)
 {
-    uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
-    uint32_t end = i + (uint32_t)MIN((uint64_t)run->count, (uint64_t)(ENTRIES_PER_CHUNK - i));
+    uint64_t end = chunk_end(RING_AT(&dead->runs, struct dead_run, 0)->first);
+    struct entry_bits next = {0};
+
+    for (uint32_t i = 0; i < MIN(dead->runs.count, ENTRIES_PER_CHUNK); i++) {
+        const struct dead_run *run = RING_AT(&dead->runs, struct dead_run, i);
+        struct entry_bits of_run;
+
+        if (chunk_end(run->first) != end)
+            break;
+        of_run = bits_from(run->first, run->first + run->count);
+        next = bits_or(&next, &of_run);
+    }
+    return next;
+}
+
+/* The next dead messages of this chunk, from `position` on, that lack their bytes: as many as stay in memory (page.c). */
+static struct entry_bits missing_bytes(const struct entry_chunk *chunk, uint64_t position,
+                                       const struct dead_queue *dead, uint64_t window_bytes)
+{
+    struct entry_bits next = next_in_chunk(dead);
     struct entry_bits missing = {0};
     uint64_t bytes = 0;
 
-    for (; i < end && bytes < window_bytes; i++) {
+    for (uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
+         i < ENTRIES_PER_CHUNK && bytes < window_bytes; i = bits_next(&next, i + 1)) {
         const struct message *message = chunk_message(chunk, i);
         if (message->state != MESSAGE_UNACKED)
             continue;
@@ -91,7 +108,7 @@ static bool request(struct dead_queue *dead, struct lane *lane, const struct dea
         load_page(lane, page, position / ENTRIES_PER_CHUNK, 0);
         return true;
     }
-    missing = missing_bytes(chunk, position, run, load_window_bytes(lane->host));
+    missing = missing_bytes(chunk, position, dead, load_window_bytes(lane->host));
     load_bodies_for(lane, chunk, &missing, LOAD_FOR_LETTERS);
     return true;
 }
