@@ -52,6 +52,36 @@ static struct tally *tally_new(struct tally_table *table, const struct tally_key
     return tally;
 }
 
+static void drop(struct tally_table *table, uint32_t slot)
+{
+    struct tally *tally = slot_table_get(&table->by_slot, slot);
+
+    hash_table_remove(&table->by_key, &tally->link);
+    slot_table_remove(&table->by_slot, slot);
+    tally_free(tally);
+}
+
+static bool exchange_lives(const struct tally_key *key)
+{
+    const struct vhost_view *view = catalog_view(key->vhost);
+    const struct exchange *exchange = view->deleted ? NULL : view_find_exchange(view, key->name);
+
+    return exchange && exchange->incarnation == key->incarnation;
+}
+
+/* Clients can use and delete exchanges faster than the sampler's walk forgets them, and that walk rests during an alarm.
+ * So each new exchange pays for a look at a few slots, which keeps the table in proportion to the live ones. */
+static void drop_deleted_exchanges(struct tally_table *table)
+{
+    for (uint32_t i = 0; i < MIN(CLEANED_AT_ONCE, table->by_slot.capacity); i++) {
+        uint32_t slot = table->exchange_slot++ % table->by_slot.capacity;
+        const struct tally *tally = slot_table_get(&table->by_slot, slot);
+
+        if (tally && tally->key.kind == TALLY_OF_EXCHANGE && !exchange_lives(&tally->key))
+            drop(table, slot);
+    }
+}
+
 struct tally *tally_of(struct tally_table *table, const struct tally_key *key)
 {
     uint64_t hash = str_hash(key->name, key->incarnation << 2 | key->kind);
@@ -63,16 +93,9 @@ struct tally *tally_of(struct tally_table *table, const struct tally_key *key)
             str_equals(tally->key.name, key->name))
             return tally;
     }
+    if (key->kind == TALLY_OF_EXCHANGE)
+        drop_deleted_exchanges(table);
     return tally_new(table, key, hash);
-}
-
-static void drop(struct tally_table *table, uint32_t slot)
-{
-    struct tally *tally = slot_table_get(&table->by_slot, slot);
-
-    hash_table_remove(&table->by_key, &tally->link);
-    slot_table_remove(&table->by_slot, slot);
-    tally_free(tally);
 }
 
 /* ---- sums ---- */
@@ -91,14 +114,6 @@ void tally_read(const struct tally *tally, struct counters *out)
 }
 
 /* ---- cleaning ---- */
-
-static bool exchange_lives(const struct tally_key *key)
-{
-    const struct vhost_view *view = catalog_view(key->vhost);
-    const struct exchange *exchange = view->deleted ? NULL : view_find_exchange(view, key->name);
-
-    return exchange && exchange->incarnation == key->incarnation;
-}
 
 /* A user whom another service knows is in no catalog: he is forgotten after an idle day. */
 static bool user_lives(const struct node *node, const struct tally *tally)

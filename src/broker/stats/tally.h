@@ -22,7 +22,7 @@ struct tally_key {
 };
 
 /* The part of one shard. It outlives the sessions and connections that are in it, so it never falls.
- * Owner: the shard's table. Thread: the shard. Freed by: tallies_clean, when its subject is gone. */
+ * Owner: the shard's table. Thread: the shard. Freed by: tallies_clean or tally_of, when its subject is gone. */
 struct tally {
     struct hash_link link;
     struct list changed;
@@ -38,15 +38,17 @@ struct tally {
 struct tally_table {
     struct hash_table by_key;
     struct slot_table by_slot;
-    uint32_t clean_slot;  /* where tallies_clean goes on */
-    uint32_t clean_count; /* slots that are left for this walk */
-    struct list changed;  /* since they were sampled last */
+    uint32_t clean_slot;    /* where tallies_clean goes on */
+    uint32_t clean_count;   /* slots that are left for this walk */
+    uint32_t exchange_slot; /* where tally_of goes on looking for deleted exchanges */
+    struct list changed;    /* since they were sampled last */
 };
 
 void tally_table_init(struct tally_table *table);
 void tally_table_fini(struct tally_table *table);
 
-/* The tally of `key`, which is made when there is none. Valid until the turn ends. */
+/* The tally of `key`, which is made when there is none. Valid until the turn ends; that of a deleted exchange only until
+ * the next call for an exchange. */
 __attribute__((returns_nonnull)) struct tally *tally_of(struct tally_table *table,
                                                         const struct tally_key *key);
 void tally_add(struct tally_table *table, struct tally *tally, enum counter counter, uint64_t more);
