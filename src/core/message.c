@@ -88,15 +88,26 @@ void message_prepare_hold(struct shard *shard, struct message *message, uint32_t
     message->flags &= (uint8_t)~MESSAGE_IN_RECEIVE;
 }
 
+/* A chunk of another shard is copied once, for all entries that share its descriptor. */
+static struct block *hold_at_home(struct shard *shard, struct message_chunk *chunk)
+{
+    if (chunk->block->shard != shard->id) {
+        struct message_place place = {chunk->block, 0, chunk->length};
+        bring_home(shard, &place, 1 + chunk->spare);
+        chunk->block = place.block;
+        chunk->spare = 0;
+    }
+    block_ref(chunk->block, 1);
+    return chunk->block;
+}
+
 struct block *message_hold_chunk(struct shard *shard, struct message *message, uint32_t i)
 {
     struct message_chunk *chunk = &message->shared->chunks[i];
-    if (chunk->block->shard != shard->id) {
-        struct message_place place = {chunk->block, 0, chunk->length};
-        bring_home(shard, &place, 1);
-        chunk->block = place.block;
-    }
-    block_ref(chunk->block, 1);
+
+    if (chunk->spare == 0)
+        return hold_at_home(shard, chunk);
+    chunk->spare--;
     return chunk->block;
 }
 
@@ -125,7 +136,7 @@ void message_ref(const struct message *message, uint32_t n)
 static void release_chain(struct shard *shard, struct message_shared *shared)
 {
     for (uint32_t i = 0; i < shared->chunk_count; i++)
-        block_unref(shard, shared->chunks[i].block, 1);
+        block_unref(shard, shared->chunks[i].block, 1 + shared->chunks[i].spare);
     mem_free(shared->chunks);
     mem_free(shared->logged_chunks);
 }
@@ -162,7 +173,7 @@ static struct block *another_reference(struct shard *shard, struct block *block,
 }
 
 /* Copy a descriptor that others still use. The copy has references of its own. */
-static struct message_shared duplicate(struct shard *shard, const struct message_shared *from)
+static struct message_shared duplicate(struct shard *shard, struct message_shared *from)
 {
     struct message_shared copy = *from;
 
@@ -179,9 +190,8 @@ static struct message_shared duplicate(struct shard *shard, const struct message
         return copy;
     copy.chunks = mem_alloc(from->chunk_count * sizeof *copy.chunks);
     for (uint32_t i = 0; i < from->chunk_count; i++) {
-        const struct message_chunk *chunk = &from->chunks[i];
-        copy.chunks[i].block = another_reference(shard, chunk->block, 0, chunk->length);
-        copy.chunks[i].length = chunk->length;
+        struct message_chunk *chunk = &from->chunks[i];
+        copy.chunks[i] = (struct message_chunk){hold_at_home(shard, chunk), chunk->length, 0};
     }
     return copy;
 }
@@ -219,6 +229,19 @@ void message_separate(struct shard *shard, struct pool *pool, struct message *me
     *message->shared = content;
 }
 
+/* Without spare references, each delivery of a broadcast would copy the body on its consumer's shard. */
+static void add_spares_to_chunks(const struct shard *shard, struct message_shared *content)
+{
+    for (uint32_t i = 0; i < content->chunk_count; i++) {
+        struct message_chunk *chunk = &content->chunks[i];
+
+        if (chunk->block->shard == shard->id && chunk->spare == 0) {
+            block_ref(chunk->block, MESSAGE_SPARE_EXPORTED);
+            chunk->spare = MESSAGE_SPARE_EXPORTED;
+        }
+    }
+}
+
 void message_export(struct shard *shard, struct pool *pool, struct message *message)
 {
     struct message_shared content;
@@ -232,6 +255,7 @@ void message_export(struct shard *shard, struct pool *pool, struct message *mess
     }
     content = take_content(shard, pool, message->shared);
     if (content.chunk_count > 0 || content.body_id != 0) {
+        add_spares_to_chunks(shard, &content);
         message->shared = mem_alloc(sizeof content);
         *message->shared = content;
         return;

@@ -49,6 +49,7 @@ struct message_place {
 struct message_chunk {
     struct block *block;
     uint32_t length; /* from the block's beginning */
+    uint32_t spare;  /* further references to the block, which another shard can lend to output */
 };
 
 /* Shared by the entries of a message in several queues of a shard. When its bytes move, only this

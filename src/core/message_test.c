@@ -238,7 +238,7 @@ static struct message make_chained(struct stage_of_two *two, uint32_t number)
     for (uint32_t i = 0; i < 3; i++) {
         struct block *block = block_new(shard, 50 + i);
         memset(block->data, (int)(number + i), 50 + i);
-        message.shared->chunks[i] = (struct message_chunk){block, 50 + i};
+        message.shared->chunks[i] = (struct message_chunk){block, 50 + i, 0};
     }
     return message;
 }
@@ -285,13 +285,17 @@ static void chains_cross_shards(void **state)
         message_ref(&message, others);
         abroad = carry(&two, 0, 1, message);
         assert_chain(&abroad, 30);
-        /* Holding one chunk on another shard copies that chunk there, the others stay. */
-        block_unref(two.set->shards[1], message_hold_chunk(two.set->shards[1], &abroad, 2), 1);
+        /* Once its spare references are used up, holding a chunk copies it to this shard. The others stay. */
+        for (uint32_t i = 0; i <= MESSAGE_SPARE_EXPORTED; i++) {
+            assert_int_equal(abroad.shared->chunks[2].block->shard, 0);
+            block_unref(two.set->shards[1], message_hold_chunk(two.set->shards[1], &abroad, 2), 1);
+        }
         assert_int_equal(abroad.shared->chunks[2].block->shard, 1);
         assert_int_equal(abroad.shared->chunks[0].block->shard, 0);
         assert_chain(&abroad, 30);
-        /* One more reference leaves for a third shard: chunks of others are copied for it. */
+        /* One more reference leaves for a third shard: chunks of others are copied once, for both. */
         copy = carry(&two, 1, 2, message_reference(two.set->shards[1], &abroad));
+        assert_ptr_equal(copy.shared->chunks[0].block, abroad.shared->chunks[0].block);
         assert_chain(&copy, 30);
         assert_chain(&abroad, 30);
         drop(&two, 1, &abroad);

@@ -25,8 +25,7 @@ static struct message large(struct shard *shard, struct pool *descriptors)
     shared->body_bytes = BODY;
     shared->chunk_count = 1;
     shared->chunks = mem_alloc(sizeof *shared->chunks);
-    shared->chunks[0].length = BODY;
-    shared->chunks[0].block = block_new(shard, BODY);
+    shared->chunks[0] = (struct message_chunk){block_new(shard, BODY), BODY, 0};
     memset(shared->chunks[0].block->data, 7, BODY);
     return message;
 }

@@ -171,7 +171,7 @@ static void make_chain(struct queue_host *host, struct message *message, uint32_
     shared = message->shared;
     shared->body_bytes = chain_bytes(number);
     shared->chunk_count = chunk_count(number);
-    shared->chunks = mem_alloc(shared->chunk_count * sizeof *shared->chunks);
+    shared->chunks = mem_alloc_zero(shared->chunk_count * sizeof *shared->chunks);
     for (uint32_t i = 0; i < shared->chunk_count; i++) {
         struct message_chunk *chunk = &shared->chunks[i];
         chunk->length = chunk_bytes(number, i);

@@ -52,7 +52,7 @@ static int read_chain(struct found_state *restoring, struct sim_shard *at, struc
     message_share(message, &at->host.descriptors);
     shared = message->shared;
     shared->body_bytes = body->body_bytes;
-    shared->chunks = mem_alloc(body->chunk_count * sizeof *shared->chunks);
+    shared->chunks = mem_alloc_zero(body->chunk_count * sizeof *shared->chunks);
     shared->logged_chunks = mem_alloc(body->chunk_count * sizeof *shared->logged_chunks);
     shared->logged_chunk_count = body->chunk_count;
     for (uint32_t i = 0; i < body->chunk_count; i++)

@@ -118,30 +118,33 @@ static void open_frame(struct body_run *run)
     write_frame_header(&run->conn->stream, AMQP_FRAME_BODY, run->channel, run->frame_left);
 }
 
-/* `chunk`: index in the chain, or -1 for the image. */
-static void write_run(struct body_run *run, int chunk, const uint8_t *data, size_t len)
+/* Returns true if the output has borrowed from a chunk, which the caller must then keep until it is sent. */
+static bool write_run(struct body_run *run, bool is_chunk, const uint8_t *data, size_t len)
 {
     struct stream *stream = &run->conn->stream;
     struct shard *shard = stream->shard;
+    bool has_borrowed = false;
 
     while (len > 0) {
         size_t part;
         if (run->frame_left == 0)
             open_frame(run);
         part = MIN(len, (size_t)run->frame_left);
-        if (part <= COPY_MAX || run->copies)
+        if (part <= COPY_MAX || run->copies) {
             stream_write(stream, data, part);
-        else
-            stream_write_block(stream,
-                               chunk < 0 ? message_hold(shard, run->message)
-                                         : message_hold_chunk(shard, run->message, (uint32_t)chunk),
-                               data, part);
+        } else if (is_chunk) {
+            stream_write_borrowed(stream, data, part);
+            has_borrowed = true;
+        } else {
+            stream_write_block(stream, message_hold(shard, run->message), data, part);
+        }
         run->frame_left -= (uint32_t)part;
         if (run->frame_left == 0)
             write_end(stream);
         data += part;
         len -= part;
     }
+    return has_borrowed;
 }
 
 static uint64_t body_size_of(const struct message *message)
@@ -157,8 +160,10 @@ static void write_chain(struct body_run *run)
     for (uint32_t i = 0; i < shared->chunk_count; i++) {
         /* message_hold_chunk may copy the bytes to this shard, so take their address afterwards. */
         struct block *held = message_hold_chunk(shard, run->message, i);
-        write_run(run, (int)i, held->data, shared->chunks[i].length);
-        block_unref(shard, held, 1);
+        if (write_run(run, true, held->data, shared->chunks[i].length))
+            stream_unref_when_sent(&run->conn->stream, held);
+        else
+            block_unref(shard, held, 1);
     }
 }
 
@@ -192,7 +197,7 @@ static void write_image_body(struct body_run *run, uint32_t header_len)
 
     for (uint32_t at = header_len; at < len;) {
         uint32_t size = load_u32(content + at + 3);
-        write_run(run, -1, content + at + AMQP_FRAME_HEADER_SIZE, size);
+        (void)write_run(run, false, content + at + AMQP_FRAME_HEADER_SIZE, size);
         at += size + AMQP_FRAME_OVERHEAD;
     }
 }

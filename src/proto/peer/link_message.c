@@ -27,12 +27,14 @@ static void send_body_pieces(struct stream *stream, struct message *message)
 {
     for (uint32_t i = 0; i < message->shared->chunk_count; i++) {
         uint32_t length = message->shared->chunks[i].length;
+        struct block *block = message_hold_chunk(stream->shard, message, i);
+
         for (uint32_t at = 0; at < length; at += PEER_PIECE_MAX) {
             uint32_t part = MIN(length - at, PEER_PIECE_MAX);
-            struct block *block = message_hold_chunk(stream->shard, message, i);
             send_piece_head(stream, false, part);
-            stream_write_block(stream, block, block->data + at, part);
+            stream_write_borrowed(stream, block->data + at, part);
         }
+        stream_unref_when_sent(stream, block);
     }
 }
 
@@ -126,7 +128,7 @@ static void append_chunk(struct peer_link *link, struct str bytes)
     memcpy(block->data, bytes.data, bytes.len);
     block->used = (uint32_t)bytes.len;
     ARRAY_RESERVE(pieces->chunks, pieces->chunk_capacity, pieces->chunk_count + 1, 4);
-    pieces->chunks[pieces->chunk_count++] = (struct message_chunk){block, (uint32_t)bytes.len};
+    pieces->chunks[pieces->chunk_count++] = (struct message_chunk){block, (uint32_t)bytes.len, 0};
     pieces->body_bytes += bytes.len;
 }
 

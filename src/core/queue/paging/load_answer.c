@@ -374,8 +374,8 @@ static int read_chunks(struct shard *shard, const struct load_request *load,
             rc = record_chunk_read(record->payload, record->header.bytes, &bytes);
         if (rc != 0)
             return rc;
-        shared->chunks[i].block = block_new(shard, (uint32_t)bytes.len);
-        shared->chunks[i].length = (uint32_t)bytes.len;
+        shared->chunks[i] =
+            (struct message_chunk){block_new(shard, (uint32_t)bytes.len), (uint32_t)bytes.len, 0};
         memcpy(shared->chunks[i].block->data, bytes.data, bytes.len);
         shared->chunk_count = i + 1;
     }

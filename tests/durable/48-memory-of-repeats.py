@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+# Memory grows neither with the consumers of one large message, nor with the exchanges that have come and gone.
+# timeout: 180
+import random
+
+import codec
+from broker import rss_kib
+from durable import PERSISTENT, Node
+from harness import TOKKI, check, main, memory_below, skip
+
+if not TOKKI:
+    skip("looks at the memory of TokkiMQ")
+
+
+@check
+def consumers_on_other_threads_share_a_large_body():
+    body = random.Random(1).randbytes(2 << 20)
+    with Node(["--shards=3"]) as node:
+        owners = [node.channel() for _ in range(3)]
+        consumer = node.channel()
+        for number in range(120):
+            queue = owners[number % 3].queue(f"q{number}", exclusive=False, durable=True)
+            consumer.rpc("queue.bind", queue=queue, exchange="amq.fanout")
+            consumer.consume(queue)
+        before = rss_kib(node.broker.pid, "VmHWM")
+        for publisher, properties in zip(owners, (None, PERSISTENT, None)):
+            publisher.publish("amq.fanout", "", body, properties)
+            for _ in range(120):
+                message = consumer.delivery()
+                assert message.body == body
+                consumer.ack(message.delivery_tag)
+        memory_below(rss_kib(node.broker.pid, "VmHWM") - before, 130 << 10, "the growth in KiB")
+
+
+def use_and_delete(exchange):
+    return (
+        codec.method_frame(1, "exchange.declare", exchange=exchange, type="fanout", nowait=True)
+        + codec.method_frame(1, "basic.publish", exchange=exchange)
+        + codec.content_frames(1, b"x", None)
+        + codec.method_frame(1, "exchange.delete", exchange=exchange, nowait=True)
+    )
+
+
+@check
+def deleted_exchanges_leave_no_statistics():
+    with Node(["--shards=1"]) as node:
+        ch = node.channel()
+        used = []
+        for batch in range(400):
+            ch.c.write(b"".join(use_and_delete(f"{batch}-{number:0240}") for number in range(100)))
+            ch.rpc("basic.qos")
+            used.append(rss_kib(node.broker.pid, "RssAnon"))
+        memory_below(used[-1] - used[100], 6 << 10, "the growth in KiB")
+
+
+main()
