@@ -10,6 +10,7 @@
 void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ms)
 {
     wheel->now_ms = now_ms;
+    list_init(&wheel->last);
     for (int level = 0; level < TIMER_LEVELS; level++) {
         wheel->occupied[level] = 0;
         for (int slot = 0; slot < TIMER_SLOTS; slot++)
@@ -47,6 +48,13 @@ void timer_start(struct timer_wheel *wheel, struct timer *timer, uint64_t due_ms
     place(wheel, timer);
 }
 
+void timer_start_last(struct timer_wheel *wheel, struct timer *timer)
+{
+    timer_stop(wheel, timer);
+    timer->due_ms = wheel->now_ms;
+    list_push_back(&wheel->last, &timer->link);
+}
+
 void timer_stop(struct timer_wheel *wheel, struct timer *timer)
 {
     if (!timer_is_running(timer))
@@ -78,17 +86,23 @@ static void cascade(struct timer_wheel *wheel)
     }
 }
 
-static void fire_slot(struct timer_wheel *wheel)
+static void fire_all(struct list *due)
 {
-    struct list due;
     struct list *link;
 
-    take_slot(wheel, 0, (int)wheel->now_ms & SLOT_MASK, &due);
-    while ((link = list_pop_front(&due))) {
+    while ((link = list_pop_front(due))) {
         struct timer *timer = CONTAINER_OF(link, struct timer, link);
         timer->due_ms = 0;
         timer->fire(timer);
     }
+}
+
+static void fire_slot(struct timer_wheel *wheel)
+{
+    struct list due;
+
+    take_slot(wheel, 0, (int)wheel->now_ms & SLOT_MASK, &due);
+    fire_all(&due);
 }
 
 uint64_t timer_wheel_next_ms(const struct timer_wheel *wheel)
@@ -114,10 +128,11 @@ void timer_wheel_advance(struct timer_wheel *wheel, uint64_t now_ms)
         /* Empty stretches are skipped, so the cost is per occupied slot, not per ms. */
         if (step > now_ms - wheel->now_ms) {
             wheel->now_ms = now_ms;
-            return;
+            break;
         }
         wheel->now_ms += step;
         cascade(wheel);
         fire_slot(wheel);
     }
+    fire_all(&wheel->last);
 }

@@ -27,6 +27,7 @@ struct timer_wheel {
     uint64_t now_ms; /* every timer due up to here has fired */
     uint64_t occupied[TIMER_LEVELS];
     struct list slots[TIMER_LEVELS][TIMER_SLOTS];
+    struct list last; /* see timer_start_last */
 };
 
 void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ms);
@@ -35,6 +36,8 @@ void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ms);
 void timer_init(struct timer *timer, timer_fn fire);
 /* (Re)start: fires once `due_ms` is reached; a time in the past fires on the next advance. */
 void timer_start(struct timer_wheel *wheel, struct timer *timer, uint64_t due_ms);
+/* Makes `timer` fire at the end of the current advance, after all timers that are due. Call it only from a callback. */
+void timer_start_last(struct timer_wheel *wheel, struct timer *timer);
 void timer_stop(struct timer_wheel *wheel, struct timer *timer);
 static inline bool timer_is_running(const struct timer *timer)
 {

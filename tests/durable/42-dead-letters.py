@@ -98,4 +98,21 @@ def expired_messages_keep_their_order(node):
         eq([pair for pair in zip(order, order[1:]) if pair[0] + 1 != pair[1]][:5], [], f"jumps with a TTL of {ttl}")
 
 
+@after("restart", options=["--queue-memory", "1MiB"])
+def equal_ttls_keep_their_order_among_others(node):
+    count = 21000
+    for ttls, restarts in ((1500, 200, 600), False), ((3500, 2200, 2600), True):
+        p = Publisher(node)
+        queue, dead = with_dead_letters(p.ch)
+        for number in range(count):
+            p.send(queue, f"{number:100}", expiration=str(ttls[number % 3]))
+        p.confirm()
+        ch = node.again() if restarts else p.ch
+        until(lambda: ch.count(dead) >= count, "all dead letters")
+        order = list(dict.fromkeys(map(int, bodies(ch, dead))))
+        for kind, ttl in enumerate(ttls):
+            same = [number for number in order if number % 3 == kind]
+            eq([pair for pair in zip(same, same[1:]) if pair[0] + 3 != pair[1]][:5], [], f"jumps with a TTL of {ttl}")
+
+
 main()

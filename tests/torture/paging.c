@@ -78,15 +78,13 @@ static uint64_t count_returned(const struct lane *lane)
     return count;
 }
 
-/* Dead letters keep their order, so a chunk looks again this soon while an older page is being read. */
-#define LOOK_AGAIN_MS 5U
-
-static bool awaits_older_page(const struct sim *sim, const struct queue *queue,
-                              const struct live_message *live, const struct timer *timer)
+/* A pass over due chunks may wait for a page or run out of its turn. It then goes on in the next millisecond, and so do
+ * the timers of what has expired since it began. */
+static bool awaits_pass(const struct sim *sim, const struct lane *lane, const struct timer *timer)
 {
-    return queue->settings.effective.dead_letter_exchange.data &&
-           (live->position & LANE_REST) >= ENTRIES_PER_CHUNK && timer_is_running(timer) &&
-           timer->due_ms <= sim->now_ms + LOOK_AGAIN_MS;
+    const struct timer *next = lane->due[DUE_EXPIRY] ? &lane->host->due.resume_timer : timer;
+
+    return next->due_ms == sim->now_ms + 1;
 }
 
 static bool may_be_late(const struct sim *sim, const struct queue *queue,
@@ -96,15 +94,10 @@ static bool may_be_late(const struct sim *sim, const struct queue *queue,
     const struct timer *timer =
         page ? &page->expiry->timer : &chunk_at(queue, live->position)->expiry;
 
-    if (page && page->expiry->kind == PAGE_EXPIRES_UNREAD)
-        return page->is_loading || timer_is_running(timer);
     if (page && page->expiry->kind == PAGE_EXPIRES_AT_ONCE &&
         page->expiry->from_ms + EXPIRY_STEP_MS > sim->now_ms)
         return page->expiry->from_ms <= live->expires_ms + TOGETHER_MS;
-    if (awaits_older_page(sim, queue, live, timer))
-        return true;
-    /* There is more than a turn can do. */
-    return queue->host->expiry_work >= 4096 && timer_is_running(timer);
+    return awaits_pass(sim, queue_lane(queue, lane_number(live->position)), timer);
 }
 
 void queue_look_at_times(const struct sim *sim, const struct sim_queue *at)

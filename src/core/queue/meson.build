@@ -51,6 +51,7 @@ sources += files(
   'lane/dead.c',
   'lane/deferral.c',
   'lane/delivery_count.c',
+  'lane/due.c',
   'lane/keys.c',
   'lane/lane.c',
   'lane/ready.c',

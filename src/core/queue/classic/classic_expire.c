@@ -3,16 +3,11 @@
 #include "core/queue/index/expiry.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/lane/due.h"
 #include "core/queue/paging/load.h"
 
-/* So many messages may expire in one turn, and a look at a chunk counts as so many of them. So a
- * million messages that expire together delay others by some hundred microseconds per turn. (All
- * their timers fire in the first turn, though.) */
-#define WORK_PER_TURN 4096U
-#define LOOK_WORK 8U
 /* After a start, so many pages at a time are read for their expiry times. */
 #define READS_AT_ONCE 64U
-#define READ_AGAIN_MS 5U
 
 void expire_head(struct lane *lane)
 {
@@ -35,31 +30,7 @@ static void note_expired(struct lane *lane, uint64_t from, uint64_t end, uint64_
     leave_ready(lane, from, end, count);
     lane->queue->stats.expired += count;
     queue_note_change(lane->queue);
-    lane->host->expiry_work += (uint32_t)count;
-}
-
-/* ---- turns ---- */
-
-/* Timers are started again so that the chunks are spread evenly over the next turns. */
-bool lane_has_turn(struct lane *lane, struct timer *timer)
-{
-    struct queue_host *host = lane->host;
-    struct shard *shard = host->shard;
-
-    if (!queue_serves(lane->queue)) {
-        if (lane->queue->copy)
-            lane->queue->copy->missed_timers = true;
-        return false;
-    }
-    if (host->expiry_turn != shard->turns) {
-        host->expiry_turn = shard->turns;
-        host->expiry_work = 0;
-    }
-    host->expiry_work += LOOK_WORK;
-    if (host->expiry_work < WORK_PER_TURN)
-        return true;
-    timer_start(&shard->timers, timer, shard->now_ms + host->expiry_work / WORK_PER_TURN);
-    return false;
+    lane->host->due.work += (uint32_t)count;
 }
 
 /* ---- chunks in memory ---- */
@@ -76,7 +47,7 @@ static bool expire_entry(struct lane *lane, struct gone_run *gone, struct entry_
     return !is_last;
 }
 
-static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk)
+static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk, uint64_t until_ms)
 {
     struct gone_run gone = {.kind = RECORD_EXPIRE};
     uint64_t base = chunk->number * ENTRIES_PER_CHUNK;
@@ -88,7 +59,7 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk)
         struct message *message = chunk_message(chunk, (uint32_t)(p - base));
         if (message->state != MESSAGE_READY || message->expires_ms == 0)
             continue;
-        if (is_expired(lane, message))
+        if (message->expires_ms <= until_ms)
             goes_on = expire_entry(lane, &gone, chunk, p, message);
         else
             next = MIN(next, message->expires_ms);
@@ -100,24 +71,31 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk)
 
 /* ---- pages ---- */
 
-/* The page was not read since the start, so its times are only in the log. */
-static void read_times(struct lane *lane, struct page_expiry *expiry)
+/* A page that was not read since the start has its times only in the log. */
+static bool needs_times(const struct entry_page *page, uint64_t until_ms)
 {
-    struct shard *shard = lane->host->shard;
-
-    if (lane->host->loads < READS_AT_ONCE)
-        lane_load_message(lane, expiry->number * ENTRIES_PER_CHUNK, false);
-    else
-        timer_start(&shard->timers, &expiry->timer, shard->now_ms + READ_AGAIN_MS);
+    return page && page->expiry && page->expiry->kind == PAGE_EXPIRES_UNREAD &&
+           page->expires_ms <= until_ms && bits_count(&page->live) > bits_count(&page->unacked);
 }
 
-static void expire_in_page(struct lane *lane, struct page_expiry *expiry)
+/* The pages behind page `number` are requested with it, so that the pass does not wait for each. */
+static void read_times(struct lane *lane, uint64_t number, uint64_t until_ms)
+{
+    for (uint64_t i = 0; i < READS_AT_ONCE && lane->host->loads < READS_AT_ONCE; i++) {
+        uint64_t position = (number + i) * ENTRIES_PER_CHUNK;
+
+        if (needs_times(entries_page(&lane->entries, position), until_ms))
+            lane_load_message(lane, position, false);
+    }
+}
+
+static void expire_in_page(struct lane *lane, struct page_expiry *expiry, uint64_t until_ms)
 {
     struct gone_run gone = {.kind = RECORD_EXPIRE};
     uint64_t first = expiry->number * ENTRIES_PER_CHUNK;
     struct entry_page *page = entries_page(&lane->entries, first);
     struct entry_bits ready = bits_without(&page->live, &page->unacked);
-    struct entry_bits due = page_expiry_due(expiry, &ready, lane->host->shard->now_ms);
+    struct entry_bits due = page_expiry_due(expiry, &ready, until_ms);
     bool is_last = bits_count(&due) == bits_count(&page->live) && !has_dead_letters(lane);
 
     note_expired(lane, first, first + ENTRIES_PER_CHUNK, bits_count(&due));
@@ -131,67 +109,37 @@ static void expire_in_page(struct lane *lane, struct page_expiry *expiry)
 
 /* ---- timers ---- */
 
-/* A page that was not read may have an expired message from its earliest time on. */
-static bool may_be_due(const struct lane *lane, uint64_t position)
+static bool expire_due(struct lane *lane, uint64_t number, uint64_t until_ms)
 {
-    const struct entry_page *page = entries_page(&lane->entries, position);
-    uint64_t now_ms = lane->host->shard->now_ms;
-    struct entry_bits one = {0};
+    uint64_t first = number * ENTRIES_PER_CHUNK;
+    struct entry_page *page = entries_page(&lane->entries, first);
+    struct entry_chunk *chunk = page ? NULL : entries_chunk(&lane->entries, first);
 
-    if (!page)
-        return is_expired(lane, entries_at(&lane->entries, position));
-    if (!page->expiry)
+    if (needs_times(page, until_ms)) {
+        read_times(lane, number, until_ms);
         return false;
-    if (page->expiry->kind == PAGE_EXPIRES_UNREAD)
-        return page->expiry->from_ms <= now_ms;
-    bits_set(&one, (uint32_t)(position % ENTRIES_PER_CHUNK));
-    one = page_expiry_due(page->expiry, &one, now_ms);
-    return bits_count(&one) > 0;
-}
-
-/* Timers fire in any order, but dead letters must keep that of their queue. So the timer of chunk `number` first lets the
- * expired messages at the head of the lane die. Returns false if it has been started again, because some remain. */
-static bool expire_older(struct lane *lane, uint64_t number, struct timer *timer)
-{
-    struct shard *shard = lane->host->shard;
-    uint64_t head;
-
-    while (has_dead_letters(lane) && first_ready(lane, &head) &&
-           head / ENTRIES_PER_CHUNK < number && may_be_due(lane, head)) {
-        struct entry_page *page = entries_page(&lane->entries, head);
-
-        if (page && page->expiry->kind == PAGE_EXPIRES_UNREAD) {
-            timer_start(&shard->timers, timer, shard->now_ms + READ_AGAIN_MS);
-            return false;
-        }
-        if (page)
-            expire_in_page(lane, page->expiry);
-        else
-            expire_in_chunk(lane, entries_chunk(&lane->entries, head));
-        if (!lane_has_turn(lane, timer))
-            return false;
     }
+    if (chunk)
+        expire_in_chunk(lane, chunk, until_ms);
+    else if (page && page->expiry && page->expiry->kind != PAGE_EXPIRES_UNREAD)
+        expire_in_page(lane, page->expiry, until_ms);
+    else if (page)
+        start_page_expiry(lane, page);
     return true;
 }
+
+static const struct due_ops expiry_ops = {DUE_EXPIRY, EXPIRY_STEP_MS, expire_due};
 
 void lane_chunk_due(struct timer *timer)
 {
     struct entry_chunk *chunk = CONTAINER_OF(timer, struct entry_chunk, expiry);
-    struct lane *lane = lane_of(chunk->owner);
 
-    if (lane_has_turn(lane, timer) && expire_older(lane, chunk->number, timer))
-        expire_in_chunk(lane, chunk);
+    due_add(lane_of(chunk->owner), &expiry_ops, chunk->number);
 }
 
 void lane_page_due(struct timer *timer)
 {
     struct page_expiry *expiry = CONTAINER_OF(timer, struct page_expiry, timer);
-    struct lane *lane = lane_of(expiry->owner);
 
-    if (!lane_has_turn(lane, timer))
-        return;
-    if (expiry->kind == PAGE_EXPIRES_UNREAD)
-        read_times(lane, expiry);
-    else if (expire_older(lane, expiry->number, timer))
-        expire_in_page(lane, expiry);
+    due_add(lane_of(expiry->owner), &expiry_ops, expiry->number);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/lane/due.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/relocate.h"
 
@@ -191,17 +192,25 @@ void lane_release_range(struct lane *lane, uint64_t position, uint64_t end)
         lane_release(lane, position / ENTRIES_PER_CHUNK, &held);
 }
 
-void lane_hold_due(struct timer *timer)
+static bool release_due(struct lane *lane, uint64_t number, uint64_t until_ms)
 {
-    struct holds *holds = CONTAINER_OF(timer, struct holds, timer);
-    struct lane *lane = lane_of(holds->owner);
+    const struct holds *holds = entries_holds(&lane->entries, number * ENTRIES_PER_CHUNK);
     struct entry_bits due;
 
-    if (!lane_has_turn(lane, timer))
-        return;
-    due = holds_due(holds, lane->host->shard->now_ms);
-    lane->host->expiry_work += bits_count(&due) / RELEASED_PER_WORK;
-    lane_release(lane, holds->number, &due);
+    if (!holds)
+        return true;
+    due = holds_due(holds, until_ms);
+    lane->host->due.work += bits_count(&due) / RELEASED_PER_WORK;
+    lane_release(lane, number, &due);
+    return true;
+}
+
+void lane_hold_due(struct timer *timer)
+{
+    static const struct due_ops ops = {DUE_RELEASE, HOLD_STEP_MS, release_due};
+    struct holds *holds = CONTAINER_OF(timer, struct holds, timer);
+
+    due_add(lane_of(holds->owner), &ops, holds->number);
 }
 
 void lane_release_all(struct lane *lane)

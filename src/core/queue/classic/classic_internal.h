@@ -106,8 +106,6 @@ void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *e
 /* All of them are ready now. */
 void lane_release_all(struct lane *lane);
 
-/* classic_expire.c: may this turn look at one more chunk? If not, its timer is started again. */
-bool lane_has_turn(struct lane *lane, struct timer *timer);
 /* Drop expired messages at the head of the queue. */
 void expire_head(struct lane *lane);
 

@@ -6,6 +6,7 @@
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/lane/due.h"
 #include "core/queue/lane/keys.h"
 
 /* ---- settling ---- */
@@ -443,6 +444,7 @@ void lane_clear(struct lane *lane)
         drop_entry(lane, p, entries_at(entries, p));
     lane->host->messages -= entries_fini(entries, &lane->host->store);
     list_remove(&lane->unmoved);
+    due_free(lane);
     lane_free_past(lane);
     requeued_free(lane);
     positions_fini(&lane->returned);

@@ -10,6 +10,7 @@
 #include "core/queue/features/steering.h"
 #include "core/queue/features/stories.h"
 #include "core/queue/lane/delivery_count.h"
+#include "core/queue/lane/due.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/paging/load.h"
@@ -92,6 +93,7 @@ void classic_type_add(struct queue_host *host)
     host->store.chunk_due = lane_chunk_due;
     host->store.page_due = lane_page_due;
     host->store.hold_due = lane_hold_due;
+    due_host_init(host);
     timer_init(&host->relocate_timer, queue_relocate_timer);
     timer_init(&host->retry_timer, queue_retry_loads);
 }

@@ -9,8 +9,6 @@
 #include <string.h>
 
 #define CAPACITY_MIN 4U
-/* Timers fire at multiples of this: messages that are due at about the same time cost one look. */
-#define STEP_MS 4U
 
 struct holds *holds_new(struct entry_store *store, struct entries *owner, uint64_t number)
 {
@@ -51,7 +49,7 @@ uint64_t holds_until(const struct holds *holds, uint32_t i)
 
 static void wake(struct holds *holds, const struct entry_store *store, uint64_t until_ms)
 {
-    uint64_t at = (until_ms + STEP_MS - 1) / STEP_MS * STEP_MS;
+    uint64_t at = (until_ms + HOLD_STEP_MS - 1) / HOLD_STEP_MS * HOLD_STEP_MS;
 
     if (!timer_is_running(&holds->timer) || at < holds->timer.due_ms)
         timer_start(store->timers, &holds->timer, at);

@@ -50,5 +50,7 @@ uint64_t holds_until(const struct holds *holds, uint32_t i);
 
 /* No message is held longer than this: it fits 48 bits, and the timers reach further. */
 #define HOLD_MAX_MS (100ULL * 365 * 24 * 3600 * 1000)
+/* Timers fire at multiples of this: messages that are due at about the same time cost one look. */
+#define HOLD_STEP_MS 4U
 
 #endif

@@ -16,6 +16,8 @@ struct returned_run {
     uint32_t returns;
 };
 
+enum due_kind { DUE_EXPIRY, DUE_RELEASE, DUE_KINDS };
+
 /* A classic queue has one lane, or one for each priority. A lane knows nothing of consumers. It can
  * be written to the log, leave memory and come back by itself: records name it by an incarnation of
  * its own.
@@ -53,9 +55,10 @@ struct lane {
     struct list unmoved;             /* on host->unmoved */
     uint64_t restored;    /* messages below this position were there at the node's start */
     uint64_t dated_below; /* these keep their date of expiry at a step (features/clock_step.c) */
-    struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
-    struct lane_keys *keys;    /* ids and last-value keys (keys.h); NULL if it has none */
-    uint64_t waiting_round;    /* when it last waited for the host's load_budget */
+    struct arrivals *arrivals;          /* when its messages came (arrivals.h); NULL: not sampled */
+    struct lane_keys *keys;             /* ids and last-value keys (keys.h); NULL if it has none */
+    uint64_t waiting_round;             /* when it last waited for the host's load_budget */
+    struct due_backlog *due[DUE_KINDS]; /* see due.h; NULL if no chunk waits for a visit */
     /* Of a replicated queue (copy.h): */
     struct spans spans;
     struct receipts receipts;

@@ -150,8 +150,12 @@ struct queue_host {
     struct list on_disk;     /* ... and those of them that wait for the log, ... */
     lsn_t confirmed_lsn;     /* ... which was durable up to here when they last looked */
     struct timer relocate_timer;
-    uint64_t expiry_turn;           /* the last turn that looked for expired messages ... */
-    uint32_t expiry_work;           /* ... and how much work that was (classic_expire.c) */
+    struct {
+        struct list backlogs;
+        struct timer visit_timer;
+        struct timer resume_timer;
+        uint32_t work;              /* what the latest visits have done */
+    } due;                          /* see lane/due.h */
     uint64_t messages;              /* live entries of all queues */
     uint32_t loads;                 /* requests to the log that have no answer yet */
     struct log_fetch *failed_loads; /* requests that `retry_timer` will send once more (load.h) */
