@@ -172,6 +172,15 @@ static struct block *another_reference(struct shard *shard, struct block *block,
     return copy_bytes(shard, block->data + offset, length);
 }
 
+/* The duplicate takes two spare references, if there are so many: one for itself, and one for its output. */
+static struct message_chunk duplicate_chunk(struct shard *shard, struct message_chunk *chunk)
+{
+    if (chunk->spare < 2)
+        return (struct message_chunk){hold_at_home(shard, chunk), chunk->length, 0};
+    chunk->spare -= 2;
+    return (struct message_chunk){chunk->block, chunk->length, 1};
+}
+
 /* Copy a descriptor that others still use. The copy has references of its own. */
 static struct message_shared duplicate(struct shard *shard, struct message_shared *from)
 {
@@ -189,10 +198,8 @@ static struct message_shared duplicate(struct shard *shard, struct message_share
     if (from->chunk_count == 0)
         return copy;
     copy.chunks = mem_alloc(from->chunk_count * sizeof *copy.chunks);
-    for (uint32_t i = 0; i < from->chunk_count; i++) {
-        struct message_chunk *chunk = &from->chunks[i];
-        copy.chunks[i] = (struct message_chunk){hold_at_home(shard, chunk), chunk->length, 0};
-    }
+    for (uint32_t i = 0; i < from->chunk_count; i++)
+        copy.chunks[i] = duplicate_chunk(shard, &from->chunks[i]);
     return copy;
 }
 

@@ -293,7 +293,7 @@ static void chains_cross_shards(void **state)
         assert_int_equal(abroad.shared->chunks[2].block->shard, 1);
         assert_int_equal(abroad.shared->chunks[0].block->shard, 0);
         assert_chain(&abroad, 30);
-        /* One more reference leaves for a third shard: chunks of others are copied once, for both. */
+        /* One more reference leaves for a third shard: both use the same chunks. */
         copy = carry(&two, 1, 2, message_reference(two.set->shards[1], &abroad));
         assert_ptr_equal(copy.shared->chunks[0].block, abroad.shared->chunks[0].block);
         assert_chain(&copy, 30);

@@ -29,7 +29,7 @@ def consumers_on_other_threads_share_a_large_body():
                 message = consumer.delivery()
                 assert message.body == body
                 consumer.ack(message.delivery_tag)
-        memory_below(rss_kib(node.broker.pid, "VmHWM") - before, 130 << 10, "the growth in KiB")
+        memory_below(rss_kib(node.broker.pid, "VmHWM") - before, 64 << 10, "the growth in KiB")
 
 
 def use_and_delete(exchange):
