@@ -325,7 +325,7 @@ static void the_shorter_of_both_ttls_counts(void **state)
     assert_int_equal(entries_at(&queue_lane(f.queue, 0)->entries, 0)->expires_ms, now + 100);
     assert_int_equal(entries_at(&queue_lane(f.queue, 0)->entries, 1)->expires_ms, now + 100);
     assert_int_equal(entries_at(&queue_lane(f.queue, 0)->entries, 2)->expires_ms, now + 40);
-    shard_advance(f.shard, now + 100);
+    shard_advance(f.shard, now + 100 + EXPIRY_STEP_MS);
     dispatch(&f);
     assert_int_equal(queue_count(f.queue).ready, 0);
     fixture_close(&f);
