@@ -88,7 +88,8 @@ void message_prepare_hold(struct shard *shard, struct message *message, uint32_t
     message->flags &= (uint8_t)~MESSAGE_IN_RECEIVE;
 }
 
-/* A chunk of another shard is copied once, for all entries that share its descriptor. */
+/* Takes a reference to a part of a large body. Only the owning shard may count references, so a part of another shard is
+ * first copied here. All queues that share the descriptor then use that copy. */
 static struct block *hold_at_home(struct shard *shard, struct message_chunk *chunk)
 {
     if (chunk->block->shard != shard->id) {

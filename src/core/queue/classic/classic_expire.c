@@ -71,14 +71,14 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk, uint64
 
 /* ---- pages ---- */
 
-/* A page that was not read since the start has its times only in the log. */
+/* Returns true if the page must be read to find its expired messages. After a restart, only its earliest expiry is known. */
 static bool needs_times(const struct entry_page *page, uint64_t until_ms)
 {
     return page && page->expiry && page->expiry->kind == PAGE_EXPIRES_UNREAD &&
            page->expires_ms <= until_ms && bits_count(&page->live) > bits_count(&page->unacked);
 }
 
-/* The pages behind page `number` are requested with it, so that the pass does not wait for each. */
+/* Requests page `number` and the due pages after it together, so that expiry does not wait for the disk once per page. */
 static void read_times(struct lane *lane, uint64_t number, uint64_t until_ms)
 {
     for (uint64_t i = 0; i < READS_AT_ONCE && lane->host->loads < READS_AT_ONCE; i++) {

@@ -22,7 +22,7 @@ struct due_ops {
 #define DUE_WORK_PER_TURN 4096U
 
 void due_host_init(struct queue_host *host);
-/* Reports that a timer of chunk `number` has fired. Call it only from that timer. */
+/* Schedules ops->visit for chunk `number`. Call it only from the callback of the chunk's expiry or delay timer. */
 void due_add(struct lane *lane, const struct due_ops *ops, uint64_t number);
 void due_free(struct lane *lane);
 

@@ -353,7 +353,7 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body)
         request_ahead(lane, number);
     else
         (void)load_chunk(lane, number, LOAD_BYTES);
-    /* Requeued messages before it in its chunk may have used up the read-ahead. */
+    /* The read-ahead goes by position, so requeued messages may fill it before it reaches the message that is needed now. */
     if (lane->requeued && message && (message->flags & MESSAGE_OUT))
         (void)request_from(lane, position, LOAD_FOR_DELIVERY);
 }
