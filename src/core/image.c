@@ -263,7 +263,7 @@ static void chain_body(struct shard *shard, struct message_shared *shared, struc
         struct block *block = block_new(shard, len);
         memcpy(block->data, body.data, len);
         block->used = len;
-        shared->chunks[i] = (struct message_chunk){block, len, 0};
+        shared->chunks[i] = (struct message_chunk){block, len};
         body = str_of(body.data + len, body.len - len);
     }
 }

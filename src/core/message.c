@@ -6,6 +6,9 @@
 #include "base/mem.h"
 #include "io/shard.h"
 
+/* An image of another shard is copied up to this size, so that small messages never make threads contend for a counter. */
+#define COPY_MAX (8U * 1024U)
+
 void message_share(struct message *message, struct pool *pool)
 {
     struct message_shared *shared;
@@ -32,84 +35,41 @@ static struct block *copy_bytes(struct shard *shard, const uint8_t *bytes, uint3
     return copy;
 }
 
-/* Copy the bytes of a place to a block of this shard, where references can be counted. */
-static void bring_home(struct shard *shard, struct message_place *place, uint32_t refs)
+static bool prefers_copy(const struct shard *shard, const struct block *block, uint32_t length)
 {
-    struct block *old = place->block;
-    place->block = copy_bytes(shard, old->data + place->offset, place->length);
-    place->offset = 0;
-    block_unref(shard, old, refs);
+    return block->shard != shard->id && length <= COPY_MAX;
 }
 
 struct block *message_hold(struct shard *shard, struct message *message)
 {
-    struct message_place place;
+    struct block *block = message_block(message);
 
-    if (message->flags & MESSAGE_SHARED) {
-        struct message_shared *shared = message->shared;
-        if (shared->place.block->shard != shard->id)
-            bring_home(shard, &shared->place, 1);
-        block_ref(shared->place.block, 1);
-        return shared->place.block;
-    }
-    if (message->block->shard == shard->id) {
-        block_ref(message->block, 1);
-        return message->block;
-    }
-    if (message->spare > 0) {
+    if (block->shard == shard->id)
+        block_ref(block, 1);
+    else if (!(message->flags & MESSAGE_SHARED) && message->spare > 0)
         message->spare--;
-        return message->block;
-    }
-    place = (struct message_place){message->block, message->offset, message->length};
-    bring_home(shard, &place, 1);
-    message->block = place.block;
-    message->offset = place.offset;
-    message->flags &= (uint8_t)~MESSAGE_IN_RECEIVE;
-    block_ref(message->block, 1);
-    return message->block;
+    else
+        block_hold(shard, block);
+    return block;
 }
 
-void message_prepare_hold(struct shard *shard, struct message *message, uint32_t n)
+struct block *message_hold_chunk(struct shard *shard, const struct message *message, uint32_t i)
 {
-    struct message_place place;
+    return block_hold(shard, message->shared->chunks[i].block);
+}
 
-    if (message->flags & MESSAGE_SHARED) {
-        if (message->shared->place.block->shard != shard->id)
-            bring_home(shard, &message->shared->place, 1);
+void message_prepare_references(struct shard *shard, struct message *message, uint32_t n)
+{
+    struct block *old = message_block(message);
+
+    if ((message->flags & MESSAGE_SHARED) || message->spare >= n ||
+        !prefers_copy(shard, old, message->length))
         return;
-    }
-    if (message->block->shard == shard->id || message->spare >= n)
-        return;
-    place = (struct message_place){message->block, message->offset, message->length};
-    bring_home(shard, &place, 1U + message->spare);
-    message->block = place.block;
-    message->offset = place.offset;
+    message->block = copy_bytes(shard, message_image(message), message->length);
+    block_unref(shard, old, 1U + message->spare);
+    message->offset = 0;
     message->spare = 0;
     message->flags &= (uint8_t)~MESSAGE_IN_RECEIVE;
-}
-
-/* Takes a reference to a part of a large body. Only the owning shard may count references, so a part of another shard is
- * first copied here. All queues that share the descriptor then use that copy. */
-static struct block *hold_at_home(struct shard *shard, struct message_chunk *chunk)
-{
-    if (chunk->block->shard != shard->id) {
-        struct message_place place = {chunk->block, 0, chunk->length};
-        bring_home(shard, &place, 1 + chunk->spare);
-        chunk->block = place.block;
-        chunk->spare = 0;
-    }
-    block_ref(chunk->block, 1);
-    return chunk->block;
-}
-
-struct block *message_hold_chunk(struct shard *shard, struct message *message, uint32_t i)
-{
-    struct message_chunk *chunk = &message->shared->chunks[i];
-
-    if (chunk->spare == 0)
-        return hold_at_home(shard, chunk);
-    chunk->spare--;
-    return chunk->block;
 }
 
 struct message message_reference(struct shard *shard, struct message *message)
@@ -120,6 +80,7 @@ struct message message_reference(struct shard *shard, struct message *message)
         message->shared->refs++;
         return *message;
     }
+    message_prepare_references(shard, message, 1);
     message_hold(shard, message);
     copy = *message;
     copy.spare = 0;
@@ -137,7 +98,7 @@ void message_ref(const struct message *message, uint32_t n)
 static void release_chain(struct shard *shard, struct message_shared *shared)
 {
     for (uint32_t i = 0; i < shared->chunk_count; i++)
-        block_unref(shard, shared->chunks[i].block, 1 + shared->chunks[i].spare);
+        block_unref(shard, shared->chunks[i].block, 1);
     mem_free(shared->chunks);
     mem_free(shared->logged_chunks);
 }
@@ -161,46 +122,34 @@ void message_unref(struct shard *shard, struct pool *pool, const struct message 
     pool_give(pool, shared);
 }
 
-/* A shard counts references to its own blocks only. A reference to a block of another shard can be
- * handed on, but there cannot be more of them here: then the bytes are copied. */
-static struct block *another_reference(struct shard *shard, struct block *block, uint32_t offset,
-                                       uint32_t length)
+struct message_chunk *message_copy_chain(struct shard *shard, const struct message_chunk *chunks,
+                                         uint32_t count)
 {
-    if (block->shard == shard->id) {
-        block_ref(block, 1);
-        return block;
-    }
-    return copy_bytes(shard, block->data + offset, length);
-}
+    struct message_chunk *copy = count > 0 ? mem_alloc(count * sizeof *copy) : NULL;
 
-/* The duplicate takes two spare references, if there are so many: one for itself, and one for its output. */
-static struct message_chunk duplicate_chunk(struct shard *shard, struct message_chunk *chunk)
-{
-    if (chunk->spare < 2)
-        return (struct message_chunk){hold_at_home(shard, chunk), chunk->length, 0};
-    chunk->spare -= 2;
-    return (struct message_chunk){chunk->block, chunk->length, 1};
+    for (uint32_t i = 0; i < count; i++)
+        copy[i] = (struct message_chunk){block_hold(shard, chunks[i].block), chunks[i].length};
+    return copy;
 }
 
 /* Copy a descriptor that others still use. The copy has references of its own. */
-static struct message_shared duplicate(struct shard *shard, struct message_shared *from)
+static struct message_shared duplicate(struct shard *shard, const struct message_shared *from)
 {
+    const struct message_place *place = &from->place;
     struct message_shared copy = *from;
 
-    copy.place.block =
-        another_reference(shard, from->place.block, from->place.offset, from->place.length);
-    if (copy.place.block != from->place.block)
+    if (prefers_copy(shard, place->block, place->length)) {
+        copy.place.block = copy_bytes(shard, place->block->data + place->offset, place->length);
         copy.place.offset = 0;
+    } else {
+        block_hold(shard, place->block);
+    }
     if (from->logged_chunks) {
         size_t bytes = from->logged_chunk_count * sizeof *from->logged_chunks;
         copy.logged_chunks = mem_alloc(bytes);
         memcpy(copy.logged_chunks, from->logged_chunks, bytes);
     }
-    if (from->chunk_count == 0)
-        return copy;
-    copy.chunks = mem_alloc(from->chunk_count * sizeof *copy.chunks);
-    for (uint32_t i = 0; i < from->chunk_count; i++)
-        copy.chunks[i] = duplicate_chunk(shard, &from->chunks[i]);
+    copy.chunks = message_copy_chain(shard, from->chunks, from->chunk_count);
     return copy;
 }
 
@@ -237,19 +186,6 @@ void message_separate(struct shard *shard, struct pool *pool, struct message *me
     *message->shared = content;
 }
 
-/* Without spare references, each delivery of a broadcast would copy the body on its consumer's shard. */
-static void add_spares_to_chunks(const struct shard *shard, struct message_shared *content)
-{
-    for (uint32_t i = 0; i < content->chunk_count; i++) {
-        struct message_chunk *chunk = &content->chunks[i];
-
-        if (chunk->block->shard == shard->id && chunk->spare == 0) {
-            block_ref(chunk->block, MESSAGE_SPARE_EXPORTED);
-            chunk->spare = MESSAGE_SPARE_EXPORTED;
-        }
-    }
-}
-
 void message_export(struct shard *shard, struct pool *pool, struct message *message)
 {
     struct message_shared content;
@@ -263,7 +199,6 @@ void message_export(struct shard *shard, struct pool *pool, struct message *mess
     }
     content = take_content(shard, pool, message->shared);
     if (content.chunk_count > 0 || content.body_id != 0) {
-        add_spares_to_chunks(shard, &content);
         message->shared = mem_alloc(sizeof content);
         *message->shared = content;
         return;

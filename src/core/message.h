@@ -49,7 +49,6 @@ struct message_place {
 struct message_chunk {
     struct block *block;
     uint32_t length; /* from the block's beginning */
-    uint32_t spare;  /* further references to the block, which another shard can lend to output */
 };
 
 /* Shared by the entries of a message in several queues of a shard. When its bytes move, only this
@@ -94,6 +93,11 @@ static inline const uint8_t *message_image(const struct message *message)
     if (message->flags & MESSAGE_SHARED)
         return message->shared->place.block->data + message->shared->place.offset;
     return message->block->data + message->offset;
+}
+
+static inline struct block *message_block(const struct message *message)
+{
+    return message->flags & MESSAGE_SHARED ? message->shared->place.block : message->block;
 }
 
 static inline uint32_t message_image_len(const struct message *message)
@@ -144,8 +148,12 @@ static inline struct str message_properties(const struct message *message)
  * must keep the block uses one. */
 #define MESSAGE_SPARE_EXPORTED 3
 
-/* A copy of the entry with one reference of its own. */
+/* A copy of the entry with one reference of its own. A small image of another shard moves here if it has no spare
+ * reference left. */
 struct message message_reference(struct shard *shard, struct message *message);
+/* After this the next `n` calls of message_reference do not move the bytes, so pointers into the image
+ * stay valid. */
+void message_prepare_references(struct shard *shard, struct message *message, uint32_t n);
 
 /* Give an entry that holds a block a descriptor from `pool`, with one reference. */
 void message_share(struct message *message, struct pool *pool);
@@ -155,15 +163,13 @@ void message_share(struct message *message, struct pool *pool);
 void message_ref(const struct message *message, uint32_t n);
 
 /* One more reference to the block of the image, for somebody who keeps it longer than `message`
- * (output, another shard). Only its owner counts references to a block. So for a block of another
- * shard this uses a spare reference; when there is none, the bytes are copied to a block of this
- * shard. */
+ * (output, another shard). The bytes do not move. */
 struct block *message_hold(struct shard *shard, struct message *message);
-/* After this the next `n` calls of message_hold do not move the bytes, so pointers into the image
- * stay valid. */
-void message_prepare_hold(struct shard *shard, struct message *message, uint32_t n);
 /* The same for part `i` of a chained body. */
-struct block *message_hold_chunk(struct shard *shard, struct message *message, uint32_t i);
+struct block *message_hold_chunk(struct shard *shard, const struct message *message, uint32_t i);
+/* Returns a list on the heap that holds the same blocks, or NULL if `count` is 0. */
+struct message_chunk *message_copy_chain(struct shard *shard, const struct message_chunk *chunks,
+                                         uint32_t count);
 
 /* Drop the reference that `message` holds. */
 void message_unref(struct shard *shard, struct pool *pool, const struct message *message);

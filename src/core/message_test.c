@@ -102,7 +102,7 @@ static void holding_at_home_counts_the_block(void **state)
     end(&two);
 }
 
-/* Another shard cannot count references to a block. It uses the spare references that came along,
+/* Another shard uses the spare references that came along with a small message,
  * and then copies the bytes to a block of its own. */
 static void holding_abroad_uses_spares_then_copies(void **state)
 {
@@ -123,7 +123,7 @@ static void holding_abroad_uses_spares_then_copies(void **state)
         block_unref(abroad, origin, 1);
     }
     assert_int_equal(message.spare, 0);
-    assert_int_equal(message_hold(abroad, &message)->shard, 1);
+    assert_int_equal(message_reference(abroad, &message).block->shard, 1);
     assert_ptr_not_equal(message.block, origin);
     assert_image(&message, 99);
     assert_int_equal(shards_settle(two.set), message.block->capacity); /* the origin is gone */
@@ -238,7 +238,7 @@ static struct message make_chained(struct stage_of_two *two, uint32_t number)
     for (uint32_t i = 0; i < 3; i++) {
         struct block *block = block_new(shard, 50 + i);
         memset(block->data, (int)(number + i), 50 + i);
-        message.shared->chunks[i] = (struct message_chunk){block, 50 + i, 0};
+        message.shared->chunks[i] = (struct message_chunk){block, 50 + i};
     }
     return message;
 }
@@ -285,13 +285,9 @@ static void chains_cross_shards(void **state)
         message_ref(&message, others);
         abroad = carry(&two, 0, 1, message);
         assert_chain(&abroad, 30);
-        /* Once its spare references are used up, holding a chunk copies it to this shard. The others stay. */
-        for (uint32_t i = 0; i <= MESSAGE_SPARE_EXPORTED; i++) {
-            assert_int_equal(abroad.shared->chunks[2].block->shard, 0);
+        for (uint32_t i = 0; i <= MESSAGE_SPARE_EXPORTED; i++)
             block_unref(two.set->shards[1], message_hold_chunk(two.set->shards[1], &abroad, 2), 1);
-        }
-        assert_int_equal(abroad.shared->chunks[2].block->shard, 1);
-        assert_int_equal(abroad.shared->chunks[0].block->shard, 0);
+        assert_int_equal(abroad.shared->chunks[2].block->shard, 0);
         assert_chain(&abroad, 30);
         /* One more reference leaves for a third shard: both use the same chunks. */
         copy = carry(&two, 1, 2, message_reference(two.set->shards[1], &abroad));

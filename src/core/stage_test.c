@@ -25,7 +25,7 @@ static struct message large(struct shard *shard, struct pool *descriptors)
     shared->body_bytes = BODY;
     shared->chunk_count = 1;
     shared->chunks = mem_alloc(sizeof *shared->chunks);
-    shared->chunks[0] = (struct message_chunk){block_new(shard, BODY), BODY, 0};
+    shared->chunks[0] = (struct message_chunk){block_new(shard, BODY), BODY};
     memset(shared->chunks[0].block->data, 7, BODY);
     return message;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Blocks: owner-only counting, releases from other shards by mail. */
+/* Only its owner frees a block. Other shards release their references by mail. */
 #include "io/block.h"
 
 #include "base/bug.h"
@@ -16,7 +16,7 @@
 
 static struct block *block_init(struct shard *shard, struct block *block, uint32_t capacity)
 {
-    *block = (struct block){.refs = 1, .capacity = capacity, .shard = shard->id};
+    *block = (struct block){.remote_refs = 0, .refs = 1, .capacity = capacity, .shard = shard->id};
     shard->blocks.bytes_in_use += capacity;
     return block;
 }
@@ -67,7 +67,8 @@ struct block *block_new(struct shard *shard, uint32_t capacity)
 
 struct block *block_resize(struct shard *shard, struct block *block, uint32_t capacity)
 {
-    BUG_ON(block->refs != 1 || block->is_receive, "a block with %u references moves", block->refs);
+    BUG_ON(!block_is_unshared(block) || block->is_receive, "a block with %u references moves",
+           block->refs);
     shard->blocks.bytes_in_use -= block->capacity;
     return block_init(shard, mem_resize(block, sizeof *block + capacity), capacity);
 }
@@ -110,8 +111,21 @@ static void block_free(struct shard *owner, struct block *block)
     mem_free(block);
 }
 
+struct block *block_hold(const struct shard *shard, struct block *block)
+{
+    if (LIKELY(block->shard == shard->id))
+        block_ref(block, 1);
+    else
+        atomic_fetch_add_explicit(&block->remote_refs, 1, memory_order_relaxed);
+    return block;
+}
+
+/* Another shard adds a reference only while it holds one, and releases both by later mail. The mailbox orders these
+ * steps, so the owner sees every addition before its own count could reach zero. */
 void block_release(struct shard *owner, struct block *block, uint32_t n)
 {
+    if (block->refs <= n && atomic_load_explicit(&block->remote_refs, memory_order_relaxed) > 0)
+        block->refs += atomic_exchange_explicit(&block->remote_refs, 0, memory_order_relaxed);
     BUG_ON(block->refs < n, "block of shard %u: %u references released, %u held", block->shard, n,
            block->refs);
     block->refs -= n;

@@ -6,6 +6,7 @@
 #include "base/bug.h"
 #include "base/str.h"
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 struct shard;
@@ -18,7 +19,10 @@ struct shard;
  * and the links belong to the owner alone, so counting needs no atomics: other shards send
  * their releases home over the mailbox (block_unref does). Freed by: the last block_unref. */
 struct block {
-    struct block *next_free;
+    union {
+        struct block *next_free;
+        _Atomic uint32_t remote_refs; /* Other shards added these, and `refs` still lacks them. */
+    };
     uint32_t refs;
     uint32_t capacity; /* bytes behind the header */
     uint32_t used;     /* receive blocks: bytes filled so far */
@@ -51,6 +55,16 @@ static inline void block_ref(struct block *block, uint32_t n)
 {
     DEBUG_BUG_ON(block->refs == 0, "reference to a freed block");
     block->refs += n;
+}
+
+/* Adds a reference for `shard` (the calling thread's), which already holds one. Unless the shard owns the block, this is an
+ * atomic operation on the owner's memory, which pays only if it saves a large copy. Returns `block`. */
+struct block *block_hold(const struct shard *shard, struct block *block);
+
+/* Returns true if the caller's reference is the only one. Thread: the block's owner. */
+static inline bool block_is_unshared(const struct block *block)
+{
+    return block->refs == 1 && atomic_load_explicit(&block->remote_refs, memory_order_relaxed) == 0;
 }
 
 /* Drop `n` references that `shard` (the calling thread's) holds. Not the owner: the release is

@@ -87,6 +87,23 @@ static void releases_of_other_shards_come_by_mail(void **state)
     shards_close(set);
 }
 
+static void a_reference_added_by_another_shard_keeps_the_block_shared(void **state)
+{
+    struct shard_set *set = shards_open(2);
+    struct block *block = block_new(shards_go(set, 0), 100);
+
+    block_ref(block, 1);
+    block_hold(shards_go(set, 1), block);
+    for (int left = 1; left >= 0; left--) {
+        block_unref(shards_go(set, 1), block, 1);
+        assert_int_equal(shards_settle(set), 100);
+        assert_int_equal(block_is_unshared(block), left == 0);
+    }
+    block_unref(shards_go(set, 0), block, 1);
+    assert_int_equal(shards_settle(set), 0);
+    shards_close(set);
+}
+
 /* Shards hand random references around and drop them in any order and any turn. */
 static void random_releases_balance(void **state)
 {
@@ -112,6 +129,8 @@ static void random_releases_balance(void **state)
         int i = (int)dice_roll(&dice, BLOCKS);
         uint16_t s = (uint16_t)dice_roll(&dice, SHARDS);
         uint32_t n = held[i][s] ? 1 + (uint32_t)dice_roll(&dice, held[i][s]) : 0;
+        for (; n > 0 && dice_roll(&dice, 3) == 0; held[i][s]++, left++)
+            block_hold(shards_go(set, s), blocks[i]);
         if (n > 0)
             block_unref(shards_go(set, s), blocks[i], n);
         held[i][s] -= n;
@@ -130,6 +149,7 @@ int main(void)
         cmocka_unit_test(receive_blocks_are_recycled_last_in_first_out),
         cmocka_unit_test(a_burst_goes_back_to_the_heap),
         cmocka_unit_test(releases_of_other_shards_come_by_mail),
+        cmocka_unit_test(a_reference_added_by_another_shard_keeps_the_block_shared),
         cmocka_unit_test(random_releases_balance),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

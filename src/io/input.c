@@ -63,7 +63,7 @@ static void renew_owned(struct input *input, struct shard *shard)
     uint32_t left = input->end - input->start;
     struct block *fresh;
 
-    if (input->block->refs == 1 && left <= REWIND_MAX) {
+    if (block_is_unshared(input->block) && left <= REWIND_MAX) {
         memmove(input->block->data, input->block->data + input->start, left);
         input->start = 0;
         input->end = left;
@@ -84,7 +84,7 @@ static void aim_shared(struct input *input, struct shard *shard)
 {
     struct block *block = shard->receive;
 
-    if (block && block->refs == 1)
+    if (block && block_is_unshared(block))
         block->used = 0;
     if (block && room(block, block->used) < input->carry_len + ROOM_MIN) {
         block_unref(shard, block, 1);

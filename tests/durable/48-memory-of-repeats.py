@@ -12,24 +12,33 @@ if not TOKKI:
     skip("looks at the memory of TokkiMQ")
 
 
-@check
-def consumers_on_other_threads_share_a_large_body():
-    body = random.Random(1).randbytes(2 << 20)
+def broadcast(size, queues):
+    body = random.Random(1).randbytes(size)
     with Node(["--shards=3"]) as node:
         owners = [node.channel() for _ in range(3)]
         consumer = node.channel()
-        for number in range(120):
+        for number in range(queues):
             queue = owners[number % 3].queue(f"q{number}", exclusive=False, durable=True)
             consumer.rpc("queue.bind", queue=queue, exchange="amq.fanout")
             consumer.consume(queue)
         before = rss_kib(node.broker.pid, "VmHWM")
         for publisher, properties in zip(owners, (None, PERSISTENT, None)):
             publisher.publish("amq.fanout", "", body, properties)
-            for _ in range(120):
+            for _ in range(queues):
                 message = consumer.delivery()
                 assert message.body == body
                 consumer.ack(message.delivery_tag)
         memory_below(rss_kib(node.broker.pid, "VmHWM") - before, 64 << 10, "the growth in KiB")
+
+
+@check
+def consumers_on_other_threads_share_a_large_body():
+    broadcast(2 << 20, 120)
+
+
+@check
+def consumers_on_other_threads_share_a_body_that_was_received_in_one_block():
+    broadcast(200_000, 900)
 
 
 def use_and_delete(exchange):

@@ -26,7 +26,7 @@ bool draft_copy_body(const struct message_draft *draft, struct draft_parts *part
         block = block_new(shard, len);
         memcpy(block->data, body.data + from, len);
         block->used = len;
-        parts->list[parts->count++] = (struct message_chunk){block, len, 0};
+        parts->list[parts->count++] = (struct message_chunk){block, len};
     }
     return true;
 }

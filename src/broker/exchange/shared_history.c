@@ -49,7 +49,7 @@ static void send_for_copy_keys(struct broker_shard *here, const struct sharing *
     struct str keys[LAST_VALUE_COPIES_MAX];
     uint32_t count;
 
-    message_prepare_hold(here->shard, message, LAST_VALUE_COPIES_MAX);
+    message_prepare_references(here->shard, message, LAST_VALUE_COPIES_MAX);
     count = last_value_copy_keys(message, keys);
     if (count > 0 && !share_copies_fit(sharing->memory->vhost, message, count + 1)) {
         drops_note(here->node, DROP_TOO_COSTLY, sharing->memory->vhost->name,

@@ -170,7 +170,6 @@ static struct message_chunk *last_chunk(struct amqp_channel *channel, size_t wan
     size = MAX(MAX((uint64_t)wanted, assembly->received), (uint64_t)CHUNK_MIN);
     size = MIN(MIN(size, (uint64_t)CHUNK_MAX), assembly->body_size - assembly->received);
     chunk = &assembly->chunks[assembly->chunk_count++];
-    chunk->spare = 0;
     chunk->block = block_new(channel->conn->stream.shard, (uint32_t)size);
     chunk->length = 0;
     return chunk;

@@ -15,9 +15,6 @@
  * KiB sending them from where they are. */
 #define COPY_MAX (8U * 1024U)
 
-/* A publish in place has no more body frames than this (publish_in_place.c). */
-#define BODY_FRAMES_IN_PLACE 64U
-
 /* The beginning of a basic.deliver frame, which is the same for all deliveries to a consumer: frame
  * header, class and method id, consumer tag. */
 struct deliver_prefix {
@@ -158,7 +155,6 @@ static void write_chain(struct body_run *run)
     const struct message_shared *shared = run->message->shared;
 
     for (uint32_t i = 0; i < shared->chunk_count; i++) {
-        /* message_hold_chunk may copy the bytes to this shard, so take their address afterwards. */
         struct block *held = message_hold_chunk(shard, run->message, i);
         if (write_run(run, true, held->data, shared->chunks[i].length))
             stream_unref_when_sent(&run->conn->stream, held);
@@ -172,10 +168,9 @@ static void write_chain(struct body_run *run)
  * another node, because many more can follow it (broker/session/byte_window.h). */
 static bool needs_copy(const struct amqp_conn *conn, const struct message *message)
 {
-    const struct block *block =
-        message->flags & MESSAGE_SHARED ? message->shared->place.block : message->block;
+    const struct block *block = message_block(message);
 
-    if (message_image_len(message) >= BLOCK_RECEIVE_BYTES / 2)
+    if (message_image_len(message) >= MIN(block->capacity, BLOCK_RECEIVE_BYTES) / 2)
         return false;
     return share_if_limited(conn->base.vhost) ||
            (conn->flow.is_output_full && block->shard == node_link_shard(conn->broker->node));
@@ -183,18 +178,10 @@ static bool needs_copy(const struct amqp_conn *conn, const struct message *messa
 
 static void write_image_body(struct body_run *run, uint32_t header_len)
 {
-    /* The body ends a part wherever a frame of the publisher or of the consumer ends. */
-    uint32_t parts = run->message->length / (run->conn->frame_max - AMQP_FRAME_OVERHEAD) +
-                     BODY_FRAMES_IN_PLACE + 1;
-    const uint8_t *content;
+    const uint8_t *content = message_content(run->message);
     uint32_t len = message_content_len(run->message);
 
     run->copies = needs_copy(run->conn, run->message);
-    if (!run->copies)
-        message_prepare_hold(run->conn->stream.shard, run->message,
-                             fits_frames(run->conn, run->message) ? 1 : parts);
-    content = message_content(run->message);
-
     for (uint32_t at = header_len; at < len;) {
         uint32_t size = load_u32(content + at + 3);
         (void)write_run(run, false, content + at + AMQP_FRAME_HEADER_SIZE, size);

@@ -273,7 +273,6 @@ static void cut(struct cutter *cutter, struct str bytes, bool may_borrow)
     }
 }
 
-/* To take a reference may move the bytes, so that comes first. */
 static void cut_body(struct cutter *cutter, struct message *message)
 {
     struct client *client = &cutter->link->conn->client;
@@ -309,8 +308,6 @@ static bool send_by_reference(struct amqp10_link *link, struct message *message,
         amqp10_sections_max(message) - message->body_bytes > sizeof head ||
         amqp10_layout_of(message_properties(message)).len > 0)
         return false;
-    if (!(message->flags & MESSAGE_CHAINED))
-        message_prepare_hold(client->broker->shard, message, 1); /* the footer is borrowed */
     outgoing = amqp10_outgoing_of(message, purpose_of(link));
     footer = amqp10_write_head(&w, &outgoing);
     cutter.left = writer_len(&w) + message->body_bytes + footer.len;

@@ -79,7 +79,7 @@ static COLD void send_large(struct peer_link *link, enum peer_frame type, struct
     stream_commit(stream, writer_len(&w));
     if (length == 0)
         return;
-    block = message_hold(stream->shard, message); /* it may move the bytes */
+    block = message_hold(stream->shard, message);
     stream_write_block(stream, block, message_image(message), length);
 }
 
@@ -128,7 +128,7 @@ static void append_chunk(struct peer_link *link, struct str bytes)
     memcpy(block->data, bytes.data, bytes.len);
     block->used = (uint32_t)bytes.len;
     ARRAY_RESERVE(pieces->chunks, pieces->chunk_capacity, pieces->chunk_count + 1, 4);
-    pieces->chunks[pieces->chunk_count++] = (struct message_chunk){block, (uint32_t)bytes.len, 0};
+    pieces->chunks[pieces->chunk_count++] = (struct message_chunk){block, (uint32_t)bytes.len};
     pieces->body_bytes += bytes.len;
 }
 

@@ -224,7 +224,6 @@ static void hold_part(struct rsp_consumer *consumer, struct str bytes, struct bl
     set_held_bytes(consumer, consumer->held_bytes + bytes.len);
 }
 
-/* To take a reference may move the bytes, so that comes first. */
 static void hold_body(struct rsp_consumer *consumer, struct message *message)
 {
     struct shard *shard = consumer->conn->client.broker->shard;

@@ -375,7 +375,7 @@ static int read_chunks(struct shard *shard, const struct load_request *load,
         if (rc != 0)
             return rc;
         shared->chunks[i] =
-            (struct message_chunk){block_new(shard, (uint32_t)bytes.len), (uint32_t)bytes.len, 0};
+            (struct message_chunk){block_new(shard, (uint32_t)bytes.len), (uint32_t)bytes.len};
         memcpy(shared->chunks[i].block->data, bytes.data, bytes.len);
         shared->chunk_count = i + 1;
     }
