@@ -26,15 +26,6 @@ void message_share(struct message *message, struct pool *pool)
     message->flags |= MESSAGE_SHARED;
 }
 
-/* Copy the bytes to a block of this shard. */
-static struct block *copy_bytes(struct shard *shard, const uint8_t *bytes, uint32_t length)
-{
-    struct block *copy = block_new(shard, length);
-    memcpy(copy->data, bytes, length);
-    copy->used = length;
-    return copy;
-}
-
 static bool prefers_copy(const struct shard *shard, const struct block *block, uint32_t length)
 {
     return block->shard != shard->id && length <= COPY_MAX;
@@ -65,7 +56,7 @@ void message_prepare_references(struct shard *shard, struct message *message, ui
     if ((message->flags & MESSAGE_SHARED) || message->spare >= n ||
         !prefers_copy(shard, old, message->length))
         return;
-    message->block = copy_bytes(shard, message_image(message), message->length);
+    message->block = block_copy_of(shard, str_of(message_image(message), message->length));
     block_unref(shard, old, 1U + message->spare);
     message->offset = 0;
     message->spare = 0;
@@ -139,7 +130,8 @@ static struct message_shared duplicate(struct shard *shard, const struct message
     struct message_shared copy = *from;
 
     if (prefers_copy(shard, place->block, place->length)) {
-        copy.place.block = copy_bytes(shard, place->block->data + place->offset, place->length);
+        copy.place.block =
+            block_copy_of(shard, str_of(place->block->data + place->offset, place->length));
         copy.place.offset = 0;
     } else {
         block_hold(shard, place->block);

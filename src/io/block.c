@@ -65,6 +65,15 @@ struct block *block_new(struct shard *shard, uint32_t capacity)
     return block_init(shard, block ? block : mem_alloc(sizeof *block + capacity), capacity);
 }
 
+struct block *block_copy_of(struct shard *shard, struct str bytes)
+{
+    struct block *block = block_new(shard, (uint32_t)bytes.len);
+
+    memcpy(block->data, bytes.data, bytes.len);
+    block->used = (uint32_t)bytes.len;
+    return block;
+}
+
 struct block *block_resize(struct shard *shard, struct block *block, uint32_t capacity)
 {
     BUG_ON(!block_is_unshared(block) || block->is_receive, "a block with %u references moves",

@@ -46,6 +46,8 @@ struct block_store {
 MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new(struct shard *shard,
                                                                     uint32_t capacity);
 MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new_receive(struct shard *shard);
+/* Returns a new block that has one reference and is filled with `bytes`. */
+MUST_CHECK struct block *block_copy_of(struct shard *shard, struct str bytes);
 
 /* A block of `block_new` with one reference gets another capacity. Its bytes stay, and its address may change. */
 MUST_CHECK struct block *block_resize(struct shard *shard, struct block *block, uint32_t capacity);

@@ -49,9 +49,7 @@ static struct message copy_message(struct broker_shard *here, struct message *me
 
     if (message->flags & MESSAGE_CHAINED)
         return separate_reference(here, message);
-    copy.block = block_new(here->shard, message->length);
-    memcpy(copy.block->data, message_image(message), message->length);
-    copy.block->used = message->length;
+    copy.block = block_copy_of(here->shard, str_of(message_image(message), message->length));
     copy.offset = 0;
     copy.spare = 0;
     copy.flags &= (uint8_t) ~(MESSAGE_SHARED | MESSAGE_IN_RECEIVE);

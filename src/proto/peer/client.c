@@ -148,6 +148,8 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
         on_state(client, note.how, note.count);
         return LINK_TAKEN;
     }
+    if (type == PEER_KEEP || type == PEER_REPEAT)
+        return repeat_receiver_take(&client->repeats, &client->wire, type, note.count);
     if (type == PEER_EPHEMERAL_COPY)
         return ephemeral_copies_take_note(client, &note);
     consumer = slot_table_get(&links->consumers, note.consumer);
@@ -264,6 +266,7 @@ static void on_lost(struct peer_link *link)
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
     replication_set_reach(client, client->is_up ? REACH_UNSURE : REACH_DOWN);
     ephemeral_links_reset(client);
+    repeat_receiver_clear(&client->repeats, client->links->here->shard);
     if (client->is_up && client->is_cut_off)
         ephemeral_copies_ask_about(client);
     if (client->is_up) {

@@ -8,6 +8,7 @@
 #include "proto/peer/outstanding.h"
 #include "proto/peer/links_internal.h"
 #include "proto/peer/qos0_queues.h"
+#include "proto/peer/repeats.h"
 
 struct dial;
 
@@ -51,6 +52,7 @@ struct peer_client {
     struct ephemeral_receiver ephemeral;
     struct absence absence;
     struct qos0_queues qos0_queues;
+    struct repeat_receiver repeats;
     /* replication.c: */
     enum peer_reach reach;
     uint64_t link_number; /* rises whenever `reach` changes */

@@ -43,6 +43,8 @@
  *                     only just refused a connection; since version 9
  *       TARGET    ->  number: the incarnation of a further queue for the next PUBLISH or PUBLISH_SAFELY. It counts as such a
  *                     frame of its own, before that one; since version 9
+ *       KEEP      <-  count: a slot (repeats.h). It gets the pieces since the last message, maybe none; since version 9
+ *       REPEAT    <-  count: a slot. Its pieces count as sent again; since version 9
  *     EPHEMERAL <-  a change of the home's ephemeral queues (cluster/metadata/ephemeral_change.c); since version 7
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message
@@ -100,6 +102,8 @@ enum peer_frame {
     PEER_REPLY_FROM,
     PEER_PING,
     PEER_TARGET,
+    PEER_KEEP,
+    PEER_REPEAT,
 };
 
 #define PEER_VERSION_LOWEST 1U

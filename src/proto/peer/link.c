@@ -28,11 +28,8 @@
 
 /* ---- the end ---- */
 
-static void free_pieces(struct peer_link *link)
+void link_pieces_free(struct shard *shard, struct link_pieces *pieces)
 {
-    struct shard *shard = link->stream.shard;
-    struct link_pieces *pieces = &link->pieces;
-
     for (uint32_t i = 0; i < pieces->chunk_count; i++)
         block_unref(shard, pieces->chunks[i].block, 1);
     if (pieces->image)
@@ -65,7 +62,7 @@ void link_close(struct peer_link *link, const char *why)
     link->end = NULL;
     stream_shutdown(&link->stream);
     stream_close(&link->stream);
-    free_pieces(link);
+    link_pieces_free(link->stream.shard, &link->pieces);
     if (!link->is_parsing)
         input_fini(&link->input, link->stream.shard);
     end->lost(link);

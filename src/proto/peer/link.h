@@ -74,6 +74,23 @@ void link_send_note(struct peer_link *link, enum peer_frame type, const struct p
 /* A frame with a message (borrowed): `head` stands before it. `left_ms` as in peer_message. */
 void link_send_message(struct peer_link *link, enum peer_frame type, struct str head,
                        struct message *message, uint64_t left_ms);
+
+/* Images up to this size are copied into the output, as for clients (amqp091/deliver.c). */
+#define LINK_COPY_MAX (8U * 1024U)
+
+static inline bool link_message_is_large(const struct message *message)
+{
+    return message_image_len(message) > LINK_COPY_MAX || (message->flags & MESSAGE_CHAINED);
+}
+
+/* These two together do what link_send_message does, on an open link. The first sends a chained body, or else the image,
+ * in pieces. A REPEAT frame can take its place (repeats.h). */
+void link_send_content(struct peer_link *link, struct message *message);
+void link_send_after_content(struct peer_link *link, enum peer_frame type, struct str head,
+                             struct message *message, uint64_t left_ms);
+
+/* Releases the blocks, and leaves `pieces` empty. */
+void link_pieces_free(struct shard *shard, struct link_pieces *pieces);
 /* A part of a message that follows. */
 enum link_progress link_add_piece(struct peer_link *link, struct cursor *in);
 /* The message behind `in`, with its pieces: fills `out`, which the caller owns. ERR_CORRUPT: they do not fit together. */

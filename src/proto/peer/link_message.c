@@ -6,8 +6,6 @@
 #include "io/shard.h"
 #include "proto/peer/link.h"
 
-/* As for clients (amqp091/deliver.c). */
-#define COPY_MAX (8U * 1024U)
 /* What is sent between nodes at most: the limit of AMQP's contents, and more than an image ever has. */
 #define BODY_MAX (1ULL << 30)
 
@@ -58,18 +56,21 @@ static inline void write_head(struct writer *w, enum peer_frame type, struct str
     peer_message_head_write(w, message, left_ms);
 }
 
-/* Too much to be copied. */
-static COLD void send_large(struct peer_link *link, enum peer_frame type, struct str head,
-                            struct message *message, uint64_t left_ms)
+void link_send_content(struct peer_link *link, struct message *message)
 {
-    struct stream *stream = &link->stream;
-    uint32_t length = message_image_len(message);
+    if (message->flags & MESSAGE_CHAINED)
+        send_body_pieces(&link->stream, message);
+    else
+        send_image_pieces(&link->stream, message, message_image_len(message));
+}
+
+/* `length` is that of the image, or 0 if the other end has the image already. */
+static void send_frame(struct stream *stream, enum peer_frame type, struct str head,
+                       struct message *message, uint64_t left_ms, uint32_t length)
+{
     size_t room = head.len + 64;
     struct writer w;
-    struct block *block;
 
-    if (message->flags & MESSAGE_CHAINED)
-        send_body_pieces(stream, message);
     if (length > PEER_IMAGE_MAX) {
         send_image_pieces(stream, message, length);
         length = 0;
@@ -77,10 +78,27 @@ static COLD void send_large(struct peer_link *link, enum peer_frame type, struct
     w = writer_of(stream_reserve(stream, room), room);
     write_head(&w, type, head, message, left_ms, length);
     stream_commit(stream, writer_len(&w));
-    if (length == 0)
-        return;
-    block = message_hold(stream->shard, message);
-    stream_write_block(stream, block, message_image(message), length);
+    if (length > LINK_COPY_MAX)
+        stream_write_block(stream, message_hold(stream->shard, message), message_image(message),
+                           length);
+    else if (length > 0)
+        stream_write(stream, message_image(message), length);
+}
+
+void link_send_after_content(struct peer_link *link, enum peer_frame type, struct str head,
+                             struct message *message, uint64_t left_ms)
+{
+    send_frame(&link->stream, type, head, message, left_ms,
+               message->flags & MESSAGE_CHAINED ? message_image_len(message) : 0);
+}
+
+/* Too much to be copied. */
+static COLD void send_large(struct peer_link *link, enum peer_frame type, struct str head,
+                            struct message *message, uint64_t left_ms)
+{
+    if (message->flags & MESSAGE_CHAINED)
+        send_body_pieces(&link->stream, message);
+    send_frame(&link->stream, type, head, message, left_ms, message_image_len(message));
 }
 
 HOT void link_send_message(struct peer_link *link, enum peer_frame type, struct str head,
@@ -93,7 +111,7 @@ HOT void link_send_message(struct peer_link *link, enum peer_frame type, struct 
 
     if (UNLIKELY(!link->end))
         return;
-    if (UNLIKELY(length > COPY_MAX || (message->flags & MESSAGE_CHAINED))) {
+    if (UNLIKELY(link_message_is_large(message))) {
         send_large(link, type, head, message, left_ms);
         return;
     }
@@ -123,10 +141,8 @@ static void append_image(struct peer_link *link, struct str bytes)
 static void append_chunk(struct peer_link *link, struct str bytes)
 {
     struct link_pieces *pieces = &link->pieces;
-    struct block *block = block_new(link->stream.shard, (uint32_t)bytes.len);
+    struct block *block = block_copy_of(link->stream.shard, bytes);
 
-    memcpy(block->data, bytes.data, bytes.len);
-    block->used = (uint32_t)bytes.len;
     ARRAY_RESERVE(pieces->chunks, pieces->chunk_capacity, pieces->chunk_count + 1, 4);
     pieces->chunks[pieces->chunk_count++] = (struct message_chunk){block, (uint32_t)bytes.len};
     pieces->body_bytes += bytes.len;

@@ -61,6 +61,9 @@ static HOT void on_deliver(struct subscription *subscription, struct message *me
 {
     struct peer_link *wire = &server_of(subscription->session)->wire;
     bool is_named = subscription->delivered.epoch != 0 && wire->version >= PEER_VERSION_0_12;
+    enum peer_frame type = is_named ? PEER_DELIVER_NAMED : PEER_DELIVER;
+    /* MQTT tells a subscriber how much time the message has left. */
+    uint64_t left_ms = peer_time_left(message, wire->stream.shard->now_ms);
     uint8_t head[12 + PEER_NAME_BYTES];
     struct writer name = writer_of(head + 12, PEER_NAME_BYTES);
 
@@ -68,10 +71,11 @@ static HOT void on_deliver(struct subscription *subscription, struct message *me
     store_u64(head + 4, tag | lane_bits(subscription, message, tag));
     if (is_named)
         peer_name_write(&name, subscription->delivered);
-    /* MQTT tells a subscriber how much time the message has left. */
-    link_send_message(wire, is_named ? PEER_DELIVER_NAMED : PEER_DELIVER,
-                      str_of(head, 12 + writer_len(&name)), message,
-                      peer_time_left(message, wire->stream.shard->now_ms));
+    if (UNLIKELY(link_message_is_large(message)))
+        repeat_sender_send(&server_of(subscription->session)->repeats, type,
+                           str_of(head, 12 + writer_len(&name)), message, left_ms);
+    else
+        link_send_message(wire, type, str_of(head, 12 + writer_len(&name)), message, left_ms);
 }
 
 static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer answer)
@@ -334,6 +338,7 @@ static void on_lost(struct peer_link *link)
     server->is_ending = true;
     count_output(server, 0);
     transit_clear(&server->transit);
+    repeat_sender_clear(&server->repeats);
     replication_clear_shelf(server);
     usage_forget(server->node->usage, link);
     full_shares_forget(server);
@@ -399,6 +404,7 @@ void server_begin(struct call *call, struct shard *shard)
         return;
     }
     server->fd = -1;
+    repeat_sender_init(&server->repeats, &server->wire);
     session_open(&server->session, here, NULL, NULL, NULL, &session_events);
     places_set_limit(&server->session, 0);
     server->session.gate = GATE_RELAYING;
@@ -436,6 +442,7 @@ static void look_at(struct peer_server *server)
         return;
     count_output(server, wire->stream.out_bytes);
     transit_review(&server->transit, &wire->stream);
+    repeat_sender_expire(&server->repeats);
     state = state_of(server);
     if (state != server->state || room != server->room)
         link_send_note(wire, PEER_STATE, &(struct peer_note){.how = (uint8_t)state, .count = room});

@@ -7,6 +7,7 @@
 #include "base/id_map.h"
 #include "proto/peer/handshake.h"
 #include "proto/peer/links_internal.h"
+#include "proto/peer/repeats.h"
 #include "proto/peer/transit.h"
 
 #define SHARE_STATE_BITS 3U
@@ -43,6 +44,7 @@ struct peer_server {
     /* Each set has the shares, by incarnation, whose state on the other node has that bit (full_shares.c). */
     struct id_map shares_by_bit[SHARE_STATE_BITS];
     struct transit transit;
+    struct repeat_sender repeats;
     /* replication.c: */
     uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */
     struct message *shelf;       /* heap, or NULL */
