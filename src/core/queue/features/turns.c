@@ -465,7 +465,7 @@ struct turns *turns_new(struct queue *queue, const struct steering *steering)
 static void restore_order(struct lane *lane, uint64_t end)
 {
     for (uint64_t p = lane_next_ready(lane, lane->next); p < end; p = lane_next_ready(lane, p + 1))
-        positions_add(&lane->returned, p, 1);
+        lane_add_returned(lane, p, 1);
     lane->next = MAX(lane->next, end);
     lane->has_gaps = true;
 }

@@ -43,19 +43,36 @@ void positions_add(struct positions *set, uint64_t first, uint64_t count)
     sift_up(set, set->run_count - 1);
 }
 
-void positions_take_lowest(struct positions *set)
+void positions_cut_lowest_run(struct positions *set, uint64_t end)
 {
     struct position_run *top = set->runs;
+    uint64_t count = MIN(end - top->first, top->count);
 
-    DEBUG_BUG_ON(set->count == 0, "took from an empty set of returned positions");
-    set->count--;
-    top->first++;
-    if (--top->count > 0)
-        return;
-    *top = set->runs[--set->run_count];
+    set->count -= count;
+    top->first += count;
+    top->count -= count;
+    if (top->count == 0)
+        *top = set->runs[--set->run_count];
     sift_down(set, 0);
     if (set->run_count == 0)
         positions_fini(set);
+}
+
+void positions_take_lowest(struct positions *set)
+{
+    DEBUG_BUG_ON(set->count == 0, "took from an empty set of returned positions");
+    positions_cut_lowest_run(set, positions_lowest(set) + 1);
+}
+
+void positions_fill_gaps(struct positions *set)
+{
+    uint64_t first = positions_lowest(set);
+    uint64_t end = first;
+
+    for (uint32_t i = 0; i < set->run_count; i++)
+        end = MAX(end, set->runs[i].first + set->runs[i].count);
+    positions_fini(set);
+    positions_add(set, first, end - first);
 }
 
 void positions_fini(struct positions *set)

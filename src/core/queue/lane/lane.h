@@ -31,7 +31,7 @@ struct lane {
     bool has_gaps;        /* some positions from `next` on may be gone or set aside */
     struct entries entries;
     uint64_t next; /* no position from here on was delivered: all are ready, unless has_gaps */
-    struct positions returned;  /* ready positions below `next`: they came back */
+    struct positions returned;  /* came back below `next`; not all are ready */
     struct ring *requeued;      /* the other ready positions below `next` (requeued.h); or NULL */
     struct positions set_aside; /* messages that cannot be read (set_aside.h) */
     uint64_t ready;

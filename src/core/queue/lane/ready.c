@@ -4,6 +4,8 @@
 
 #include "core/queue/index/expiry.h"
 
+#define RETURNED_RUNS_MAX 4096U
+
 bool lane_is_ready(const struct lane *lane, uint64_t position)
 {
     const struct message *message = entries_at(&lane->entries, position);
@@ -18,12 +20,23 @@ bool lane_is_ready(const struct lane *lane, uint64_t position)
 bool first_returned(struct lane *lane, uint64_t *position)
 {
     while (lane->returned.count > 0) {
-        *position = positions_lowest(&lane->returned);
-        if (lane_is_ready(lane, *position))
+        const struct position_run lowest = lane->returned.runs[0];
+
+        *position = lane_next_ready_before(lane, lowest.first, lowest.first + lowest.count);
+        if (*position == lowest.first)
             return true;
-        positions_take_lowest(&lane->returned);
+        positions_cut_lowest_run(&lane->returned, *position);
     }
     return false;
+}
+
+/* first_returned passes over what is not ready, so filling the gaps keeps the order of the returned messages. It only
+ * lets requeued ones between them (requeued.h) come early, once. */
+void lane_add_returned(struct lane *lane, uint64_t first, uint64_t count)
+{
+    if (lane->returned.run_count >= RETURNED_RUNS_MAX)
+        positions_fill_gaps(&lane->returned);
+    positions_add(&lane->returned, first, count);
 }
 
 /* The first position after `position` that may be ready: in a page all others are passed at once. */
@@ -45,6 +58,16 @@ uint64_t lane_next_ready(const struct lane *lane, uint64_t from)
     while (from < lane->entries.tail && !lane_is_ready(lane, from))
         from = pass_unready(lane, from);
     return from;
+}
+
+/* Short ranges go step by step, since many of them may lie before the same long gap. */
+uint64_t lane_next_ready_before(const struct lane *lane, uint64_t from, uint64_t end)
+{
+    while (from < end && !lane_is_ready(lane, from))
+        from = end - from > ENTRIES_PER_CHUNK && from < lane->entries.tail
+                   ? pass_unready(lane, from)
+                   : from + 1;
+    return MIN(from, end);
 }
 
 void skip_gaps(struct lane *lane)

@@ -17,6 +17,11 @@ bool first_returned(struct lane *lane, uint64_t *position);
 bool lane_is_ready(const struct lane *lane, uint64_t position);
 /* The first ready position at or after `from`; the tail when there is none. */
 uint64_t lane_next_ready(const struct lane *lane, uint64_t from);
+/* Works like lane_next_ready, but returns `end` if no position before it is ready. */
+uint64_t lane_next_ready_before(const struct lane *lane, uint64_t from, uint64_t end);
+
+/* Adds positions below `next` to `returned`, whose memory is bounded. */
+void lane_add_returned(struct lane *lane, uint64_t first, uint64_t count);
 
 /* The messages [first, first + count) are ready again. Those from `next` on are found there. */
 static inline void lane_put_back(struct lane *lane, uint64_t first, uint64_t count)
@@ -26,7 +31,7 @@ static inline void lane_put_back(struct lane *lane, uint64_t first, uint64_t cou
     if (UNLIKELY(scheduler != NULL))
         scheduler->ops->came_back(scheduler, lane, first, count);
     else if (first < lane->next)
-        positions_add(&lane->returned, first, MIN(count, lane->next - first));
+        lane_add_returned(lane, first, MIN(count, lane->next - first));
 }
 
 /* Move lane->next to the next ready message. There is one. */
@@ -39,6 +44,8 @@ static inline bool first_ready(struct lane *lane, uint64_t *position)
         return true;
     if (lane->ready == 0) {
         lane->next = lane->entries.tail;
+        if (UNLIKELY(lane->has_gaps))
+            requeued_free(lane);
         lane->has_gaps = false;
         return false;
     }

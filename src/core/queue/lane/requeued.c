@@ -5,6 +5,10 @@
 #include "base/mem.h"
 #include "core/queue/lane/ready.h"
 
+/* A ring may always grow to the first size. Beyond that, the rings of a shard share the second, which takes 5 MiB. */
+#define RUNS_OF_ANY_LANE 1024U
+#define RUNS_OF_SHARD (128U * 1024U)
+
 struct requeued_run {
     uint64_t first;
     uint64_t end;
@@ -20,8 +24,10 @@ static struct requeued_run *run_at(const struct lane *lane, uint32_t i)
 
 void requeued_free(struct lane *lane)
 {
-    if (lane->requeued)
-        mem_free(lane->requeued->items);
+    if (!lane->requeued)
+        return;
+    lane->host->requeued_runs -= lane->requeued->capacity;
+    mem_free(lane->requeued->items);
     mem_free(lane->requeued);
     lane->requeued = NULL;
 }
@@ -30,6 +36,33 @@ static bool continues(const struct requeued_run *last, const struct requeued_run
 {
     return last->end == run->first && last->own_tail == run->own_tail &&
            last->default_tail == run->default_tail && last->number + 1 == run->number;
+}
+
+/* The newer half of the ring becomes one run that spans their positions, and waits as long as the newest. Its messages
+ * then come in the order of their positions. Merging a whole half keeps such runs few, because each takes a scan. */
+static void merge_newer_half(struct lane *lane)
+{
+    struct ring *ring = lane->requeued;
+    struct requeued_run merged = *run_at(lane, ring->count - 1);
+
+    for (uint32_t i = ring->count / 2; i < ring->count; i++) {
+        merged.first = MIN(merged.first, run_at(lane, i)->first);
+        merged.end = MAX(merged.end, run_at(lane, i)->end);
+    }
+    ring->count /= 2;
+    *RING_PUSH(ring, struct requeued_run) = merged;
+}
+
+static void push_run(struct lane *lane, const struct requeued_run *run)
+{
+    struct ring *ring = lane->requeued;
+    uint32_t capacity = ring->capacity;
+
+    if (ring->count == capacity && capacity >= RUNS_OF_ANY_LANE &&
+        lane->host->requeued_runs + capacity > RUNS_OF_SHARD)
+        merge_newer_half(lane);
+    *RING_PUSH(ring, struct requeued_run) = *run;
+    lane->host->requeued_runs += ring->capacity - capacity;
 }
 
 void lane_put_last(struct lane *lane, uint64_t first, uint64_t count)
@@ -54,26 +87,38 @@ void lane_put_last(struct lane *lane, uint64_t first, uint64_t count)
     }
     if (!last)
         lane->requeued = mem_alloc_zero(sizeof *lane->requeued);
-    *RING_PUSH(lane->requeued, struct requeued_run) = run;
+    push_run(lane, &run);
     classic->requeues++;
 }
 
-void requeued_take_first(struct lane *lane)
+static void advance_oldest(struct lane *lane, uint64_t position)
 {
     struct requeued_run *run = run_at(lane, 0);
 
-    if (++run->first == run->end)
+    run->first = position;
+    if (run->first == run->end)
         ring_pop(lane->requeued);
     if (lane->requeued->count == 0)
         requeued_free(lane);
 }
 
+void requeued_take_first(struct lane *lane)
+{
+    advance_oldest(lane, run_at(lane, 0)->first + 1);
+}
+
 /* Returns the oldest run, whose first message is ready then, or NULL. */
 static const struct requeued_run *oldest_run(struct lane *lane)
 {
-    while (lane->requeued && !lane_is_ready(lane, run_at(lane, 0)->first))
-        requeued_take_first(lane);
-    return lane->requeued ? run_at(lane, 0) : NULL;
+    while (lane->requeued) {
+        const struct requeued_run *run = run_at(lane, 0);
+        uint64_t position = lane_next_ready_before(lane, run->first, run->end);
+
+        if (position == run->first)
+            return run;
+        advance_oldest(lane, position);
+    }
+    return NULL;
 }
 
 /* Is a message below `end` still waiting for its first delivery? Moves `next` to the first such message. */
@@ -133,7 +178,7 @@ void requeued_restore_order(struct lane *lane)
     for (uint32_t i = 0; lane->requeued && i < lane->requeued->count; i++) {
         const struct requeued_run *run = run_at(lane, i);
 
-        positions_add(&lane->returned, run->first, run->end - run->first);
+        lane_add_returned(lane, run->first, run->end - run->first);
     }
     requeued_free(lane);
 }

@@ -6,7 +6,8 @@
 #include "core/queue/lane/lane.h"
 
 /* Such a message keeps its position, so nothing is written or replicated. The lane only notes in memory which messages must
- * be delivered first. After a restart or a failover the message is therefore at its old place again.
+ * be delivered first. After a restart or a failover the message is therefore at its old place again. That memory is
+ * bounded: when it is full, further messages still wait behind the others, but lose their order among themselves.
  *
  * A message of a higher priority, or of the delay lane, also waits for the queue's default lane. Until then its own lane
  * may have ready messages and no first one. Thread: the queue's shard. */

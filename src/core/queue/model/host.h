@@ -157,6 +157,7 @@ struct queue_host {
         uint32_t work;              /* what the latest visits have done */
     } due;                          /* see lane/due.h */
     uint64_t messages;              /* live entries of all queues */
+    uint64_t requeued_runs;         /* The rings of lane/requeued.c have room for so many runs. */
     uint32_t loads;                 /* requests to the log that have no answer yet */
     struct log_fetch *failed_loads; /* requests that `retry_timer` will send once more (load.h) */
     struct timer retry_timer;

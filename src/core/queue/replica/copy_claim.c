@@ -50,7 +50,7 @@ static void pass_claimed(struct lane *lane, uint64_t position)
     for (uint64_t p = entries_next_live(entries, lane->next); p < position;
          p = entries_next_live(entries, p + 1))
         if (lane_is_ready(lane, p))
-            positions_add(&lane->returned, p, 1);
+            lane_add_returned(lane, p, 1);
     lane->next = MAX(lane->next, position + 1);
     lane->has_gaps = true;
 }
