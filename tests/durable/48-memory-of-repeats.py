@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Memory grows neither with the consumers of one large message, nor with the exchanges that have come and gone.
+# Memory does not grow with the consumers of a message, with what is written or requeued, or with deleted exchanges.
 # timeout: 180
 import random
 
 import codec
 from broker import rss_kib
-from durable import PERSISTENT, Node
+from durable import PERSISTENT, Node, Publisher
 from harness import TOKKI, check, main, memory_below, skip
 
 if not TOKKI:
@@ -39,6 +39,18 @@ def consumers_on_other_threads_share_a_large_body():
 @check
 def consumers_on_other_threads_share_a_body_that_was_received_in_one_block():
     broadcast(200_000, 900)
+
+
+@check
+def written_messages_of_any_size_leave_no_buffers():
+    for size in 70_000, 200_000:
+        with Node(["--shards=1", "--queue-memory=4MiB"]) as node:
+            p = Publisher(node)
+            queues = [p.ch.queue(f"q{number}", exclusive=False, durable=True) for number in range(20)]
+            before = rss_kib(node.broker.pid, "VmHWM")
+            for number in range(10_000_000 // size):
+                p.put(queues[number % 20], *[bytes(size)] * 12)
+            memory_below(rss_kib(node.broker.pid, "VmHWM") - before, 48 << 10, f"the growth in KiB at {size}")
 
 
 def use_and_delete(exchange):

@@ -66,6 +66,12 @@ void part_return(struct log_part *part)
     struct log_stream *stream = part->stream;
     struct log_part *head = atomic_load_explicit(&stream->returned, memory_order_relaxed);
 
+    /* A larger part is never used again. The stream looks at `returned` only when it lacks an ordinary one, so a series
+     * of large messages would pile up there. */
+    if (part->capacity != MIN(PART_ROOM, stream->log->part_bytes)) {
+        mem_free(part);
+        return;
+    }
     /* Release: the stream sees that the writer is done with the bytes. */
     do {
         part->next = head;
@@ -79,8 +85,7 @@ static void take_returned(struct log_stream *stream)
 
     while (part) {
         struct log_part *next = part->next;
-        if (stream->spare_count < SPARE_PARTS_MAX &&
-            part->capacity == MIN(PART_ROOM, stream->log->part_bytes)) {
+        if (stream->spare_count < SPARE_PARTS_MAX) {
             part->next = stream->spare;
             stream->spare = part;
             stream->spare_count++;
