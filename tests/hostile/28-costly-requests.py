@@ -3,6 +3,7 @@
 # A tenant's small request cannot cost the node much memory, which would block all publishers, or hold a shard for long.
 import contextlib
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 from amqp10_client import Peer, Session
 from amqp10_codec import message as amqp10_message, symbols
@@ -296,6 +297,23 @@ def sharding_beyond_a_limit():
         api.put("/policies/%2F/p", {"pattern": "^x$", "definition": {"shards-per-node": 10000}})
         eq(broker.halt(), [])
         assert 0 < broker.log().count(b"cannot declare or bind a queue of a sharded exchange") <= 64
+
+
+@check
+def simultaneous_gets_return_fewer_messages_and_lose_none():
+    count = 3000
+    request = {"count": count, "ackmode": "ack_requeue_false", "encoding": "auto"}
+    with tenant() as (broker, _), ThreadPoolExecutor(4) as pool:
+        declare(broker, ["q"])
+        ch = connect(port=broker.port).channel()
+        for number in range(count):
+            ch.publish("", "q", b"%05d" % number + bytes(15_000))
+        until(lambda: ch.count("q") == count)
+        answers = pool.map(lambda _: Api(broker.http_port()).post("/queues/%2F/q/get", request), range(4))
+        taken = sorted(int(one["payload"][:5]) for answer in answers for one in answer)
+        assert len(taken) > 100, len(taken)
+        eq(taken, list(range(count - ch.count("q"))))
+        assert_below_the_watermark(broker)
 
 
 main()

@@ -48,7 +48,7 @@ struct message_taking {
     uint64_t body_max; /* bytes of each body that are copied */
 };
 
-/* Then no more are taken: the answer has to fit into memory. */
+/* Then no more are taken: the answer has to fit into memory. Near the memory watermark they are fewer. */
 #define TAKEN_BYTES_MAX (64U << 20)
 
 struct taken_message {
@@ -61,6 +61,8 @@ struct taken_message {
 struct taken_messages {
     struct taken_message *list; /* heap */
     uint64_t count;
+    struct node *node;
+    uint64_t expected_bytes; /* They count for memory_use_expect until the messages are freed. */
 };
 
 MUST_CHECK int messages_take(struct node *node, const struct identity *by, struct str vhost,

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/session/deliver.h"
+#include "broker/state/memory_use.h"
 #include "broker/stats/sampler.h"
 #include "io/call.h"
 
@@ -16,6 +17,14 @@
 
 /* Headers can take about so many times their bytes once the answer has them as JSON values. */
 #define PROPERTIES_GROWTH 48U
+/* The JSON object of an empty message takes about so much. */
+#define OBJECT_BYTES 2048U
+/* A body exists as a copy, as a JSON value, and twice as text while that grows. A control character takes six bytes there. */
+#define BODY_GROWTH 5U
+#define CONTROL_GROWTH 10U
+/* One request, and all requests together, may expect so much memory even beyond the watermark. */
+#define ALLOWED_FOR_ONE (1ULL << 20)
+#define ALLOWED_FOR_ALL (32ULL << 20)
 
 #define TIMEOUT_MS 60000U
 
@@ -45,6 +54,8 @@ void taken_messages_free(struct taken_messages *taken)
     for (uint64_t i = 0; i < taken->count; i++)
         mem_free(taken->list[i].copy);
     mem_free(taken->list);
+    if (taken->node)
+        (void)memory_use_expect(taken->node, -(int64_t)taken->expected_bytes);
     *taken = (struct taken_messages){0};
 }
 
@@ -60,15 +71,43 @@ static void on_given_up(struct call *call)
     free_call(CONTAINER_OF(call, struct take_call, call));
 }
 
+/* ---- memory ---- */
+
+static uint64_t memory_for_body(struct str bytes)
+{
+    uint64_t controls = 0;
+
+    for (size_t i = 0; i < bytes.len; i++)
+        controls += (uint8_t)bytes.data[i] < ' ';
+    return BODY_GROWTH * bytes.len + CONTROL_GROWTH * controls;
+}
+
+/* A response with messages that were removed cannot be refused afterwards. So the request stops taking them before the
+ * responses of all requests would raise the memory alarm. */
+static void expect_memory(struct take_call *ask, uint64_t bytes)
+{
+    struct node *node = ask->taken.node;
+    uint64_t sum = memory_use_expect(node, (int64_t)bytes);
+
+    ask->taken.expected_bytes += bytes;
+    if (ask->taken.expected_bytes > ALLOWED_FOR_ONE && sum > ALLOWED_FOR_ALL &&
+        node_memory_used(node) + sum > node_limits(node)->memory_bytes / 4 * 3)
+        ask->is_over = true;
+}
+
 /* ---- copying ---- */
 
 /* Copy a part of the message's body; after the last one let go of the message. */
 static void copy_part(struct take_call *ask, struct broker_shard *here)
 {
     struct message_copy *copy = ask->taken.list[ask->taken.count - 1].copy;
+    size_t before = copy->body.len;
 
-    if (message_copy_part(copy, &ask->message, ask->next_part++))
+    if (message_copy_part(copy, &ask->message, ask->next_part++)) {
+        expect_memory(ask,
+                      memory_for_body(str_of(copy->body.data + before, copy->body.len - before)));
         return;
+    }
     message_unref(here->shard, &here->queues.descriptors, &ask->message);
     ask->message.block = NULL;
 }
@@ -91,6 +130,8 @@ static void add_message(struct take_call *ask, const struct get *get)
     ask->bytes +=
         sizeof *copy + PROPERTIES_GROWTH * copy->properties.len + copy->body.len + copy->room;
     ask->is_over = taken->count == ask->taking.count || ask->bytes >= TAKEN_BYTES_MAX;
+    expect_memory(ask, OBJECT_BYTES + PROPERTIES_GROWTH * copy->properties.len +
+                           memory_for_body(copy->body));
 }
 
 /* ---- taking ---- */
@@ -199,6 +240,7 @@ int messages_take(struct node *node, const struct identity *by, struct str vhost
     int rc;
 
     ask->call.ended = on_given_up;
+    ask->taken.node = node;
     ask->is_broker = !by;
     if (by)
         ask->identity = identity_copy(by);

@@ -16,6 +16,7 @@
 struct node_memory {
     _Atomic uint64_t overhead; /* Only whoever measures writes it. */
     _Atomic uint64_t lent_bytes;
+    _Atomic uint64_t expected_bytes;
     _Atomic uint64_t excess_output_bytes;
     _Atomic bool peer_has_excess_output;
 };
@@ -120,6 +121,11 @@ bool memory_use_lend(struct node *node, uint64_t owed_bytes, uint64_t bytes)
 void memory_use_take_back(struct node *node, uint64_t bytes)
 {
     atomic_fetch_sub(&of_node(node)->lent_bytes, bytes);
+}
+
+uint64_t memory_use_expect(struct node *node, int64_t bytes)
+{
+    return atomic_fetch_add(&of_node(node)->expected_bytes, (uint64_t)bytes) + (uint64_t)bytes;
 }
 
 void memory_use_recount_output(struct node *node, uint64_t old_bytes, uint64_t new_bytes)

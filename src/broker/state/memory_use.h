@@ -38,6 +38,9 @@ uint64_t node_queue_bytes(const struct node *node);
 MUST_CHECK bool memory_use_lend(struct node *node, uint64_t owed_bytes, uint64_t bytes);
 void memory_use_take_back(struct node *node, uint64_t bytes);
 
+/* Adds to the memory that the responses to gets over HTTP are about to take, and returns the sum. Any thread. */
+uint64_t memory_use_expect(struct node *node, int64_t bytes);
+
 /* The sum of what connections hold of unsent output beyond their usual buffer. Any thread may call these two. */
 void memory_use_recount_output(struct node *node, uint64_t old_bytes, uint64_t new_bytes);
 uint64_t node_excess_output(const struct node *node);
