@@ -102,5 +102,6 @@ unit_tests += {
   'core-queue-spans': files('index/spans_test.c'),
   'core-queue-stamps': files('index/stamps_test.c'),
   'core-queue-relocate': files('paging/relocate_test.c'),
+  'core-queue-requeued': files('lane/requeued_test.c'),
   'core-queue-returns': files('classic/returns_test.c'),
 }
