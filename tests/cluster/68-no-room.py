@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# etcd comes back by itself after a full disk, and after its NOSPACE alarm. timeout: 180
+# etcd comes back by itself after a full disk, and after its NOSPACE alarm. A tenant fills no remote disk. timeout: 180
 import contextlib
 import json
 import os
@@ -44,13 +44,39 @@ def restart_fails_on_a_full_disk(node, mount):
     return b"no space left on device" in node.log()
 
 
-@check
-def a_full_disk_and_a_full_database():
-    with Mount("tmpfs", "size=256m") as mount:
+@contextlib.contextmanager
+def b_on_a_small_disk(size):
+    with Mount("tmpfs", f"size={size}") as mount:
         a, b = Node("a", options=["--shards=1"]), Node("b", options=["--shards=1"], wrapper=mount.wrapper, starts=False)
         b.data, b.on_host = f"{mount.path}/data", mount.wrapper
         b.start()
         b.join(a)
+        try:
+            yield a, b, mount
+        finally:
+            eq([node.halt() for node in (b, a)], [[], []])
+
+
+@check
+def the_dead_letters_of_a_tenant_s_broadcast_raise_no_alarm_on_another_node():
+    body, count = bytes(2_000_000), 200
+    with b_on_a_small_disk("512m") as (a, b, _), a.visit() as ch, b.visit() as consumer:
+        b.declare("letters")
+        a.ctl("set_vhost_limits", json.dumps({"max-bytes": 5_000_000}))
+        names = [ch.queue(f"copy{index}", exclusive=False, durable=True) for index in range(count)]
+        ch.publish("", names[0], body, {"delivery_mode": 2, "headers": {"CC": names[1:]}})
+        until(lambda: consumer.count(names[-1]) == 1)
+        policy = {"max-length": 0, "dead-letter-exchange": "", "dead-letter-routing-key": "letters"}
+        a.ctl("set_policy", "dead", "^copy", json.dumps(policy))
+        until(lambda: re.search(b"the disk is nearly full|disk resource limit alarm", a.log()), "waiting letters")
+        consumer.consume("letters", no_ack=True)
+        assert all(consumer.delivery(patience=4 * PATIENCE).body == body for _ in names)
+        assert b"disk resource limit alarm" not in b.log()
+
+
+@check
+def a_full_disk_and_a_full_database():
+    with b_on_a_small_disk("256m") as (a, b, mount):
         b.declare("kept")
         b.publish("kept", b"one")
 
@@ -74,8 +100,6 @@ def a_full_disk_and_a_full_database():
         ask_etcd(b, files, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=member)
         b.await_log("NOSPACE alarm is disarmed")
         await_change(a)
-        for node in b, a:
-            eq(node.halt(), [])
 
 
 main()

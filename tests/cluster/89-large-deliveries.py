@@ -28,7 +28,7 @@ def narrow_channel(node):
 def leaves_the_rest_to_another(stalled, queue, at_most):
     """The stalled consumer has the higher priority, so it takes all that it can."""
     stalled.consume(queue, arguments={"x-priority": 1})
-    fill(a, queue, [bytes(MIB)] * 60)
+    fill(a, queue, [bytes([i]) * MIB for i in range(60)])
     with a.visit() as other:
         other.consume(queue)
         other.deliveries(60 - at_most)
@@ -75,7 +75,7 @@ def crowd_waits(node, queue, arguments, count):
     if SANITIZED:
         skip("a sanitizer takes the memory that this check counts on")
     start = FIRST if arguments is STREAM else {}
-    for name, bodies in (queue + "-small", [bytes(1000)] * 100), (queue, [bytes(LARGE)] * count):
+    for name, bodies in (queue + "-small", [bytes(1000)] * 100), (queue, [bytes([i]) * LARGE for i in range(count)]):
         a.declare(name, arguments)
         fill(a, name, bodies)
     for each in nodes:

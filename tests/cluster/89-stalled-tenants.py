@@ -20,7 +20,7 @@ CROWD = 48
 def fill(key, count, size, exchange=""):
     channel = tenant.channel()
     for number in range(count):
-        channel.publish(exchange, key, bytes(size), PERSISTENT)
+        channel.publish(exchange, key, (b"%d" % number).ljust(size), PERSISTENT)
         channel.confirms(1, number + 1)
     channel.c.end()
 

@@ -12,7 +12,6 @@
 #include "broker/exchange/letter_pace.h"
 #include "broker/exchange/overdue.h"
 #include "broker/exchange/serial_letters.h"
-#include "broker/limits/disk_budget.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
 #include "broker/remote/failover.h"
@@ -337,7 +336,8 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
         return;
     }
-    if (origin->reason != DEATH_DUE && must_arrive(queue, origin->reason) &&
+    if (origin->reason != DEATH_DUE &&
+        (must_arrive(queue, origin->reason) || death_is_of_queue(origin->reason)) &&
         (origin->has_several_targets || origin->only_target != 0 || origin->takers.count > 0)) {
         serial_letters_note_refusal(queue, origin->only_target);
         serial_letters_note_takers(queue, origin->position, &origin->takers);
@@ -556,15 +556,6 @@ static bool has_outgrown(const struct letter_form *form, const struct message *m
     return message->length - form->old_headers.len + form->headers.len > IMAGE_DEAD_LETTER_MAX;
 }
 
-/* One message for many queues can take a vhost far beyond max-bytes, since they share its body. Their letters do not. */
-static bool may_fill_disk(const struct node *node, const struct queue *queue)
-{
-    const struct vhost *vhost = catalog_find_vhost(node->catalog, queue->vhost);
-
-    return vhost && share_is_far_beyond_without(vhost, meter_bytes(queue)) &&
-           disk_budget_is_nearly_tight(node);
-}
-
 /* A letter for one queue only moves. One for several makes the vhost grow, in a loop or a chain without end. Returns why it
  * has to wait, or NULL. */
 static const char *check_share(struct dead_letters *letters, const struct queue *queue,
@@ -574,7 +565,7 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
     const struct vhost *vhost;
     uint64_t further;
 
-    if (may_fill_disk(here->node, queue))
+    if (letter_pace_may_fill_disk(&letters->pace, queue, to.list, to.count))
         return "the vhost is far beyond max-bytes, and the disk is nearly full";
     /* An exchange that remembers may keep the letter, and passes it on. */
     further = to.count == 0 ? 0 : to.count - 1 + (to.list[0].slot == MEMORY_SLOT);

@@ -4,8 +4,12 @@
 
 #include "base/log.h"
 #include "broker/limits/disk_budget.h"
+#include "broker/limits/meter.h"
+#include "broker/limits/share_growth.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/memory_use.h"
+#include "core/catalog/replicated.h"
+#include "core/routing/route.h"
 #include "storage/log/room.h"
 
 /* So much may have been written since the free space was measured. */
@@ -16,6 +20,8 @@
 /* Dead letters that are not written yet may take a quarter of the message memory, but at least 16 MiB. */
 #define MEMORY_PART 4U
 #define MEMORY_MIN_BYTES ((uint64_t)16 << 20)
+/* A report that a disk is nearly full comes in time if no more than this is under way from one shard. */
+#define CAREFUL_WINDOW_BYTES ((uint64_t)4 << 20)
 
 /* Letters that get no answer although the store keeps up wait for another node. They must not hold up all others. */
 static void on_timer(struct timer *timer)
@@ -88,8 +94,12 @@ void letter_pace_update(struct letter_pace *pace)
 
 bool letter_pace_allows(const struct letter_pace *pace)
 {
+    uint64_t window_bytes = pace->window_bytes;
+
+    if (UNLIKELY(pace->here->shard->now_ms < pace->careful_until_ms))
+        window_bytes = MIN(window_bytes, CAREFUL_WINDOW_BYTES);
     /* Without the timer the window is out of date, and the next turn must update it. */
-    return pace->unconfirmed_bytes < pace->window_bytes || !timer_is_running(&pace->timer);
+    return pace->unconfirmed_bytes < window_bytes || !timer_is_running(&pace->timer);
 }
 
 bool letter_pace_take_room(const struct letter_pace *pace, struct str vhost,
@@ -106,6 +116,32 @@ bool letter_pace_take_room(const struct letter_pace *pace, struct str vhost,
                       count);
     return need.bytes <= pace->window_bytes ||
            disk_budget_take(node, need, "dead letter", &refusal) == DISK_GRANTED;
+}
+
+static bool may_leave_node(const struct node *node, const struct vhost *vhost,
+                           const struct queue_ref *targets, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (targets[i].shard == node_link_shard(node) || targets[i].slot == MEMORY_SLOT ||
+            targets[i].slot == DELAY_SLOT ||
+            view_find_replicated(catalog_view(vhost), targets[i].incarnation))
+            return true;
+    return false;
+}
+
+/* Another node's disk counts only while the vhost is full there, so that its consumers can always end the wait. */
+bool letter_pace_may_fill_disk(struct letter_pace *pace, const struct queue *source,
+                               const struct queue_ref *targets, uint32_t count)
+{
+    const struct node *node = pace->here->node;
+    const struct vhost *vhost = catalog_find_vhost(node->catalog, source->vhost);
+
+    if (!vhost || !share_is_far_beyond_without(vhost, meter_bytes(source)))
+        return false;
+    pace->careful_until_ms = pace->here->shard->now_ms + IDLE_MS;
+    return disk_budget_is_nearly_tight(node) ||
+           (disk_budget_is_remote_tight(node) && (vhost->alarms & ALARM_FAR_SHARE) &&
+            may_leave_node(node, vhost, targets, count));
 }
 
 void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes)

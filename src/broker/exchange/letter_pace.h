@@ -11,6 +11,7 @@
 
 struct broker_shard;
 struct message;
+struct queue;
 struct queue_ref;
 
 /* A letter is written before its original goes. If letters used up the store's reserve, no acknowledgement could be
@@ -25,6 +26,7 @@ struct letter_pace {
     uint64_t last_sent;      /* the number of the newest letter */
     uint64_t last_uncounted; /* the letters up to this number are not in unconfirmed_bytes */
     uint64_t updated_ms;
+    uint64_t careful_until_ms; /* The window is small for a vhost far beyond max-bytes. */
     /* This is the smallest backlog of unwritten bytes that the spill has had in this memory alarm. */
     uint64_t least_unspilled_bytes;
     bool has_progressed; /* a letter was sent since the timer began */
@@ -40,6 +42,10 @@ bool letter_pace_allows(const struct letter_pace *pace);
 bool letter_pace_take_room(const struct letter_pace *pace, struct str vhost,
                            const struct message *message, const struct queue_ref *targets,
                            uint32_t count);
+/* One message for many queues can take a vhost far beyond max-bytes, since they share its body. Their letters do not.
+ * Returns true if such a letter must wait, because a disk that it may go to is nearly full. */
+bool letter_pace_may_fill_disk(struct letter_pace *pace, const struct queue *source,
+                               const struct queue_ref *targets, uint32_t count);
 /* The numbers of letters rise, and are never 0. */
 void letter_pace_note_sent(struct letter_pace *pace, uint64_t number, uint64_t bytes);
 void letter_pace_note_answered(struct letter_pace *pace, uint64_t number, uint64_t bytes);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Once a target has refused an at-least-once dead letter, its queue sends each dead letter to one target at a time. */
+/* Once a target has refused a dead letter that is retried until it arrives, its queue sends each dead letter to one target at a time. */
 #ifndef TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
 #define TOKKI_BROKER_EXCHANGE_SERIAL_LETTERS_H
 

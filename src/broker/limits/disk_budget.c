@@ -30,7 +30,9 @@
 struct disk_budget {
     _Atomic uint64_t room_bytes;
     _Atomic uint64_t written_bytes; /* by the store, when the room was measured */
+    _Atomic uint64_t spilled_bytes; /* The spill had written so much then. */
     _Atomic uint64_t granted_bytes;
+    _Atomic bool is_remote_tight;
     _Atomic uint32_t remote_mebibytes;
     _Atomic uint32_t alarm_looks;      /* not 0: there was a disk alarm a moment ago */
     uint64_t grants[REMEMBERED_LOOKS]; /* between the last measurements, oldest first */
@@ -78,6 +80,7 @@ void disk_budget_renew(struct node *node, uint64_t free_bytes)
     budget->room_bytes =
         free_bytes == DISK_BUDGET_UNLIMITED ? free_bytes : log_room_bytes(node->log, free_bytes);
     budget->written_bytes = written_bytes;
+    budget->spilled_bytes = node->spill ? log_write_counts(node->spill).bytes : 0;
     expire_grants(budget);
     budget->older_input_bytes = atomic_fetch_sub(&budget->input_bytes, budget->older_input_bytes) -
                                 budget->older_input_bytes;
@@ -90,8 +93,10 @@ uint32_t disk_budget_report(const struct node *node)
     return bytes > PLENTY_BYTES ? 0 : (uint32_t)MAX(bytes / MEBIBYTE, 1ULL);
 }
 
-void disk_budget_set_remote(struct node *node, uint32_t mebibytes)
+void disk_budget_set_remote(struct node *node, uint32_t mebibytes, bool is_tight)
 {
+    if (budget_of(node)->is_remote_tight != is_tight)
+        budget_of(node)->is_remote_tight = is_tight;
     if (budget_of(node)->remote_mebibytes != mebibytes)
         budget_of(node)->remote_mebibytes = mebibytes;
 }
@@ -180,12 +185,16 @@ void disk_need_add(struct disk_need *need, const struct session *session,
         need->bytes > before && (route->replicated_in != NULL || route->is_leaderless);
 }
 
+static uint64_t used_since(struct log *log, uint64_t measured)
+{
+    uint64_t unwritten = log_unwritten_bytes(log);
+
+    return unwritten + log_write_counts(log).bytes - measured;
+}
+
 static uint64_t used_since_measurement(const struct node *node)
 {
-    uint64_t measured = budget_of(node)->written_bytes;
-    uint64_t unwritten = log_unwritten_bytes(node->log);
-
-    return unwritten + log_write_counts(node->log).bytes - measured;
+    return used_since(node->log, budget_of(node)->written_bytes);
 }
 
 static bool is_tight_after(const struct node *node, uint64_t more_bytes)
@@ -206,9 +215,25 @@ bool disk_budget_is_tight(const struct node *node)
 /* Large batches can leave half of each segment empty, and the log allocates a segment and a spare one ahead. */
 bool disk_budget_is_nearly_tight(const struct node *node)
 {
-    return node->log &&
-           is_tight_after(node, 2 * (used_since_measurement(node) + NEXT_WRITES_BYTES) +
+    uint64_t used;
+
+    if (!node->log)
+        return false;
+    used = used_since_measurement(node) +
+           (node->spill ? used_since(node->spill, budget_of(node)->spilled_bytes) : 0);
+    return is_tight_after(node, 2 * (used + NEXT_WRITES_BYTES) +
                                     2 * log_segment_bytes_for(log_volume_bytes(node->log)));
+}
+
+/* The first test spares each turn of the link shard a look at the counters of all other shards. */
+bool disk_budget_reports_tight(const struct node *node)
+{
+    return is_tight_after(node, PLENTY_BYTES) && disk_budget_is_nearly_tight(node);
+}
+
+bool disk_budget_is_remote_tight(const struct node *node)
+{
+    return budget_of(node)->is_remote_tight;
 }
 
 uint64_t disk_budget_least_room(const struct node *node)

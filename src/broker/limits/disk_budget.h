@@ -37,8 +37,10 @@ MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_nee
 
 /* Returns true if the free space was close to disk_free_limit, or below it, at the last measurement. Any thread. */
 bool disk_budget_is_tight(const struct node *node);
-/* This also counts what the store has taken since, and its next segments. Any thread. */
+/* This also counts what the store and the spill have taken since, and the next segments. Any thread. */
 bool disk_budget_is_nearly_tight(const struct node *node);
+/* Returns true if another node has reported that of its disk. Any thread. */
+bool disk_budget_is_remote_tight(const struct node *node);
 /* Returns how many bytes the fullest message store of the cluster can still take. Any thread. */
 uint64_t disk_budget_least_room(const struct node *node);
 
@@ -52,8 +54,10 @@ bool disk_budget_has_burst(const struct node *node);
 void disk_budget_renew(struct node *node, uint64_t free_bytes);
 /* The room that this node reports to others, in MiB. 0 stands for plenty, and is what older versions send. */
 uint32_t disk_budget_report(const struct node *node);
-/* Sets the lowest report of the other nodes. Thread: the link shard's. */
-void disk_budget_set_remote(struct node *node, uint32_t mebibytes);
+/* Returns true if the other nodes are to be told that this disk is nearly tight. */
+bool disk_budget_reports_tight(const struct node *node);
+/* Sets the lowest report of the other nodes, and whether any is nearly tight. Thread: the link shard's. */
+void disk_budget_set_remote(struct node *node, uint32_t mebibytes, bool is_tight);
 
 void disk_budget_node_init(struct node *node);
 

@@ -127,6 +127,7 @@ enum peer_state {
     PEER_EXCESS_OUTPUT = 1 << 3, /* Large stored messages must wait. It is sent since version 9. */
     PEER_STOPS = 1 << 4,         /* This is the last frame of a node that stops, since version 9. */
     PEER_EXEMPTS_LINKS = 1 << 5, /* Its memory alarm blocks no shovels, since version 9. */
+    PEER_TIGHT_DISK = 1 << 6,    /* Its disk alarm is near, since version 9. */
 };
 
 struct peer_hello {

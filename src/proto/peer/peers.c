@@ -77,7 +77,7 @@ void links_look_at_output(struct peer_links *links)
         if (client->room != 0 && (room == 0 || client->room < room))
             room = client->room;
     }
-    disk_budget_set_remote(links->node, room);
+    disk_budget_set_remote(links->node, room, state & PEER_TIGHT_DISK);
     memory_use_set_peer_excess(links->node, state & PEER_EXCESS_OUTPUT);
     link_memory_set_peers_exempt(links->node, exempt_links);
     had_alarm = node_alarms(links->node) != 0;

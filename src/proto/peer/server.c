@@ -426,10 +426,13 @@ static uint32_t state_of(const struct peer_server *server)
                       unread_output_own_pause(server->node) != PAUSE_NONE;
     bool exempts_links = (alarms & ALARM_MEMORY) && server->wire.version >= PEER_VERSION_0_12 &&
                          link_memory_alarms(server->node, ALARM_MEMORY) == 0;
+    bool is_tight =
+        server->wire.version >= PEER_VERSION_0_12 && disk_budget_reports_tight(server->node);
 
     return (alarms & ALARM_MEMORY ? PEER_LOW_MEMORY : 0U) |
            (alarms & ALARMS_OF_DISK ? PEER_LOW_DISK : 0U) | (is_behind ? PEER_IS_BEHIND : 0U) |
-           (has_excess ? PEER_EXCESS_OUTPUT : 0U) | (exempts_links ? PEER_EXEMPTS_LINKS : 0U);
+           (has_excess ? PEER_EXCESS_OUTPUT : 0U) | (exempts_links ? PEER_EXEMPTS_LINKS : 0U) |
+           (is_tight ? PEER_TIGHT_DISK : 0U);
 }
 
 static void look_at(struct peer_server *server)
