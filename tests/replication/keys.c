@@ -77,6 +77,7 @@ void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate)
     for (const struct fate *earlier = &copy->of->fates[1]; earlier < fate; earlier++)
         CHECK(copy->node->sim,
               !earlier->is_confirmed || !has_stored_id(earlier) ||
+                  earlier->published_ms < copy->of->ids_lost_ms ||
                   (fate->number & ~NUMBER_BITS) <= earlier->converted_at ||
                   body_id(earlier->number) != body_id(fate->number) ||
                   fate->published_ms > earlier->published_ms + window_ms / 2,

@@ -84,6 +84,8 @@ void old_disk_watch(struct sim_node *node)
         if (replica->leader && replica->may_be_old && copy->survey_epoch != replica->epoch) {
             copy->survey_epoch = replica->epoch;
             copy->survey_ms = node->sim->now_ms;
+            if (copy_history_of(copy->queue)->reached.epoch == 0)
+                copy->of->ids_lost_ms = node->sim->now_ms;
         }
         if (replica->may_be_old)
             continue;

@@ -82,6 +82,7 @@ struct sim_queue {
 
     struct replica_group group; /* as agreed */
     uint32_t claimed_epoch;     /* the last that began with a claim */
+    uint64_t ids_lost_ms; /* A leader with an old disk and no round last forgot its ids then. */
     uint32_t blind_epoch; /* the last whose leader had an old disk and reached no whole copy */
     bool has_blamed_disk; /* a rescue has said that its messages were committed */
     bool awaits_winner;   /* what either has kept is known with its first commit */
