@@ -6,6 +6,9 @@
 #include "broker/session/mail.h"
 
 #define TARGETS_MIN 16U
+/* A fan-out is one mail, so the mailbox does not slow its publisher down. Its targets count this much in broker_shard.work
+ * instead, so that one parse puts less than 100 kB on the link before other publishers' messages. */
+#define TARGET_WORK 16U
 
 HOT void remote_fanout_add(struct remote_fanout *fanout, struct broker_shard *here,
                            const struct publish_part *part, const struct queue_ref *target,
@@ -33,5 +36,6 @@ HOT void remote_fanout_send(struct remote_fanout *fanout, struct session *sessio
     if (LIKELY(fanout->count == 0))
         return;
     session->touched |= 1ULL << node_link_shard(session->broker->node);
+    session->broker->work += (uint64_t)fanout->count * TARGET_WORK;
     mail_fanout(session->broker, part, fanout);
 }
