@@ -3,6 +3,7 @@
 #include "base/str.h"
 
 #include "base/attr.h"
+#include "base/cursor.h"
 #include "base/mem.h"
 
 #define XXH_INLINE_ALL
@@ -75,12 +76,15 @@ size_t str_utf8_first(struct str s)
     return utf8_sequence((const unsigned char *)s.data, s.len);
 }
 
+/* Eight ASCII characters have none of these bits. */
+#define NOT_ASCII UINT64_C(0x8080808080808080)
+
 struct str str_valid_utf8(struct str s)
 {
     const unsigned char *p = (const unsigned char *)s.data;
     size_t left = s.len;
     while (left > 0) {
-        size_t n = utf8_sequence(p, left);
+        size_t n = left >= 8 && (load_u64(p) & NOT_ASCII) == 0 ? 8 : utf8_sequence(p, left);
         if (n == 0)
             break;
         p += n;

@@ -54,6 +54,12 @@ static void utf8_is_that_of_rfc_3629(void **state)
     for (size_t i = 0; i < ARRAY_LEN(samples); i++)
         assert_int_equal(str_is_utf8(samples[i].text), samples[i].is_utf8);
     assert_true(str_is_utf8((struct str){NULL, 0}));
+    for (size_t at = 0; at < 20; at++) {
+        char text[] = "twenty ASCII letters";
+
+        text[at] = '\x80';
+        assert_int_equal(str_valid_utf8(str_from_c(text)).len, at);
+    }
 }
 
 /* Encode every code point; all but the surrogates must pass, and none of their cut forms. */
