@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the frames that nodes of a cluster send each other. What can be read is written again as the same bytes. */
+#include "../idle_shard.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "cluster/metadata/ephemeral_change.h"
-#include "proto/peer/frames.h"
+#include "proto/peer/repeats.h"
 
 #include <stdlib.h>
 
@@ -112,6 +113,32 @@ static void check_ephemeral(struct str payload)
     mem_free(again.bytes);
 }
 
+/* The input is a series of types, each with a slot or a piece. Any other type stands for the message that takes the pieces. */
+static void check_repeats(struct cursor *in)
+{
+    struct shard *shard = idle_shard();
+    struct peer_link link = {.stream.shard = shard};
+    struct repeat_receiver receiver = {0};
+    enum link_progress progress = LINK_TAKEN;
+
+    while (progress == LINK_TAKEN && !in->failed) {
+        enum peer_frame type = cursor_u8(in);
+
+        if (type == PEER_KEEP || type == PEER_REPEAT) {
+            progress = repeat_receiver_take(&receiver, &link, type, cursor_u16(in));
+        } else if (type == PEER_PIECE) {
+            struct cursor piece = cursor_of_str(cursor_shortstr(in));
+
+            progress = link_add_piece(&link, &piece);
+        } else {
+            link_pieces_free(shard, &link.pieces);
+        }
+    }
+    link_pieces_free(shard, &link.pieces);
+    repeat_receiver_clear(&receiver, shard);
+    BUG_ON(shard->blocks.bytes_in_use != 0, "a closed link keeps blocks");
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* The first byte is the frame's type. */
@@ -144,6 +171,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case PEER_EPHEMERAL:
         check_ephemeral(payload);
+        break;
+    case PEER_KEEP:
+        check_repeats(&in);
         break;
     case PEER_PUBLISH:
     case PEER_PUBLISH_SAFELY:
