@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A message for many queues of another node is stored there once, its consumers share it, and each queue answers for itself.
+# Many queues of another node, and their remote consumers, share one message. Each queue answers for itself.
 # timeout: 240
 import os
 import time
