@@ -6,6 +6,7 @@
  * client's bytes, so it must name a sequence number, and never changes the catalog. */
 #include "core/recovery/doubt.h"
 
+#include "core/lane_key.h"
 #include "core/stream/change.h"
 #include "core/stream/state.h"
 #include "storage/log/salvage.h"
@@ -83,6 +84,9 @@ static bool inspect(const struct record_header *header, const uint8_t *payload,
         return is_reference(payload, bytes);
     case RECORD_SETTLE:
         return bytes == RECORD_COMMAND_BYTES + 16 && is_count(payload + bytes - 8);
+    case RECORD_LANE_KEY: /* Its flags come last, and only persistent keys are stored. */
+        return bytes == RECORD_COMMAND_BYTES + LANE_KEY_BYTES &&
+               (payload[bytes - 1] & LANE_KEY_PERSISTENT);
     case RECORD_COMMIT:
         return bytes == 8 && is_count(payload);
     default:
