@@ -50,8 +50,9 @@ bool last_write_is_damaged(const uint8_t *at, size_t left, uint32_t seed,
     to = from + PART_HEADER_BYTES + part.bytes;
     if (to <= DISK_SECTOR)
         return true;
-    /* The sample guards against what an earlier torn write has left in this place. */
-    return room < left && are_zeros(at + room, left - room) && !has_empty_sector(at, from, to) &&
+    /* Old bytes may end within this batch, after an earlier torn write or in a file that is used again. They show in the
+     * sample, or in the batch's padding, which is written as zeros. */
+    return room < left && are_zeros(at + end, left - end) && !has_empty_sector(at, from, to) &&
            part_sample_agrees(at + from);
 }
 
