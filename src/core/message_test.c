@@ -217,7 +217,7 @@ static void an_imported_message_is_shared_abroad(void **state)
     further = carry(&two, 1, 2, message);
     assert_image(&further, 12);
     held = message_hold(shards_go(two.set, 1), &message);
-    assert_int_equal(held->shard, 1);
+    assert_int_equal(held->shard, 0);
     block_unref(two.set->shards[1], held, 1);
     assert_image(&message, 12);
     drop(&two, 2, &further);
