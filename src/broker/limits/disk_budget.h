@@ -39,7 +39,7 @@ MUST_CHECK enum disk_verdict disk_budget_take(struct node *node, struct disk_nee
 bool disk_budget_is_tight(const struct node *node);
 /* This also counts what the store and the spill have taken since, and the next segments. Any thread. */
 bool disk_budget_is_nearly_tight(const struct node *node);
-/* Returns true if another node has reported that of its disk. Any thread. */
+/* Returns true if another node has reported that it is close to its disk alarm. Any thread. */
 bool disk_budget_is_remote_tight(const struct node *node);
 /* Returns how many bytes the fullest message store of the cluster can still take. Any thread. */
 uint64_t disk_budget_least_room(const struct node *node);
@@ -56,7 +56,8 @@ void disk_budget_renew(struct node *node, uint64_t free_bytes);
 uint32_t disk_budget_report(const struct node *node);
 /* Returns true if the other nodes are to be told that this disk is nearly tight. */
 bool disk_budget_reports_tight(const struct node *node);
-/* Sets the lowest report of the other nodes, and whether any is nearly tight. Thread: the link shard's. */
+/* Records the least disk room that another node has reported, and whether any of them is close to its disk alarm.
+ * Thread: the link shard's. */
 void disk_budget_set_remote(struct node *node, uint32_t mebibytes, bool is_tight);
 
 void disk_budget_node_init(struct node *node);

@@ -27,7 +27,8 @@ struct repeat_sender {
 };
 
 void repeat_sender_init(struct repeat_sender *sender, struct peer_link *link);
-/* Works like link_send_message for a message that is link_message_is_large. */
+/* Sends a large message (link_message_is_large), without its content if the other node still has that. The parameters
+ * are those of link_send_message. */
 void repeat_sender_send(struct repeat_sender *sender, enum peer_frame type, struct str head,
                         struct message *message, uint64_t left_ms);
 /* Forgets the contents that have not been sent lately. Call this in each turn. */

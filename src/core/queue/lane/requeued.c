@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "core/queue/lane/ready.h"
 
-/* A ring may always grow to the first size. Beyond that, the rings of a shard share the second, which takes 5 MiB. */
+/* Each lane may always record RUNS_OF_ANY_LANE runs of requeued messages. It gets room for more only while all lanes of
+ * its shard together stay within RUNS_OF_SHARD, which takes 5 MiB. */
 #define RUNS_OF_ANY_LANE 1024U
 #define RUNS_OF_SHARD (128U * 1024U)
 
