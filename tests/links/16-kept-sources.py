@@ -90,6 +90,37 @@ def a_new_shovel_prevents_expiry_and_causes_no_auto_delete():
 
 
 @check
+def a_source_stays_if_the_shovel_cannot_examine_it_or_it_expires_between_two_polls():
+    cable, links = Cable(ours.port), []
+    auto_delete, quorum = {"auto_delete": True}, {"arguments": {"x-queue-type": "quorum", "x-expires": EXPIRES}}
+    brief = [{"arguments": {"x-queue-type": kind, "x-expires": 1500}} for kind in ("classic", "quorum")]
+    for name, user, queue in (*itertools.product(["in"], ["lesser"], (auto_delete, quorum)),
+                              *itertools.product(["주문"], ["guest"], (auto_delete, quorum)),
+                              *itertools.product(["in"], ["guest"], brief)):
+        there, here = Site(other), Site(ours)
+        there.api.put("/users/lesser", {"password": "guest", "tags": ""})
+        there.api.put(f"/permissions/{there.vhost}/lesser", {"configure": "", "write": "", "read": ".*"})
+        there.ch.queue(name, exclusive=False, durable=True, **queue)
+        tag = there.ch.consume(name)  # The queue must not expire while the shovel starts.
+        here.shovel(src_uri=there.uri.replace("guest", user, 1), src_queue=name, dest_uri=here.uri_at(cable.port),
+                    dest_queue="out", reconnect_delay=1)
+        there.ch.rpc("basic.cancel", consumer_tag=tag)
+        links.append((here, there, name))
+    with cable.unplugged():
+        for here, there, name in links:
+            here.status(reason="destination")
+            there.fill(name, numbers(5))
+        wait_for_expiry()
+        eq([there.names("queues") for _, there, _ in links], [[name] for _, _, name in links])
+        for _, there, name in links:
+            until(lambda: there.ch.count(name) == 5, "messages for other consumers")
+    for here, there, name in links:
+        here.expect_with_duplicates("out", numbers(5))
+        until(lambda: there.consumers(name) == 1, "the end of the placeholder")
+        here.delete_shovel()
+
+
+@check
 def a_link_that_recovers_from_a_stall_ends_its_placeholder_and_goes_on():
     links = []
     for source in {"src_queue": "in"}, AMQP10:

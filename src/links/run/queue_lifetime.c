@@ -9,16 +9,19 @@
 #define DIFFERS_IN(name) STR(INEQUIVALENT name "'")
 /* A reply text has at most 255 bytes, so long names can cut off the value of x-expires. This one is then assumed. */
 #define ASSUMED_EXPIRY_MS 60000U
+/* The keeper's polls and visits are too rare for a queue that expires sooner than this. */
+#define SHORT_EXPIRY_MS 6000U
 
-/* A federated queue's link consumes only now and then, so it cannot keep an auto-delete queue anyway. */
-static void finish(struct bridge *bridge, bool is_auto_delete, uint64_t expires_ms)
+/* A federated queue's link consumes only now and then, so it cannot keep a queue that needs a consumer anyway. */
+static void finish(struct bridge *bridge, bool may_be_auto_delete, uint64_t expires_ms)
 {
     struct queue_lifetime *self = &bridge->keeper.lifetime;
+    bool expires_soon = expires_ms != 0 && expires_ms < SHORT_EXPIRY_MS;
 
     self->is_known = true;
-    self->needs_consumer =
-        is_auto_delete && self->has_consumer && bridge->plan.kind == &shovel_kind;
-    self->expires_ms = is_auto_delete ? 0 : expires_ms;
+    self->needs_consumer = (may_be_auto_delete ? self->has_consumer : expires_soon) &&
+                           bridge->plan.kind != &queue_link_kind;
+    self->expires_ms = may_be_auto_delete ? 0 : expires_ms;
     self->then(bridge, NULL);
 }
 
@@ -62,14 +65,16 @@ static void compare(struct bridge *bridge, bool is_durable, end_replied *then)
     end_try(bridge->keeper.watcher, AMQP_QUEUE_DECLARE, &declare, then);
 }
 
-/* Without a comparison, only the definition of a quorum queue shows that the queue is not auto-delete. */
+/* Without a comparison, only the definition of a quorum queue or stream shows that the queue is not auto-delete. Any other
+ * queue is treated as if it were, because a needless placeholder costs less than a lost queue. */
 static void trust_definition(struct bridge *bridge)
 {
     struct str arguments = defined_arguments(bridge);
-    bool is_quorum = definition_says(arguments, "x-queue-type", "quorum");
 
-    finish_without_auto_delete(bridge, is_quorum ? table_number(arguments, STR("x-expires")) : 0,
-                               is_quorum);
+    if (definition_says(arguments, "x-queue-type", "quorum"))
+        finish_without_auto_delete(bridge, table_number(arguments, STR("x-expires")), true);
+    else
+        finish(bridge, !definition_says(arguments, "x-queue-type", "stream"), 0);
 }
 
 static bool may_be_quorum(const struct bridge *bridge, const struct end_reply *reply)
@@ -135,8 +140,9 @@ static void on_found(void *context, const struct end_reply *reply)
             !definition_says(bridge->plan.definition, "queue-type", "classic"));
     else if (str_starts_with(keeper->queue, STR("amq.gen-")))
         finish(bridge, true, 0);
-    else if (str_equals(reply->queue, keeper->queue) &&
-             end_can_refuse(keeper->watcher, keeper->queue))
+    else if (!str_equals(reply->queue, keeper->queue))
+        finish(bridge, false, 0);
+    else if (end_can_refuse(keeper->watcher, keeper->queue))
         compare(bridge, true, on_compared_with_durable);
     else
         trust_definition(bridge);

@@ -5,7 +5,7 @@
  * one loses its consumer to a timeout. Before either happens, the keeper opens a second connection, the watcher:
  *
  *   - The watcher declares the queue passively every few seconds, which keeps a classic queue from expiring.
- *   - An auto-delete queue gets a placeholder, which is a consumer without credit.
+ *   - A queue that may be auto-delete, or expires within seconds, gets a placeholder, which is a consumer without credit.
  *   - A quorum queue expires despite declarations, so a placeholder visits a queue with a known expiry now and then.
  *     It also visits an unused remote queue that may be a quorum queue, because AMQP does not show policies.
  *
