@@ -131,6 +131,7 @@ sources += files(
   'ops/operation_stream.c',
   'ops/operation_vhost.c',
   'ops/outbox_history.c',
+  'ops/owed_letters.c',
   'ops/policy_walk.c',
   'ops/publish_branches.c',
   'ops/remote_changes.c',

@@ -2,6 +2,7 @@
 /* How a queue ends, whoever wants that: a client, auto-delete, x-expires, or the end of its connection.
  *
  *   1. the queue's shard decides   QUEUE_DELETING: nothing gets in between a check like if-empty and the end
+ *                                  (its dead letters leave before step 2: owed_letters.h)
  *   2. the catalog shard deletes   and clears the queue's slot once readers see that
  *   3. the queue's shard ends it   consumers are told, messages dropped, the struct freed
  *
@@ -19,6 +20,7 @@
 #include "broker/session/far.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/ops/owed_letters.h"
 #include "broker/state/hidden_queue.h"
 #include "broker/state/moved_queue.h"
 #include "broker/state/peers.h"
@@ -185,7 +187,7 @@ static void delete_decided(struct queue_delete *delete, struct broker_shard *her
     delete->dying = queue;
     delete->queue = queue->ref;
     queue_begin_delete(queue);
-    operation_send(&delete->operation, here, CATALOG_SHARD, delete_propose);
+    owed_letters_await(&delete->operation, here, delete->vhost, &delete->dying, 1, delete_propose);
 }
 
 static bool ends_by_group(struct queue *queue)
@@ -205,7 +207,7 @@ static const char *find_objection(const struct queue_delete *delete, const struc
 {
     struct queue_counts counts = queue_count(queue);
 
-    if (delete->if_empty && counts.ready + counts.delayed > 0)
+    if (delete->if_empty && (counts.ready + counts.delayed > 0 || owed_letters_are_stuck(queue)))
         return "not empty";
     if (delete->if_unused && queue->consumer_count > 0)
         return "in use";
@@ -408,6 +410,20 @@ static bool has_exchange(struct broker_shard *here, const struct queue *queue)
     return record && hidden_queue_exchange(view, record->name, record->arguments);
 }
 
+/* A node that stops has closed its clients, and publishes no dead letters. Its next start counts the time anew. */
+static bool puts_off_expiry(struct broker_shard *here, const struct vhost *vhost,
+                            struct queue *queue)
+{
+    if (atomic_load(&here->shard->stop_requested) ||
+        moved_queue_find_shovel(broker_view(here, vhost), queue->name))
+        queue_touch(queue);
+    else if (owed_letters_delay_expiry(queue))
+        queue_delay_expiry(queue);
+    else
+        return false;
+    return true;
+}
+
 void queue_delete_idle(struct queue *queue)
 {
     struct broker_shard *here = broker_of(queue->host->shard);
@@ -427,11 +443,8 @@ void queue_delete_idle(struct queue *queue)
         bool has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
                            !(queue->settings.auto_delete && queue->abandoned_ms != 0);
 
-        if (has_expired && !is_ending &&
-            moved_queue_find_shovel(broker_view(here, request.vhost), queue->name)) {
-            queue_touch(queue);
+        if (has_expired && !is_ending && puts_off_expiry(here, request.vhost, queue))
             return;
-        }
         audit_unused_queue(here, queue);
         queue->has_expired = has_expired;
     }
@@ -855,7 +868,7 @@ static void delete_all_begin(struct operation *operation, struct broker_shard *h
         return;
     }
     decide_batch(delete, count);
-    operation_send(operation, here, CATALOG_SHARD, delete_all_propose);
+    owed_letters_await(operation, here, delete->vhost, delete->dying, count, delete_all_propose);
 }
 
 void exclusive_queues_delete_start(struct broker_shard *here,

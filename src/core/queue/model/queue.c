@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/catalog/catalog.h"
 #include "core/history.h"
+#include "core/queue/index/expiry.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/model/copy_events.h"
 #include "core/queue/model/extension.h"
@@ -184,6 +185,14 @@ void queue_touch(struct queue *queue)
         timer_start(&shard->timers, &queue->idle_timer, queue->spared_until_ms);
     else if (expires_ms != QUEUE_NO_TTL)
         timer_start(&shard->timers, &queue->idle_timer, shard->now_ms + expires_ms);
+}
+
+void queue_delay_expiry(struct queue *queue)
+{
+    struct shard *shard = queue->host->shard;
+
+    timer_start(&shard->timers, &queue->idle_timer,
+                MAX(queue->idle_timer.due_ms, shard->now_ms + 2 * EXPIRY_STEP_MS));
 }
 
 void queue_begin_delete(struct queue *queue)

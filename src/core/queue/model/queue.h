@@ -468,6 +468,8 @@ void queue_tell_configured(struct queue *queue);
 
 /* The queue was used (get, declare, end of its last consumer): x-expires starts anew. */
 void queue_touch(struct queue *queue);
+/* Keeps an unused queue from expiring until the timers of its overdue messages have fired. */
+void queue_delay_expiry(struct queue *queue);
 
 /* Nobody uses it (auto-delete, x-expires): have it deleted. */
 void queue_tell_idle(struct queue *queue);

@@ -124,6 +124,11 @@ void queue_copy_resume(struct queue *queue)
 
     for (uint32_t i = 0; copy->missed_timers && (lane = queue_lane(queue, i)); i++)
         restart_timers(lane);
+    if (copy->missed_timers && queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
+        (is_idle || timer_is_running(&queue->idle_timer))) {
+        queue_delay_expiry(queue);
+        is_idle = false;
+    }
     copy->missed_timers = false;
     copy->missed_idle = false;
     queue_mark_dirty(queue);

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+# A queue dead-letters what it has given up before it ends, whatever ends it. timeout: 200
+import itertools
+import os
+import signal
+import time
+
+from durable import Node, Publisher, after, exists
+from frozen import freeze_process
+from harness import check, eq, main, only, unique, until
+
+OPTIONS = ["--shards", "2", "--queue-memory", "1MiB"]
+COUNT = 6000
+CLASSIC, QUORUM = {"x-queue-type": "classic"}, {"x-queue-type": "quorum"}
+AT_LEAST_ONCE = {**QUORUM, "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+
+
+def declare(ch, arguments, **flags):
+    """Returns a queue and the target of its dead letters."""
+    target = ch.queue(unique(), exclusive=False, durable=True)
+    route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+    return ch.queue(unique(), arguments=arguments | route, **{"exclusive": False, "durable": True, **flags}), target
+
+
+def fill(node, queue, count):
+    Publisher(node).put(queue, *(f"{number:300}" for number in range(count)))
+
+
+def hold_one(node, queue):
+    """Returns a channel whose consumer keeps the queue from expiring."""
+    ch = node.channel()
+    ch.rpc("basic.qos", prefetch_count=1)
+    ch.consume(queue)
+    return ch
+
+
+@check
+def rejected_messages_arrive_although_their_queue_ends_at_once():
+    endings = [("delete", CLASSIC, {}), ("delete", QUORUM, {}), ("cancel", CLASSIC, {"auto_delete": True}),
+               ("close", CLASSIC, {"exclusive": True, "durable": False})]
+    with Node(OPTIONS) as node:
+        observer = node.channel()
+        for ending, arguments, flags in endings:
+            ch = node.channel()
+            queue, target = declare(ch, arguments, **flags)
+            fill(node, queue, COUNT)
+            ch.rpc("basic.qos", prefetch_count=COUNT)
+            tag = ch.consume(queue)
+            ch.send("basic.nack", delivery_tag=ch.deliveries(COUNT)[-1].delivery_tag, multiple=True, requeue=False)
+            if ending == "delete":
+                ch.rpc("queue.delete", queue=queue)
+            elif ending == "cancel":
+                ch.rpc("basic.cancel", consumer_tag=tag)
+            else:
+                ch.c.end()
+            until(lambda: observer.count(target) == COUNT, f"all dead letters after {ending} with {arguments}")
+            until(lambda: not exists(observer, queue), "the end of the queue")
+
+
+@only("tokkimq")
+def dead_letters_that_cannot_arrive_do_not_prevent_a_deletion():
+    with Node(OPTIONS) as node:
+        ch, name = node.channel(), unique()
+        for exchange in "missing", "":  # With the default exchange, the letters return to their own queue.
+            route = {"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": name}
+            fill(node, ch.queue(name, exclusive=False, durable=True, arguments=AT_LEAST_ONCE | route), 100)
+            tags = [ch.get(name, no_ack=False).delivery_tag for _ in range(100)]
+            ch.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=False)
+            ch.rpc("queue.delete", queue=name)
+            eq(exists(ch, name), False)
+
+
+@only("tokkimq")
+def a_queue_with_undeliverable_dead_letters_is_not_empty():
+    with Node(OPTIONS) as node:
+        ch, name = node.channel(), unique()
+        arguments = AT_LEAST_ONCE | CLASSIC | {"x-dead-letter-exchange": "missing", "x-message-ttl": 0}
+        fill(node, ch.queue(name, exclusive=False, durable=True, arguments=arguments), 5)
+        until(lambda: b"kept and retried" in node.broker.log() and ch.count(name) == 0, "the first attempt")
+        ch.refused(406, f"PRECONDITION_FAILED - queue '{name}' in vhost '/' not empty", "queue.delete", queue=name,
+                   if_empty=True)
+
+
+@only("tokkimq")
+def after_a_pause_messages_expire_before_their_queue():
+    with Node(OPTIONS) as node:
+        ch, expected, holders = node.channel(), {}, []
+        for arguments, count in itertools.product((CLASSIC, QUORUM, AT_LEAST_ONCE), (COUNT, 1)):
+            queue, target = declare(ch, arguments | {"x-message-ttl": 2000, "x-expires": 3000})
+            holders.append(hold_one(node, queue))
+            expected[target] = count
+            fill(node, queue, count)
+        for holder in holders:
+            holder.c.end()
+        freeze_process(node.broker.pid)
+        time.sleep(3.5)  # Both times pass while the broker stands still.
+        os.kill(node.broker.pid, signal.SIGCONT)
+        for target, count in expected.items():
+            until(lambda: ch.count(target) >= count, f"{count} dead letters")
+
+
+@after("restart", options=OPTIONS)
+def no_queue_expires_while_the_node_stops(node):
+    ch, targets = node.channel(), []
+    for arguments in CLASSIC, QUORUM:
+        queue, target = declare(ch, arguments | {"x-message-ttl": 1000, "x-expires": 1500})
+        holder = hold_one(node, queue)
+        fill(node, queue, 1)
+        holder.delivery()
+        targets.append(target)
+    eq(node.broker.halt(), [])  # The clients do not answer, so the stop takes longer than x-expires.
+    node.forget()
+    ch = node.up()
+    for target in targets:
+        until(lambda: ch.count(target) > 0, "the dead letter")
+
+
+main()
