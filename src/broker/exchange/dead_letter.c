@@ -577,7 +577,7 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
                               letters->copies_behind_memories)))
         return COPIES_DO_NOT_FIT;
     if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
-        share_is_full_without(vhost, meter_bytes(queue)))
+        share_is_full_without(vhost, meter_bytes(queue), meter_replica_bytes(queue)))
         return "copies of dead letters have taken the vhost far beyond max-bytes";
     return NULL;
 }

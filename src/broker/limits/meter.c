@@ -27,6 +27,7 @@ struct meter {
     struct list changed; /* on meters.changed */
     uint64_t added_bytes;
     struct share_bytes reported;
+    uint64_t deleted_bytes;                  /* The queue had this much when it was deleted. */
     uint64_t overhead_bytes[OVERHEAD_KINDS]; /* as reported */
 };
 
@@ -93,6 +94,8 @@ static void report(struct meter *meter)
         now.of[SHARE_STREAMS] = stream->tape.end.position - tape_start(&stream->tape);
     for (uint32_t i = 0; (lane = queue_lane(meter->queue, i)); i++)
         measure_lane(lane, &now);
+    if (meter->queue->state == QUEUE_DELETING)
+        meter->deleted_bytes = MAX(meter->deleted_bytes, meter_bytes(meter->queue));
     share_recount(meter->share, &meter->reported, &now);
     meter->reported = now;
     report_overhead(meter, OVERHEAD_ANNOTATIONS, queue_annotation_bytes(meter->queue));
@@ -138,6 +141,14 @@ uint64_t meter_bytes(const struct queue *queue)
         return 0;
     reported = &CONTAINER_OF(queue->gauge, struct meter, gauge)->reported;
     return reported->of[SHARE_QUEUES] + reported->of[SHARE_DELAYED];
+}
+
+/* The replicas of a deleted queue keep all of its messages until the last dead letter is sent. */
+uint64_t meter_replica_bytes(const struct queue *queue)
+{
+    if (!queue->gauge || (!queue->copy && queue->state != QUEUE_DELETING))
+        return 0;
+    return MAX(meter_bytes(queue), CONTAINER_OF(queue->gauge, struct meter, gauge)->deleted_bytes);
 }
 
 bool meter_admits_annotations(const struct queue *queue, uint64_t bytes)

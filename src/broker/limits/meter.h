@@ -12,6 +12,8 @@ bool meter_is_needed(const struct vhost *vhost, const struct queue_effective *ef
 void meter_follow(struct queue *queue);
 /* What the share counts for the queue's messages, without its history. */
 uint64_t meter_bytes(const struct queue *queue);
+/* Returns what another node's share may count for its replica of the queue. */
+uint64_t meter_replica_bytes(const struct queue *queue);
 /* Returns whether a consumer may attach so many bytes to a message of the queue. A refusal is logged. */
 bool meter_admits_annotations(const struct queue *queue, uint64_t bytes);
 

@@ -15,6 +15,8 @@
 #define TRANSACTIONS_PART 8U
 /* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
 #define WATERMARK_PART 4U
+/* The excess is rounded down to this part of the allowance, because the other nodes are told of each change. */
+#define EXCESS_STEP_PART 4U
 #define ALLOWANCE_MIN ((uint64_t)1 << 20)
 /* Definitions count beyond this size, so that the ordinary ones of an application never meet a small limit. */
 #define DEFINITIONS_FREE_BYTES ((uint64_t)1 << 20)
@@ -144,6 +146,17 @@ static bool is_full_with(const struct share *share, uint64_t bytes)
            share->memory_bytes + bytes >= memory_limit(share);
 }
 
+static uint64_t excess_of(const struct share *share)
+{
+    uint64_t firm_bytes = share->firm_bytes;
+    uint64_t limit_bytes = share->limit_bytes;
+    uint64_t step = share_allowance(share) / EXCESS_STEP_PART;
+
+    if (share->memory_bytes >= memory_limit(share) || share->output.stall == PAUSE_ALL)
+        return UINT64_MAX;
+    return firm_bytes > limit_bytes ? (firm_bytes - limit_bytes) / step * step : 0;
+}
+
 static void log_blocked(const struct share *share, uint64_t incoming_bytes)
 {
     uint64_t limit_bytes = share->limit_bytes;
@@ -172,10 +185,12 @@ static void compare_with_limit(struct share *share)
         bool is_full = is_full_with(share, 0) || share->output.stall == PAUSE_ALL;
         bool is_blocked = is_full || is_full_with(share, incoming_bytes);
         bool forbids_undo = share->firm_bytes + share->bytes[SHARE_UNDO] >= share->limit_bytes;
+        uint64_t excess_bytes = is_full ? excess_of(share) : 0;
 
         if (forbids_undo != share->forbids_undo) {
             share->forbids_undo = forbids_undo;
-        } else if (is_full != share->is_full) {
+        } else if (is_full != share->is_full || excess_bytes != share->excess_bytes) {
+            share->excess_bytes = excess_bytes;
             share->is_full = is_full;
             shares_of(share->node)->changes++;
             alarm_wake_shards(share->node);

@@ -67,6 +67,9 @@ struct share {
     _Atomic uint64_t periods; /* how often one of the vhost's alarms was set */
     _Atomic bool forbids_undo;
     _Atomic bool is_full; /* even without SHARE_INCOMING; the other nodes are told of this */
+    /* A full vhost would still be full without so many bytes of its queues, here and on the fullest other node. */
+    _Atomic uint64_t excess_bytes;
+    _Atomic uint64_t remote_excess_bytes;
     _Atomic bool is_turn_taken[2]; /* share_buffers.h */
     struct share_output output;
 
@@ -76,7 +79,8 @@ struct share {
 
     /* The link shard's. */
     uint32_t full_peers; /* other nodes on which the vhost is at its limit */
-    uint8_t told_state;  /* what the other nodes have heard of this one */
+    uint64_t told_excess_bytes;
+    uint8_t told_state; /* what the other nodes have heard of this one */
 };
 
 /* "queues", as the API and the metrics name it. */

@@ -57,12 +57,13 @@ bool share_lets_pass(const struct vhost *vhost, uint64_t bytes)
     return true;
 }
 
-bool share_is_full_without(const struct vhost *vhost, uint64_t bytes)
+bool share_is_full_without(const struct vhost *vhost, uint64_t bytes, uint64_t replica_bytes)
 {
     const struct share *share = share_if_limited(vhost);
 
     return share &&
-           ((vhost->alarms & ALARM_FAR_SHARE) || share->firm_bytes >= share->limit_bytes + bytes);
+           (((vhost->alarms & ALARM_FAR_SHARE) && share->remote_excess_bytes >= replica_bytes) ||
+            share->firm_bytes >= share->limit_bytes + bytes);
 }
 
 bool share_is_far_beyond_without(const struct vhost *vhost, uint64_t bytes)

@@ -24,8 +24,8 @@ uint64_t share_growth_at_commit(const struct message *message, uint32_t copies, 
 bool share_lets_pass(const struct vhost *vhost, uint64_t bytes);
 /* The same for an offset that a stream is to store under `name`. A refusal is logged. */
 bool share_lets_offset_pass(const struct vhost *vhost, struct str stream, struct str name);
-/* Would the vhost be full even without so many of its bytes on this node? */
-bool share_is_full_without(const struct vhost *vhost, uint64_t bytes);
+/* Would the vhost be full even without so many of its bytes on this node, and `replica_bytes` on each other node? */
+bool share_is_full_without(const struct vhost *vhost, uint64_t bytes, uint64_t replica_bytes);
 /* Returns true if the vhost holds more on this node than its limit and all that may pass it, even without so many bytes. */
 bool share_is_far_beyond_without(const struct vhost *vhost, uint64_t bytes);
 

@@ -22,11 +22,12 @@ static uint8_t state_of(const struct share *share)
 
 static void send_state(struct peer_link *link, const struct share *share)
 {
-    uint32_t size = PEER_FRAME_HEADER + 10U + (uint32_t)share->vhost->name.len;
+    uint32_t size = PEER_FRAME_HEADER + 18U + (uint32_t)share->vhost->name.len;
     struct writer w = writer_of(stream_reserve(&link->stream, size), size);
 
     peer_frame_begin(&w, PEER_FULL_SHARE, size - PEER_FRAME_HEADER);
     writer_u8(&w, share->told_state);
+    writer_u64(&w, share->told_excess_bytes);
     writer_u64(&w, share->vhost->incarnation);
     writer_shortstr(&w, share->vhost->name);
     stream_commit(&link->stream, size);
@@ -50,9 +51,13 @@ void full_shares_send(struct peer_links *links, bool is_timer)
     links->told_share_changes = changes;
     for (struct share *share = shares_first(links->node); share; share = share->next) {
         uint8_t state = state_of(share);
-        if (state == share->told_state && !(state != 0 && is_timer))
+        uint64_t excess_bytes = share->excess_bytes;
+
+        if (state == share->told_state && excess_bytes == share->told_excess_bytes &&
+            !(state != 0 && is_timer))
             continue;
         share->told_state = state;
+        share->told_excess_bytes = excess_bytes;
         send_to_all(links, share);
     }
 }
@@ -65,14 +70,38 @@ static void count_peer(struct share *share, uint32_t bit, bool is_set)
         share_output_count_peer(share, bit == BIT_STALLS_ALL ? PAUSE_ALL : PAUSE_LARGE, is_set);
 }
 
+/* Records the excess of the share on the server's node, and finds the largest one of all nodes. */
+static void set_excess(struct peer_server *server, struct share *share, uint64_t bytes)
+{
+    uint64_t incarnation = share->vhost->incarnation;
+    uint64_t largest = 0;
+
+    mem_free(id_map_remove(&server->excesses, incarnation));
+    if (bytes > 0) {
+        uint64_t *stored = mem_alloc(sizeof *stored);
+
+        *stored = bytes;
+        id_map_add(&server->excesses, incarnation, stored);
+    }
+    LIST_FOR_EACH (link, &server->links->servers) {
+        const uint64_t *stored =
+            id_map_find(&CONTAINER_OF(link, struct peer_server, link)->excesses, incarnation);
+
+        largest = MAX(largest, stored ? *stored : 0);
+    }
+    share->remote_excess_bytes = largest;
+}
+
 /* Bits are set before others are cleared, so that a pause has no gap when its level changes. */
 enum link_progress full_shares_take(struct peer_server *server, struct cursor *in)
 {
     uint32_t state = cursor_u8(in);
+    uint64_t excess_bytes = cursor_u64(in);
     uint64_t incarnation = cursor_u64(in);
     struct str name = cursor_shortstr(in);
     struct id_map *sets = server->shares_by_bit;
     const struct vhost *vhost;
+    struct share *full;
 
     if (in->failed)
         return LINK_BROKEN;
@@ -86,6 +115,9 @@ enum link_progress full_shares_take(struct peer_server *server, struct cursor *i
             count_peer(share, bit, true);
         }
     }
+    full = id_map_find(&sets[BIT_FULL], incarnation);
+    if (full)
+        set_excess(server, full, (state >> BIT_FULL & 1) ? excess_bytes : 0);
     for (uint32_t bit = 0; bit < SHARE_STATE_BITS; bit++)
         if (!(state >> bit & 1) && id_map_find(&sets[bit], incarnation))
             count_peer(id_map_remove(&sets[bit], incarnation), bit, false);
@@ -100,6 +132,12 @@ static bool release(void *bit, struct id_slot slot)
 
 void full_shares_forget(struct peer_server *server)
 {
+    const struct id_map *full = &server->shares_by_bit[BIT_FULL];
+
+    for (uint32_t i = 0; i < full->capacity; i++)
+        if (full->slots[i].value)
+            set_excess(server, full->slots[i].value, 0);
+    id_map_free_values(&server->excesses);
     for (uint32_t bit = 0; bit < SHARE_STATE_BITS; bit++) {
         struct id_map *set = &server->shares_by_bit[bit];
 

@@ -43,6 +43,7 @@ struct peer_server {
     struct ephemeral_sender ephemeral;
     /* Each set has the shares, by incarnation, whose state on the other node has that bit (full_shares.c). */
     struct id_map shares_by_bit[SHARE_STATE_BITS];
+    struct id_map excesses; /* This has a number on the heap for each share that is full there. */
     struct transit transit;
     struct repeat_sender repeats;
     /* replication.c: */
