@@ -100,6 +100,16 @@ void object_refuse(struct request *request, int rc, const struct refusal *refusa
         request_refuse(request, REQUEST_UNAVAILABLE, "The object was deleted or moved meanwhile");
 }
 
+/* AMQP has one code for a missing queue and for one whose node is down. An HTTP client would take a 404 for "already gone". */
+static bool has_met_down_queue(const struct request *request, const struct object_change *change,
+                               const struct refusal *refusal)
+{
+    return refusal->code == REFUSAL_NOT_FOUND && !request->caller.is_local &&
+           (change->kind == QUEUE_DECLARE || change->kind == QUEUE_DELETE ||
+            change->kind == QUEUE_PURGE) &&
+           object_exists(request, change->name, true);
+}
+
 bool object_change_make(struct request *request, const struct object_change *change,
                         uint64_t *dropped)
 {
@@ -107,7 +117,9 @@ bool object_change_make(struct request *request, const struct object_change *cha
     int rc = objects_change(request->node, caller_identity(&request->caller), request->names[0],
                             change, dropped, &refusal);
 
-    if (rc != 0)
+    if (rc == ERR_REFUSED && has_met_down_queue(request, change, &refusal))
+        request_refuse(request, REQUEST_UNAVAILABLE, "%s", refusal.text);
+    else if (rc != 0)
         object_refuse(request, rc, &refusal);
     return rc == 0;
 }
