@@ -86,6 +86,15 @@ def a_whole_cluster_misses_nothing():
 
 
 @check
+def a_drained_node_is_no_voter_to_count_on():
+    eq(a.tool("drain", tool="rabbitmq-upgrade")[0], 0)
+    until(lambda: quorum_check(b) == (69, True), "a critical node")
+    eq(quorum_check(a), (0, False))
+    eq(a.tool("revive", tool="rabbitmq-upgrade")[0], 0)
+    until(lambda: quorum_check(b) == (0, False), "a node to spare")
+
+
+@check
 def a_stopped_node_shows_as_a_missing_voter():
     eq(a.halt(), [])
     api = Api(c.http_port())

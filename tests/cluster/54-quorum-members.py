@@ -104,6 +104,7 @@ def rebalance_and_drain_disturb_no_client():
         eq(list(listed(a, "--local")), ["classic"])
         Api(b.http_port()).post("/rebalance/queues", None, 204)
         eq(list(listed(a, "--local")), ["classic"])
+        assert "queue 'load.q0'" in tool(b, "queues", "check_if_node_is_quorum_critical", code=69)
     finally:
         tool(a, "upgrade", "revive")
         traffic.finish()
@@ -127,6 +128,8 @@ def checks_tell_when_the_majority_is_in_danger():
     Api(b.http_port()).get("/health/checks/node-is-quorum-critical", 503)
     assert "'load.q0'" in tool(b, "diagnostics", "check_for_quorum_queues_without_an_elected_leader", "--across-all-vhosts", "^load", code=69)
     assert "noproc" in tool(b, "queues", "quorum_status", "load.q0")
+    for path in "/queues/%2F/classic", "/queues/%2F/classic/contents":
+        assert "down or inaccessible" in Api(b.http_port()).call("DELETE", path, status=503)["reason"]
 
 
 @check

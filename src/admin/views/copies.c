@@ -69,8 +69,13 @@ void copies_read(const struct node *node, struct policy_cache *policies,
         out->kind = COPIES_QUORUM;
     else if (queue && is_mirrored(policies, view, queue))
         out->kind = COPIES_MIRRORED;
-    for (uint32_t i = 0; i < out->group.count; i++)
+    for (uint32_t i = 0; i < out->group.count; i++) {
+        struct peer_facts facts;
+
         out->is_online[i] = home_is_online(node, out->group.members[i].node);
+        out->is_drained[i] =
+            queue && peer_find(node, out->group.members[i].node, &facts) && facts.is_drained;
+    }
     out->majority = group_majority_with(&out->group, replicas_count_witnesses(node, record->name));
     out->missing = replicas_count_missing(node, policies, view, record, &out->group);
     out->has_leader = home_is_online(node, home) && group_copy_of(&out->group, home) != 0 &&

@@ -14,9 +14,10 @@ struct copies {
     enum queue_type type;
     struct replica_group group;        /* revision 0: it has none, and its home is the one member */
     bool is_online[GROUP_MEMBERS_MAX]; /* by the member's index */
-    uint32_t majority;                 /* of a quorum queue's members */
-    uint32_t missing;                  /* members: replicas_count_missing */
-    bool has_leader;                   /* in reach of this node */
+    bool is_drained[GROUP_MEMBERS_MAX]; /* The member's node is in maintenance mode. */
+    uint32_t majority;                  /* of a quorum queue's members */
+    uint32_t missing;                   /* members: replicas_count_missing */
+    bool has_leader;                    /* in reach of this node */
 };
 
 /* Under a pin. */

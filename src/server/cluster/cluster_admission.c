@@ -191,7 +191,8 @@ static int give_up(const struct errand *errand, const struct roll_node *peer, bo
         rc = errand_decline(
             errand, ERR_REFUSED,
             "the remaining nodes have no majority. Start more of them. If all others are gone for "
-            "good, forget them too, and this node continues alone");
+            "good, forget them too, and this node continues alone. Confirmed messages that it has "
+            "not received are then lost");
     roll_fini(&others);
     return rc;
 }

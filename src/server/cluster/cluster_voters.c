@@ -2,6 +2,7 @@
 /* Reports which nodes vote in etcd, and which votes are missing. admin/request/program.h has the format. */
 #include "server/cluster/cluster_tasks_internal.h"
 #include "base/url_secrets.h"
+#include "broker/state/peers.h"
 
 #include <string.h>
 
@@ -50,6 +51,7 @@ struct vote_count {
     json_t *missing;
     uint32_t votes;
     uint32_t online;
+    uint32_t drained; /* So many of the other online voters are about to stop. */
     bool is_own_online;
 };
 
@@ -71,20 +73,35 @@ static const char *name_of(const struct voters *voters, const struct voter *vote
     return voter->url;
 }
 
-static void add_listed(const struct cluster_life *life, const struct voters *voters,
-                       const struct roll *roll, struct vote_count *tally)
+static bool is_drained(const struct node *node, const char *name)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    bool is;
+
+    reclaim_pin(node->reclaim, &pin);
+    is = peer_find_named(node, str_from_c(name), &facts) && facts.is_drained;
+    reclaim_unpin(node->reclaim, &pin);
+    return is;
+}
+
+static void add_listed(const struct cluster_life *life, const struct node *node,
+                       const struct voters *voters, const struct roll *roll,
+                       struct vote_count *tally)
 {
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct voter *voter = &voters->all[i];
         const char *name = name_of(voters, voter, roll);
         bool is_online = voter->status.answers && !voter->is_learner;
+        bool is_own = strcmp(name, life_name(life)) == 0;
 
         json_array_append_new(
             tally->members,
             describe_member(name, voter->is_learner ? "promotable" : "voter", &voter->status));
         tally->votes += !voter->is_learner;
         tally->online += is_online;
-        tally->is_own_online |= is_online && strcmp(name, life_name(life)) == 0;
+        tally->is_own_online |= is_online && is_own;
+        tally->drained += is_online && !is_own && is_drained(node, name);
         if (!is_online)
             json_array_append_new(tally->missing, json_string(name));
     }
@@ -115,6 +132,7 @@ json_t *life_describe_voters(struct cluster_life *life, const struct node *node,
     struct voters voters = {0};
     uint32_t seats = 0;
     struct roll roll;
+    uint32_t staying;
     bool is_critical;
 
     if (is_clustered && life->membership)
@@ -123,13 +141,14 @@ json_t *life_describe_voters(struct cluster_life *life, const struct node *node,
         add_external(life, tally.members);
     if (voters.count > 0) {
         cluster_life_roll(life, &roll);
-        add_listed(life, &voters, &roll, &tally);
+        add_listed(life, node, &voters, &roll, &tally);
         add_unlisted(&voters, &roll, &tally);
         seats = MAX(tally.votes, MIN(roll.count, VOTERS_MAX));
         roll_fini(&roll);
     }
+    staying = tally.online - tally.drained;
     /* One of two whole nodes may stop, since it leaves the majority to the other. */
-    is_critical = tally.is_own_online && tally.online < seats && tally.online - 1 <= seats / 2;
+    is_critical = tally.is_own_online && staying < seats && staying - 1 <= seats / 2;
     return json_pack("{s:i, s:i, s:o, s:b, s:o}", "seats", (int)seats, "online", (int)tally.online,
                      "missing", tally.missing, "is_critical", is_critical, "members",
                      tally.members);

@@ -385,12 +385,14 @@ static void check_in_cluster(struct request *request, struct queue_check check)
         check_queues(request, check);
 }
 
+/* A drained node is about to stop, so two overlapping stops must not count on each other's replicas. */
 static uint32_t count_others_in_sync(const struct copies *copies, uint32_t here)
 {
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < copies->group.count; i++)
-        count += copies->group.members[i].node != here && copies_can_lead(copies, i);
+        count += copies->group.members[i].node != here && copies_can_lead(copies, i) &&
+                 !copies->is_drained[i];
     return count;
 }
 
