@@ -93,6 +93,35 @@ def length_limits_refuse_and_drop_nothing():
 
 
 @check
+def classic_queues_come_back_as_such_whatever_the_default_type_is():
+    with Node(SMALL_FILES) as node:
+        api, ch = Api(node.broker.http_port()), node.channel()
+        wanted = {"classic": "classic", "priority": "classic"}
+
+        def types(vhost="%2F"):
+            return {row["name"]: row["type"] for row in api.get(f"/queues/{vhost}")}
+
+        path = backup_of(node, *wanted)
+        api.put("/vhosts/%2F", {"default_queue_type": "quorum"})
+        for name in wanted:
+            api.post(f"/deleted-queues/%2F/{name}", {})
+        eq(types(), wanted)
+        for name in wanted:
+            until(lambda: ch.count(name) == len(TEXTS), "the undeleted messages")
+            ch.rpc("queue.delete", queue=name)
+        restore(node, path)
+        eq(types(), wanted)
+
+        queues = [{"name": name, "type": "classic", "arguments": KINDS[name]} for name in wanted]
+        api.put("/vhosts/old", {"default_queue_type": "quorum"})
+        api.put("/permissions/old/guest", dict.fromkeys(("configure", "write", "read"), ".*"))
+        api.post("/definitions/old", {"queues": queues})
+        api.post("/definitions", {"vhosts": [{"name": "new", "default_queue_type": "quorum"}],
+                                  "queues": [queue | {"vhost": "new"} for queue in queues]})
+        eq((types("old"), types("new")), (wanted, wanted))
+
+
+@check
 def a_later_policy_limits_restored_messages():
     with Node(SMALL_FILES) as node:
         path = backup_of(node, "classic")

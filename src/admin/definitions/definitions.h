@@ -18,9 +18,10 @@ struct definitions {
 };
 
 /* Read `documents`, as if they were one. `vhost`: all is for that one, and what is of the node is
- * passed over; NULL: each entry names its own. Nothing but what was given is looked at. */
+ * passed over; NULL: each entry names its own. `node` tells the default queue types of its vhosts, and may be NULL. */
 void definitions_read(const json_t *const *documents, size_t count, const struct str *vhost,
-                      const struct password_rules *passwords, struct definitions *out);
+                      const struct node_settings *settings, const struct node *node,
+                      struct definitions *out);
 void definitions_fini(struct definitions *definitions);
 
 /* Add to the errors what cannot be on this node: things in a vhost or of a user that is neither

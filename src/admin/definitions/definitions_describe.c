@@ -7,6 +7,7 @@
 #include "admin/json/source_ranges.h"
 #include "auth/user/user.h"
 #include "base/mem.h"
+#include "broker/ops/operation_queue.h"
 #include "broker/state/peers.h"
 #include "broker/state/product.h"
 #include "core/table.h"
@@ -318,17 +319,6 @@ static void add_exchanges(const struct rows *rows, const struct vhost_view *view
     mem_free(sorted.all);
 }
 
-static bool has_classic_default(const struct node *node, const struct vhost_view *view)
-{
-    const struct setting *setting = settings_find(view->settings, SETTING_VHOST, STR(""), STR(""));
-    struct str type = STR("");
-
-    if (!setting || !table_find_longstr(setting->value, STR("default_queue_type"), &type) ||
-        type.len == 0)
-        type = node->settings.default_queue_type;
-    return type.len == 0 || str_equals(type, STR("classic"));
-}
-
 /* An import gives a queue without x-queue-type the default type, which may have changed since the queue was declared. */
 static json_t *describe_queue(const struct queue_record *queue, bool names_classic)
 {
@@ -353,7 +343,8 @@ static json_t *describe_queue(const struct queue_record *queue, bool names_class
 static void add_queues(const struct rows *rows, const struct vhost_view *view)
 {
     struct sorted sorted = sort(&view->queues, compare_keys);
-    bool names_classic = !has_classic_default(rows->node, view);
+    bool names_classic =
+        !str_equals(queue_default_type(&rows->node->settings, view), STR("classic"));
 
     for (size_t i = 0; i < sorted.count; i++) {
         const struct queue_record *queue = (const struct queue_record *)sorted.all[i];

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/limits/share.h"
+#include "broker/ops/operation_queue.h"
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "links/run/component.h"
@@ -141,7 +142,7 @@ static void read_user(struct reader *reader)
     static const char *const names[] = {"max-connections", "max-channels", LIMIT_PUBLISH_RATE,
                                         NULL};
     const json_t *limits = json_object_get(reader->entry, "limits");
-    struct user_draft draft = {.user = {.hashing = reader->passwords->hashing}};
+    struct user_draft draft = {.user = {.hashing = reader->settings->passwords.hashing}};
     uint8_t *start = reader->table.pos;
     char hash[PASSWORD_HASH_MAX];
     char reason[300];
@@ -153,7 +154,7 @@ static void read_user(struct reader *reader)
     if (!reader_take_text(reader, "name", 1, &name))
         return;
     user = user_of_entry(reader);
-    if (!user_draft_read(&draft, reader->passwords, user, reason, sizeof reason)) {
+    if (!user_draft_read(&draft, &reader->settings->passwords, user, reason, sizeof reason)) {
         reader_complain(reader, reason);
     } else if (draft.has_password || check_hash(reader, &draft.user)) {
         if (draft.has_password)
@@ -208,6 +209,8 @@ static void read_new_vhost(struct reader *reader)
         return;
     reader_add(reader, &command);
     metadata = metadata_of(reader->entry);
+    json_object_setn(reader->default_types, command.vhost.data, command.vhost.len,
+                     json_object_get(metadata, "default_queue_type"));
     if (json_object_size(metadata) > 0 && normalize_tags(reader, metadata))
         reader_put_object(reader, command.vhost, SETTING_VHOST, STR(""), STR(""), metadata);
     else
@@ -523,8 +526,29 @@ static void read_exchange(struct reader *reader)
     }
 }
 
-/* Newer files tell the type beside the arguments, too. */
-static bool read_queue_arguments(struct reader *reader, struct str *out)
+static bool has_classic_default(const struct reader *reader, struct str vhost_name)
+{
+    const json_t *told = json_object_getn(reader->default_types, vhost_name.data, vhost_name.len);
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool has;
+
+    if (told && !str_equals(json_text(told), STR("classic")))
+        return false;
+    if (!reader->node)
+        return str_equals(queue_default_type(reader->settings, NULL), STR("classic"));
+    reclaim_pin(reader->node->reclaim, &pin);
+    vhost = catalog_find_vhost(reader->node->catalog, vhost_name);
+    has = str_equals(queue_default_type(reader->settings, vhost ? catalog_view(vhost) : NULL),
+                     STR("classic"));
+    reclaim_unpin(reader->node->reclaim, &pin);
+    return has;
+}
+
+/* Newer files tell the type beside the arguments, too. A classic queue gets the argument only if it might otherwise get
+ * another type. */
+static bool read_queue_arguments(struct reader *reader, struct str vhost,
+                                 struct catalog_queue_declare *declare)
 {
     const json_t *told = json_object_get(reader->entry, "type");
     const char *type = queue_type_of(told);
@@ -536,9 +560,11 @@ static bool read_queue_arguments(struct reader *reader, struct str *out)
     normalize_queue_type(arguments, "x-queue-type");
     if (!type && is_told(told) && json_string_length(told) > 0)
         reader_note(reader, "its 'type' is unknown and has no effect");
-    if (type && strcmp(type, "classic") != 0 && !json_object_get(arguments, "x-queue-type"))
+    if (type && !json_object_get(arguments, "x-queue-type") &&
+        (strcmp(type, "classic") != 0 ||
+         (declare->durable && !declare->auto_delete && !has_classic_default(reader, vhost))))
         json_object_set_new(arguments, "x-queue-type", json_string(type));
-    is_good = reader_write_table(reader, arguments, out);
+    is_good = reader_write_table(reader, arguments, &declare->arguments);
     json_decref(arguments);
     return is_good;
 }
@@ -551,11 +577,12 @@ static void read_queue(struct reader *reader)
     struct refusal refusal;
 
     if (!reader_take_text(reader, "name", 0, &declare->name) ||
-        is_reserved(reader, declare->name) || !reader_take_vhost(reader, &command.vhost) ||
-        !read_queue_arguments(reader, &declare->arguments))
+        is_reserved(reader, declare->name) || !reader_take_vhost(reader, &command.vhost))
         return;
     settings.durable = declare->durable = reader_flag(reader, "durable", true);
     settings.auto_delete = declare->auto_delete = reader_flag(reader, "auto_delete", false);
+    if (!read_queue_arguments(reader, command.vhost, declare))
+        return;
     if (arguments_queue_settings(declare->name, command.vhost, declare->arguments, &settings,
                                  &refusal) != 0 ||
         arguments_check_flags(queue_arguments_type(declare->arguments), declare->name,
@@ -649,9 +676,14 @@ static void read_section(struct reader *reader, const json_t *document)
 }
 
 void definitions_read(const json_t *const *documents, size_t count, const struct str *vhost,
-                      const struct password_rules *passwords, struct definitions *out)
+                      const struct node_settings *settings, const struct node *node,
+                      struct definitions *out)
 {
-    struct reader reader = {.out = out, .vhost = vhost, .passwords = passwords};
+    struct reader reader = {.out = out,
+                            .vhost = vhost,
+                            .settings = settings,
+                            .node = node,
+                            .default_types = json_object()};
 
     *out = (struct definitions){0};
     reader.table = writer_of(mem_alloc(READER_TABLE_BYTES), READER_TABLE_BYTES);
@@ -662,6 +694,7 @@ void definitions_read(const json_t *const *documents, size_t count, const struct
         import_end_turn(&out->import);
     }
     mem_free(reader.table.start);
+    json_decref(reader.default_types);
 }
 
 void definitions_fini(struct definitions *definitions)

@@ -12,7 +12,9 @@
 struct reader {
     struct definitions *out;
     const struct str *vhost; /* all is for this one; or NULL */
-    const struct password_rules *passwords;
+    const struct node_settings *settings;
+    const struct node *node; /* It may be NULL. */
+    json_t *default_types;   /* It has the default queue types that the documents give to vhosts. */
     const struct section *section; /* of the entry at hand */
     const json_t *document;
     const json_t *entry;

@@ -24,7 +24,7 @@ static void read(const char *text, const struct str *vhost, struct definitions *
     json_t *document = parse(text);
     const json_t *const documents[] = {document};
 
-    definitions_read(documents, 1, vhost, &(struct password_rules){0}, out);
+    definitions_read(documents, 1, vhost, &(struct node_settings){0}, NULL, out);
     json_decref(document);
 }
 
@@ -251,7 +251,7 @@ static void what_is_known_is_not_imported_again(void **state)
     (void)state;
     for (int i = 0; i < 2; i++) {
         struct definitions definitions;
-        definitions_read(documents, 1, NULL, &(struct password_rules){0}, &definitions);
+        definitions_read(documents, 1, NULL, &(struct node_settings){0}, NULL, &definitions);
         assert_int_equal(definitions_have_changed(&definitions, node, documents, 1), i == 0);
         assert_int_equal(definitions_import(&definitions, node, NULL), 0);
         definitions_fini(&definitions);

@@ -137,6 +137,7 @@ struct object_change {
     bool durable;
     bool auto_delete;
     bool internal;
+    bool is_restored; /* as in struct queue_declare */
     bool if_unused;
     bool if_empty;
     struct str source; /* of a binding, like the rest */

@@ -87,6 +87,7 @@ static void change_queue(struct change_call *ask, struct broker_shard *here, str
                                                     .arguments = change->arguments,
                                                     .durable = change->durable,
                                                     .auto_delete = change->auto_delete,
+                                                    .is_restored = change->is_restored,
                                                     .place_here = change->is_placed});
     else if (change->kind == QUEUE_DELETE)
         queue_delete_start(here, &(struct queue_delete){.operation = operation_of(ask, on_deleted),

@@ -598,24 +598,24 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
     }
 }
 
-/* The type of queues whose client names none: the vhost's, or the node's. */
-static struct str default_type(const struct broker_shard *here, const struct vhost_view *view)
+struct str queue_default_type(const struct node_settings *settings, const struct vhost_view *view)
 {
-    const struct setting *setting = settings_find(view->settings, SETTING_VHOST, STR(""), STR(""));
+    const struct setting *setting =
+        view ? settings_find(view->settings, SETTING_VHOST, STR(""), STR("")) : NULL;
     struct str type;
 
     if (setting && table_find_longstr(setting->value, STR("default_queue_type"), &type) &&
         type.len > 0)
         return type;
-    return here->node->settings.default_queue_type;
+    return settings->default_queue_type.len > 0 ? settings->default_queue_type : STR("classic");
 }
 
 /* The default type does not hold where the queue could not be of that type. Empty: the arguments name no type. */
 static struct str type_to_name(struct broker_shard *here, const struct queue_declare *declare)
 {
-    struct str type = default_type(here, broker_view(here, declare->vhost));
+    struct str type = queue_default_type(&here->node->settings, broker_view(here, declare->vhost));
 
-    if (type.len > 0 && !str_equals(type, STR("classic")) && declare->durable &&
+    if (!str_equals(type, STR("classic")) && !declare->is_restored && declare->durable &&
         !declare->exclusive && !declare->auto_delete && !declare->place_here)
         return type;
     return node_compatibility(here->node)->names_classic_type ? STR("classic") : STR("");

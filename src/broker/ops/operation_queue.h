@@ -20,7 +20,8 @@ struct queue_declare {
     bool is_server_named; /* the broker has made up the name, which no client can guess */
     bool is_internal;     /* the broker needs it for its own state */
     bool place_here;      /* a new one belongs on the shard that asks */
-    bool has_home;        /* A new one belongs on the node `home`, whatever its locator says. */
+    bool is_restored; /* It has the arguments of an earlier queue, so no default type applies. */
+    bool has_home;    /* A new one belongs on the node `home`, whatever its locator says. */
 
     /* Results. */
     uint32_t message_count;
@@ -82,6 +83,8 @@ struct exclusive_queues_delete {
     struct deferred next_batch;
 };
 
+/* Returns the type of queues whose client names none: the vhost's, or the node's. `view` is NULL for a new vhost. */
+struct str queue_default_type(const struct node_settings *settings, const struct vhost_view *view);
 void queue_declare_start(struct broker_shard *here, const struct queue_declare *request);
 void queue_delete_start(struct broker_shard *here, const struct queue_delete *request);
 void queue_purge_start(struct broker_shard *here, const struct queue_purge *request);

@@ -141,8 +141,8 @@ static int read_sources(const struct settings *settings, bool downloads,
     if (rc == 0 && downloads)
         rc = read_url(out, settings, errors);
     if (rc == 0)
-        definitions_read((const json_t *const *)out->documents, out->count, NULL,
-                         &settings->node.passwords, &out->definitions);
+        definitions_read((const json_t *const *)out->documents, out->count, NULL, &settings->node,
+                         NULL, &out->definitions);
     if (rc == 0 && out->definitions.errors.count > 0)
         rc = add_errors(errors, &out->definitions.errors);
     if (rc != 0)
@@ -289,8 +289,7 @@ static void read_part(const struct definitions_file *self, enum part part, const
                 json_object_set(parts[i], key, value);
         }
     }
-    definitions_read((const json_t *const *)parts, self->count, NULL, &node->settings.passwords,
-                     out);
+    definitions_read((const json_t *const *)parts, self->count, NULL, &node->settings, node, out);
     for (size_t i = 0; i < self->count; i++)
         json_decref(parts[i]);
     mem_free(parts);
@@ -390,8 +389,8 @@ int definitions_file_import_restored(const struct settings *settings, struct nod
         return 0;
     rc = read_file(&file, restored_path(settings, path), errors);
     if (rc == 0) {
-        definitions_read((const json_t *const *)file.documents, file.count, NULL,
-                         &settings->node.passwords, &file.definitions);
+        definitions_read((const json_t *const *)file.documents, file.count, NULL, &settings->node,
+                         node, &file.definitions);
         rc = definitions_file_import(&file, node, errors);
     }
     definitions_file_fini(&file);

@@ -23,7 +23,7 @@ static void check(const json_t *document, const struct str *vhost)
 {
     struct definitions definitions;
 
-    definitions_read(&document, 1, vhost, &(struct password_rules){0}, &definitions);
+    definitions_read(&document, 1, vhost, &(struct node_settings){0}, NULL, &definitions);
     check_commands(&definitions.import);
     (void)lines_end(&definitions.errors);
     (void)lines_end(&definitions.notes);

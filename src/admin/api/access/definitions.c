@@ -106,11 +106,12 @@ static void import(struct request *request, const struct str *vhost)
     int rc = 0;
 
     /* The body is read as it was sent, so that errors in its start times are reported too. */
-    definitions_read(&request->body, 1, vhost, &request->node->settings.passwords, &definitions);
+    definitions_read(&request->body, 1, vhost, &request->node->settings, request->node,
+                     &definitions);
     if (definitions.errors.count == 0 && !json_equal(document, request->body)) {
         definitions_fini(&definitions);
-        definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings.passwords,
-                         &definitions);
+        definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings,
+                         request->node, &definitions);
     }
     if (!request->skips_unchanged ||
         definitions_have_changed(&definitions, request->node, &request->body, 1))

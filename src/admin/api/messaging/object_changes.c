@@ -45,7 +45,11 @@ static void declare(struct request *request, struct object_change *change, bool 
 
 static void put_queue(struct request *request)
 {
-    declare(request, &(struct object_change){.kind = QUEUE_DECLARE}, true);
+    bool is_restored =
+        request->caller.is_local && json_is_true(json_object_get(request->body, "is_restored"));
+
+    declare(request, &(struct object_change){.kind = QUEUE_DECLARE, .is_restored = is_restored},
+            true);
 }
 
 static void put_exchange(struct request *request)

@@ -197,6 +197,7 @@ static bool declare_again(struct request *request, const struct undo_row *row, j
     struct object_change change = {.kind = QUEUE_DECLARE,
                                    .name = row->name,
                                    .durable = true,
+                                   .is_restored = true,
                                    .arguments = text_in(row->description, STR("arguments"))};
     bool goes_on = make(request, &change, order);
     struct table_value binding;

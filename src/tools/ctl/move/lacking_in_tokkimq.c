@@ -81,7 +81,7 @@ static void read_list(const struct trial *trial, json_t *list, struct definition
 {
     json_t *document = json_pack("{s:o*}", trial->kind, list);
 
-    definitions_read((const json_t *[]){document}, 1, NULL, &(struct password_rules){0}, out);
+    definitions_read((const json_t *[]){document}, 1, NULL, &(struct node_settings){0}, NULL, out);
     json_decref(document);
 }
 

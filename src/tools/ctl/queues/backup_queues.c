@@ -469,8 +469,9 @@ static int add_chunk(void *context, const uint8_t *chunk)
 
 static int declare(struct transfer *transfer, const struct stored_queue *queue)
 {
-    json_t *body = json_pack("{s:b, s:b, s:o}", "durable", true, "auto_delete", queue->auto_delete,
-                             "arguments", json_of_table(queue->arguments));
+    json_t *body =
+        json_pack("{s:b, s:b, s:b, s:o}", "durable", true, "is_restored", true, "auto_delete",
+                  queue->auto_delete, "arguments", json_of_table(queue->arguments));
     json_t *answer;
     long status =
         ask_about(transfer, "PUT", "/api/queues/", queue->vhost, &queue->name, body, &answer);
