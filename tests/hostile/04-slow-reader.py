@@ -46,6 +46,27 @@ def consumer_that_never_reads(ch, other):
 
 
 @check
+def consumers_of_one_connection_go_on_when_others_of_it_end(ch):
+    """The first consumers fill the window that they share with later ones, and end before the client reads."""
+    slow, body = connect(), bytes(500_000)
+    first, second = slow.channel(), slow.channel(2)
+    queues = [ch.queue(unique(), exclusive=False) for _ in range(12)]
+    ch.rpc("confirm.select")
+    for queue in queues * 8:
+        ch.publish("", queue, body)
+    ch.confirms(8 * len(queues))
+    for queue in queues:
+        (first if queue in queues[:6] else second).send("basic.consume", queue=queue, consumer_tag=queue, nowait=True)
+    until(lambda: sum(map(ch.count, queues)) < 8 * len(queues), "a delivery")
+    for queue in queues[:6]:
+        ch.rpc("queue.delete", queue=queue)
+    eq(sorted(second.delivery().consumer_tag for _ in range(6 * 8)), sorted(queues[6:] * 8))
+    slow.close()
+    for queue in queues[6:]:
+        ch.rpc("queue.delete", queue=queue)
+
+
+@check
 def other_consumers_of_the_same_queue_go_on(ch, other):
     """The one that does not read keeps what went to it; the other one gets the rest."""
     queue = ch.queue(unique(), exclusive=False)

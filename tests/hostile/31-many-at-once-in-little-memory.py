@@ -7,7 +7,7 @@ import streams
 from backups import ctl
 from broker import TokkiMQ, rss_kib
 from durable import PERSISTENT
-from harness import PATIENCE, SANITIZED, TOKKI, check, codec, connect, main, memory_below, skip, until
+from harness import PATIENCE, SANITIZED, TOKKI, check, codec, connect, eq, main, memory_below, skip, until
 
 if not TOKKI or SANITIZED:
     skip("needs a TokkiMQ whose resident size follows what it holds")
@@ -48,6 +48,26 @@ def busy_consumers_of_many_queues():
             ch.send("basic.ack", delivery_tag=len(NAMES), multiple=True)
             assert all(ch.delivery().body == bodies[1] for _ in NAMES)
             assert_small_peak(broker)
+
+
+def is_stalled(ch, total):
+    ready = {sum(map(ch.count, NAMES)) for _ in range(5)}
+    return len(ready) == 1 and total not in ready
+
+
+@check
+def consumers_of_many_queues_on_one_connection():
+    """Most queues are on other shards than the connection. Its client begins to read late."""
+    for count, size in (40, 100_000), (1, 4 * MIB):
+        with TokkiMQ(options=["--shards", "4", *OPTIONS[2:]]) as broker:
+            bodies = [bytes([number]) * size for number in range(count)]
+            ch = restart_with_backlogs(broker, bodies)
+            consume = (codec.method_frame(1, "basic.consume", queue=name, no_ack=True, nowait=True) for name in NAMES)
+            ch.c.write(b"".join(consume))
+            other = connect(port=broker.port).channel()
+            until(lambda: is_stalled(other, count * len(NAMES)), "the deliveries to stop")
+            eq(sorted(ch.delivery().body[0] for _ in NAMES * count), sorted([*range(count)] * len(NAMES)))
+            assert b"alarm set" not in broker.log(), f"an alarm with messages of {size} bytes"
 
 
 @check

@@ -42,6 +42,7 @@
 #include "broker/remote/holdings.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
+#include "broker/session/byte_window.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
@@ -163,6 +164,7 @@ static const struct service services[] = {
      .release = holdings_free,
      .session_ending = holdings_session_end,
      .consumer_ending = holdings_consumer_ending},
+    {.init = byte_windows_init, .free = byte_windows_free},
     {.turn = broker_dispatch,
      .has_work = broker_has_dispatch_work,
      .stop = broker_stop_connections},

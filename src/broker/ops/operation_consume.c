@@ -234,6 +234,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
             begin_in_stream(consume, consumer, had_turn);
         if (is_local)
             consume->subscription->local = consumer;
+        else if (consume->session->connection && consume->session->connection->port)
+            byte_window_join(consumer, consume->session->connection);
     }
     operation_send(operation, here, operation->origin, consume_finish);
 }

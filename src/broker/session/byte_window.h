@@ -14,10 +14,16 @@
  * otherwise have much in transit before the first step of any is complete. */
 #define BYTE_WINDOW_PIECE (64U * 1024U)
 
-/* A ping completes `steps` steps, maybe none. Until it is released, `bytes` count as in transit for `budget`, which is
- * NULL for a queue without a limit of bytes. */
+/* The windows of many consumers would add up in the output of one connection. So those of its consumers whose queues
+ * are on the same other shard also count their pieces in a shared window of the same size. While that is full, it holds back
+ * the consumers that have a backlog. A session answers shared steps whenever its connection's output has room, so that
+ * a stopped channel does not hold up the others. */
+
+/* A ping completes `steps` steps of the consumer's window and `shared_steps` of the shared one, maybe none. Until it is
+ * released, `bytes` count as in transit for `budget`, which is NULL for a queue without a limit of bytes. */
 struct byte_ping {
     uint32_t steps;
+    uint32_t shared_steps;
     uint32_t bytes;
     struct delivery_budget *budget;
 };
@@ -46,14 +52,26 @@ static inline void byte_window_count(struct consumer *consumer, const struct mes
         byte_window_ping(consumer, consumer->step_bytes / BYTE_WINDOW_PIECE - old_pieces);
 }
 
-void byte_window_take_answer(struct consumer *consumer, uint32_t steps);
+void byte_window_take_answer(struct consumer *consumer, uint32_t steps, uint32_t shared_steps);
+
+/* Adds a new consumer to the shared window of its connection, which is on another shard and is not read here. */
+void byte_window_join(struct consumer *consumer, const struct connection *connection);
+/* This is consumer_events.detached. */
+void byte_window_leave(struct consumer *consumer);
 
 /* ---- on the session's shard ---- */
 
 void byte_window_take_ping(struct subscription *subscription, struct byte_ping ping);
 /* Answers the pings that came while the session took no deliveries. */
 void byte_window_answer_waiting(struct subscription *subscription);
+/* Answers the shared steps that came while the connection's output was full. */
+void byte_window_answer_shared(struct session *session);
 /* A session with GATE_RELAYING calls this with the answer of the other node. */
 void byte_window_answer(const struct subscription *subscription, uint32_t steps);
+
+/* ---- for node/services.c ---- */
+
+void byte_windows_init(struct broker_shard *here);
+void byte_windows_free(struct broker_shard *here);
 
 #endif

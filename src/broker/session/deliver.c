@@ -134,6 +134,7 @@ const struct consumer_events remote_consumer_events = {
     .cancelled = cancelled_remote,
     .ask = ask_remote,
     .activity_changed = activity_remote,
+    .detached = byte_window_leave,
 };
 
 static struct subscription *find_by_id(struct broker_shard *here, uint32_t slot,

@@ -119,6 +119,13 @@ struct ping_mail {
     struct byte_ping ping;
 };
 
+struct ping_answer_mail {
+    struct mail_header header;
+    struct consumer_ref consumer;
+    uint32_t steps;
+    uint32_t shared_steps;
+};
+
 struct cancelled_mail {
     struct mail_header header;
     uint32_t session_slot;
@@ -580,20 +587,21 @@ void mail_ping(struct broker_shard *from, const struct consumer_owner *owner, st
 }
 
 void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
-                      uint32_t steps)
+                      uint32_t steps, uint32_t shared_steps)
 {
-    struct credit_mail *mail = put(from, to, MAIL_PING_ANSWER);
+    struct ping_answer_mail *mail = put(from, to, MAIL_PING_ANSWER);
     mail->consumer = consumer;
-    mail->window = steps;
+    mail->steps = steps;
+    mail->shared_steps = shared_steps;
 }
 
-static void on_ping_answer(struct broker_shard *broker, const struct credit_mail *mail)
+static void on_ping_answer(struct broker_shard *broker, const struct ping_answer_mail *mail)
 {
     struct consumer *consumer = consumer_find(&broker->queues, mail->consumer);
     if (consumer)
-        byte_window_take_answer(consumer, mail->window);
+        byte_window_take_answer(consumer, mail->steps, mail->shared_steps);
     else if (far_is_here(broker))
-        broker->far->ops->answer_ping(broker, mail->consumer, mail->window);
+        broker->far->ops->answer_ping(broker, mail->consumer, mail->steps);
 }
 
 /* What is ready uses its places first: they may have come with the mail before. A cancelled consumer does

@@ -41,7 +41,7 @@ void mail_decline(struct broker_shard *from, uint16_t to, struct consumer_ref co
 void mail_ping(struct broker_shard *from, const struct consumer_owner *owner,
                struct byte_ping ping);
 void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
-                      uint32_t steps);
+                      uint32_t steps, uint32_t shared_steps);
 /* It needs a place (places_ask) / answers a recall: it had so many that it does not need (places_returned). */
 void mail_ask(struct broker_shard *from, const struct consumer_owner *owner, bool is_awaited);
 void mail_return(struct broker_shard *from, const struct consumer_owner *owner, uint32_t places);

@@ -507,6 +507,7 @@ void places_leave(struct subscription *subscription)
     subscription->consumer = (struct consumer_ref){0};
     subscription->lent = 0;
     subscription->unanswered_steps = 0;
+    subscription->unanswered_shared_steps = 0;
     subscription->window = 0; /* nothing is lent to it until it joins again */
     subscription->is_recalled = false;
     places_look(subscription->session);

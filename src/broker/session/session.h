@@ -129,11 +129,12 @@ struct subscription {
     uint32_t credit;           /* deliveries that its client still takes (places.h); or NO_CREDIT */
     uint32_t pauses;           /* places.pauses when that was set */
     uint32_t unanswered_steps; /* byte_window.h */
-    struct list waiting;       /* on session->places.waiting */
-    struct list awaited;       /* on session->places.awaited */
-    struct list to_lend;       /* on session->places.to_lend */
-    struct list namesakes;     /* subscriptions.c */
-    struct list peers;         /* a ring of the session's subscriptions to the same queue */
+    uint32_t unanswered_shared_steps;
+    struct list waiting;               /* on session->places.waiting */
+    struct list awaited;               /* on session->places.awaited */
+    struct list to_lend;               /* on session->places.to_lend */
+    struct list namesakes;             /* subscriptions.c */
+    struct list peers;                 /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
     uint64_t reply_token;              /* with is_reply: the secret in its address */

@@ -147,6 +147,8 @@ void session_set_gate(struct session *session, enum consumer_gate reason, bool c
     if (!(session->gate & reason))
         return;
     session->gate &= (uint8_t) ~(unsigned)reason;
+    if (reason == GATE_OUTPUT_FULL)
+        byte_window_answer_shared(session);
     if ((session->gate & ~(unsigned)GATE_SESSION_LIMIT) != 0)
         return;
     LIST_FOR_EACH (link, &session->subscriptions) {

@@ -25,7 +25,7 @@ static void note(struct consumer *consumer, struct message *message, uint64_t po
 
 static void consume(struct paging *p, struct fake *fake, struct consumer_settings settings)
 {
-    static const struct consumer_events events = {note, fake_cancelled, fake_ask, NULL};
+    static const struct consumer_events events = {note, fake_cancelled, fake_ask, NULL, NULL};
 
     taken.count = 0;
     fake_consume(&p->f, fake, settings);

@@ -35,7 +35,7 @@ static void note_told(struct consumer *consumer, struct message *message, uint64
     deliveries++;
 }
 
-static const struct consumer_events noting = {note_told, fake_cancelled, fake_ask, NULL};
+static const struct consumer_events noting = {note_told, fake_cancelled, fake_ask, NULL, NULL};
 
 static void consume(struct paging *p, struct fake *fake)
 {

@@ -459,6 +459,8 @@ static void detach(struct consumer *consumer)
 
     if (queue->type_ops->detach)
         queue->type_ops->detach(consumer);
+    if (consumer->events->detached)
+        consumer->events->detached(consumer);
     consumer_decline(consumer);
     list_remove(&consumer->link);
     change_count(queue, -1);

@@ -44,6 +44,8 @@ struct consumer_events {
     /* In a quorum or replicated queue with a single active consumer: it is new, or consumer_is_active has changed. May be
      * NULL. */
     void (*activity_changed)(struct consumer *consumer);
+    /* The consumer is leaving its queue, for whatever reason. This must not change any queue, and may be NULL. */
+    void (*detached)(struct consumer *consumer);
 };
 
 #define CONSUMER_NO_WINDOW UINT32_MAX
@@ -83,9 +85,10 @@ struct consumer {
     const uint8_t *gate; /* closed while not 0; the session's, or a constant for remote ones */
     const struct consumer_events *events;
     struct consumer_owner owner;
-    /* broker/session/byte_window.h counts these two for a session on another shard. */
+    /* broker/session/byte_window.h keeps these three for a session on another shard. */
     uint32_t step_bytes;
     uint32_t unanswered_steps;
+    struct window_member *window_member;
     struct stream_reader *reader; /* of a stream (core/stream/reader.h); else NULL */
     struct queue *left;           /* where it is `leaving` */
     uint64_t since_ms;            /* when it came, or last became or ceased to be the active one */

@@ -91,7 +91,8 @@ static inline void fake_ask(struct consumer *consumer)
     fake->asked++;
 }
 
-static const struct consumer_events fake_events = {fake_deliver, fake_cancelled, fake_ask, NULL};
+static const struct consumer_events fake_events = {fake_deliver, fake_cancelled, fake_ask, NULL,
+                                                   NULL};
 
 static inline void fixture_open(struct queue_fixture *f, struct queue_settings settings)
 {
