@@ -71,6 +71,24 @@ def consumers_of_many_queues_on_one_connection():
 
 
 @check
+def read_buffers_of_streams_follow_a_lowered_watermark():
+    with TokkiMQ(options=OPTIONS) as broker:
+        ch = connect(port=broker.port).channel()
+        streams.append(ch, streams.declare(ch, "log"), streams.entries(0, 100, 50_000))
+        until(lambda: sum(file.stat().st_size for file in streams.files(broker)) > 5_000_000, "the stream's file")
+        eq(broker.halt(), [])
+        broker.start()
+        broker.leave_room(2048 * MIB)
+        ch = connect(port=broker.port).channel()
+        for _ in range(100):
+            streams.subscribe(ch, "log", "first", 25)
+            ch.deliveries(25)
+        until(lambda: rss_kib(broker.pid) > 120 * 1024, "the readers' buffers")
+        ctl(broker.data, "set_vm_memory_high_watermark", "absolute", "100MiB")
+        until(lambda: rss_kib(broker.pid) < 100 * 1024, "the buffers to shrink")
+
+
+@check
 def dead_letters_of_many_queues():
     with TokkiMQ(options=OPTIONS) as broker:
         ch = restart_with_backlogs(broker, [bytes(4 * MIB)], {"x-dead-letter-exchange": "amq.fanout"})

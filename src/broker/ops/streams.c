@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/commit/durable.h"
 #include "broker/remote/replicas.h"
+#include "broker/state/memory_use.h"
 #include "broker/state/peers.h"
 #include "core/catalog/replicated.h"
 #include "core/stream/files.h"
@@ -34,14 +35,21 @@ static void on_failed(void *node, int error)
     node_fail(node, error);
 }
 
-void streams_init(struct node *node)
+/* Returns one shard's part of a pass, which also bounds its read buffers. */
+static uint64_t pass_bytes_of(const struct node *node)
 {
     uint64_t bytes = MIN((uint64_t)PASS_BYTES, node_limits(node)->memory_bytes / PASS_MEMORY_PART);
+
+    bytes = MIN(bytes, log_volume_bytes(node->log) / PASS_VOLUME_PART);
+    return MAX(bytes / node->settings.shards, (uint64_t)PASS_BYTES_MIN);
+}
+
+void streams_init(struct node *node)
+{
     struct disk *disk = node->settings.stream_disk;
 
     if (!node->log)
         return;
-    bytes = MIN(bytes, log_volume_bytes(node->log) / PASS_VOLUME_PART);
     node->archive =
         archive_new(&(struct archive_settings){.disk = disk ? disk : log_disk(node->log),
                                                .is_threaded = true,
@@ -49,8 +57,7 @@ void streams_init(struct node *node)
                                                .done = on_done,
                                                .failed = on_failed});
     for (uint16_t i = 0; i < node->settings.shards; i++)
-        stream_host_new(&node->brokers[i]->queues, node->archive,
-                        MAX(bytes / node->settings.shards, (uint64_t)PASS_BYTES_MIN));
+        stream_host_new(&node->brokers[i]->queues, node->archive, pass_bytes_of(node));
 }
 
 void streams_start(struct node *node)
@@ -73,13 +80,25 @@ void streams_start(struct node *node)
     disk_wait_out_shortages(archive_disk(node->archive));
 }
 
+/* Operators set a watermark below the node's overhead to block publishers. Readers then keep their buffers. */
+static void follow_watermark(struct stream_host *host, const struct node *node)
+{
+    uint64_t memory_max = MIN(node_limits(node)->memory_bytes, UINT64_MAX / 2) + PASS_BYTES;
+
+    if (LIKELY(memory_max == host->memory_max))
+        return;
+    host->memory_max = memory_max;
+    if (!node_overhead_exceeds_watermark(node))
+        host->pass_bytes = pass_bytes_of(node);
+}
+
 void streams_turn(struct broker_shard *here)
 {
     struct stream_host *host = here->queues.streams;
 
     if (!host)
         return;
-    host->memory_max = MIN(node_limits(here->node)->memory_bytes, UINT64_MAX / 2) + PASS_BYTES;
+    follow_watermark(host, here->node);
     stream_host_turn(host, durable_is_hopeless(here));
 }
 
