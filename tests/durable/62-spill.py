@@ -138,4 +138,24 @@ def the_queues_of_each_shard_share_a_paged_broadcast():
             assert found <= 8 * count, f"{found} copies of {count} bodies of {size} bytes"
 
 
+@check
+def a_few_queues_of_one_shard_share_a_paged_broadcast():
+    """Exclusive queues stay on the shard of their connection, and most of the publishers are on others."""
+    with Node(["--shards", "4", *OPTIONS[2:-1], "32MiB"]) as node:
+        ch, mark = node.channel(), os.urandom(16)
+        queues = [ch.queue() for _ in range(4)]
+        for queue in queues:
+            ch.bind(queue, "amq.fanout")
+        publishers = [Publisher(node) for _ in range(4)]
+        for i, p in enumerate(publishers):
+            p.ch.queue(f"home{i}", exclusive=False, durable=True)  # The connection moves to the shard of this queue.
+        bodies = [mark + os.urandom(50_000) for _ in range(120)]
+        for one, p in zip(bodies, publishers * 30):
+            p.put("", one, exchange="amq.fanout", delivery_mode=1)
+        for queue in queues:
+            eq([m.body for m in take(ch, queue)] == bodies, True, queue)
+        found = until(lambda: copies(node, mark), "paged messages")
+        assert found <= 2 * len(bodies), f"{found} copies of {len(bodies)} bodies"
+
+
 main()

@@ -116,6 +116,19 @@ static struct target_counts count_targets(const struct route_cache *cache,
     return counts;
 }
 
+static bool has_targets_on_one_shard(const struct route_cache *cache, const struct node *node)
+{
+    uint64_t seen = 0;
+
+    for (uint32_t i = 0; i < cache->count; i++) {
+        uint16_t shard = cache->targets[i].shard;
+        if ((seen >> shard & 1) && shard != node_link_shard(node))
+            return true;
+        seen |= 1ULL << shard;
+    }
+    return false;
+}
+
 void publish_far(struct session *session, const struct route_cache *cache,
                  const struct message *message, const struct publish_part *part)
 {
@@ -191,9 +204,11 @@ static void publish_many(struct session *session, const struct route_cache *cach
         return;
     }
     part = part_of(session, count_confirm(session, cache->count - counts.here + (counts.here > 0)));
-    /* With more queues than shards, some shard has several, and it shares what comes from a descriptor (mail.c). */
+    /* With more queues than shards, some shard has several, and it shares what comes from a descriptor (mail.c).
+     * With fewer queues that is worth a search only once the node pages. */
     if (counts.here > 1 || counts.on_node > broker->node->settings.shards ||
-        (is_kept && counts.keeping > 1))
+        (is_kept && counts.keeping > 1) ||
+        (UNLIKELY(broker->queues.spill != NULL) && has_targets_on_one_shard(cache, broker->node)))
         message_share(message, &broker->queues.descriptors);
     if (is_kept && counts.keeping > 1)
         stage_body(&broker->stage, message);
