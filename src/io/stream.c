@@ -9,6 +9,8 @@
 #include "io/transport.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/epoll.h>
@@ -123,6 +125,16 @@ uint64_t stream_unread_bytes(const struct stream *stream)
     int bytes = 0;
 
     return ioctl(stream->fd, FIONREAD, &bytes) == 0 ? (uint64_t)bytes : 0;
+}
+
+uint32_t stream_send_pause_ms(const struct stream *stream)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+
+    return getsockopt(stream->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0
+               ? info.tcpi_last_data_sent
+               : 0;
 }
 
 /* Epoll reports a reset whatever it is asked for. With EPOLLONESHOT it does so only once more, until stream_resume. */

@@ -112,6 +112,9 @@ void stream_resume(struct stream *stream);
 void stream_outlive_peer(struct stream *stream);
 /* How many bytes wait in the socket. It is 0 if the kernel does not tell. */
 uint64_t stream_unread_bytes(const struct stream *stream);
+/* Returns how long ago the kernel last sent data to the peer, or 0 if it does not tell. This sees a slow reader long before
+ * `last_sent_ms` does, which waits until a third of the socket's buffer is free. */
+uint32_t stream_send_pause_ms(const struct stream *stream);
 
 /* The rare parts of the two below. */
 void stream_new_chunk(struct stream *stream);

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# Clients that have read nothing for 30 s are closed if the node needs their memory. Seven brokers share that wait.
+# Clients that have read nothing for 30 s are closed if the node needs their memory. Eight brokers share that wait.
 # timeout: 200
 import socket
+import time
 
 import amqp10_client
 import codec
@@ -16,13 +17,15 @@ from tenants import MIB, Tenant, offer
 if not TOKKI:
     skip("starts TokkiMQ brokers")
 
-CLOSED = b"the client has read nothing for 30 s"
+CLOSED = b"the node needs the memory of its output"
+FROZEN = b"the client has sent nothing for 30 s"
 RECEIVERS = 12
 UNSHARED = {"filter.0": "all"}  # Readers with a filter get copies of their own.
 servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(5)]
 servers.append(stream_client.Server("vm_memory_high_watermark.absolute = 300MB"))  # That sizes its read buffers.
 replies, deliveries, returns, backlog, windows, chunks = servers
-clients, workers, used = [], [], []
+frozen = Server("vm_memory_high_watermark.absolute = 4GB")
+clients, workers, used, spared = [], [], [], {}
 
 
 def node_of(server):
@@ -57,7 +60,7 @@ def raise_alarm(server):
 
 
 if node_of(replies)["mem_used"] > 40 * MIB:
-    for each in servers:
+    for each in *servers, frozen:
         each.broker.stop()
     skip("a sanitizer takes the memory that these checks count on")
 
@@ -66,6 +69,25 @@ shared = MqttNode("vm_memory_high_watermark.absolute = 200MiB")
 tenant = Tenant(shared, 1024 * MIB)
 publisher = tenant.channel()
 subscriber = shared.client(login=(f"{tenant.name}:guest", "guest"))
+crowded = Tenant(shared, 1024 * MIB)
+
+
+def idle_consumer(ch, queue, prefetch=1, auto_delete=False, no_ack=False):
+    narrow(ch.c.sock)
+    ch.rpc("basic.qos", prefetch_count=prefetch)
+    ch.consume(ch.queue(queue, exclusive=False, durable=True, auto_delete=auto_delete), no_ack=no_ack)
+    return ch
+
+
+@check
+def idle_consumers_fall_silent():
+    for _ in range(RECEIVERS):
+        idle_consumer(frozen.amqp(), "jobs")
+    for _ in range(8):
+        idle_consumer(crowded.channel(None), "jobs")
+    for name in "no_ack", "auto_delete", "exclusive", "busy", "slow", "alive":
+        spared[name] = idle_consumer(frozen.amqp(), name, 2, name == "auto_delete", name == "no_ack")
+    spared["exclusive"].queue()
 
 
 @check
@@ -166,6 +188,36 @@ def the_mqtt_client_is_closed_without_an_alarm():
     assert b"alarm set" not in shared.log()
 
 
+def read_slowly(c):
+    """Takes too little for the broker's socket to become writable."""
+    if time.monotonic() >= c.received_at + 0.5:
+        c.inbox += c.sock.recv(50_000)
+        c.received_at = time.monotonic()
+
+
+@check
+def silent_consumers_do_not_get_another_30_s_for_a_new_message():
+    """The checks above have taken that long. Clients that may be at work, or that would lose messages, are spared."""
+    ch = crowded.channel()
+    for _ in range(8):
+        eq(offer(ch, "", "jobs", bytes(14 * MIB)), "ack")
+    (ch := frozen.amqp()).rpc("tx.select")
+    for name in "busy", "no_ack":
+        ch.publish("", name, b"1")
+    for name in *spared, *["jobs"] * RECEIVERS:
+        ch.publish("", name, bytes(9 * MIB))
+    ch.rpc("tx.commit")
+    spared["alive"].c.write(codec.frame(codec.HEARTBEAT, 0, b""))
+    frozen.ctl("set_vm_memory_high_watermark", "absolute", "120MiB")
+    until(lambda: read_slowly(spared["slow"].c) or FROZEN in frozen.broker.log(), "a close", 60)
+    until(lambda: read_slowly(spared["slow"].c) or not node_of(frozen)["mem_alarm"], "the alarm to end", 60)
+    for name in "busy", "no_ack":
+        eq(len(spared[name].delivery().body), 1)
+    for name, consumer in spared.items():
+        eq(len(consumer.delivery().body), 9 * MIB, name)
+    until(lambda: shared.log().count(FROZEN) >= 4, "the closes in the paused vhost", 60)
+
+
 @check
 def a_slow_consumer_is_spared():
     for ch in bystanders:
@@ -177,6 +229,7 @@ def the_brokers_stop():
     for sock in clients:
         sock.close()
     eq([server.broker.stop() for server in servers], [[]] * len(servers))
+    eq(frozen.broker.stop(), [])
     eq(shared.stop(), [])
 
 

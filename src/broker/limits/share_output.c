@@ -22,6 +22,10 @@ static const struct thresholds transit_thresholds = {.large = 1, .all = 2};
 
 /* Only a stall that has lasted this long closes clients. Shorter ones come and go while consumers make progress. */
 #define STALL_MS 1000U
+/* A close ends a stall only until the next stopped client gets the message. So a stall that returns within RESUME_MS
+ * counts as the same, and the shards look for it at shorter intervals. */
+#define RESUME_MS (2ULL * STALL_MS)
+#define RESUME_LOOK_MS 100U
 
 /* Operators set a watermark below the node's overhead to block publishers. Consumers must then go on at full speed. */
 static enum delivery_pause pause_for(const struct share *share, uint64_t bytes,
@@ -48,8 +52,10 @@ static enum delivery_pause needed_pause(const struct share *share, enum delivery
 
 static void set_stall(struct share_output *output, enum delivery_pause stall)
 {
-    if (output->stall == PAUSE_NONE)
-        output->stalled_since_ms = clock_mono_ms();
+    uint64_t now_ms = clock_mono_ms();
+
+    if (output->stall == PAUSE_NONE && now_ms >= output->resumes_until_ms)
+        output->stalled_since_ms = now_ms;
     output->stall = stall;
 }
 
@@ -141,26 +147,38 @@ static bool report_stalls(const struct broker_shard *here)
     return is_any_stalled;
 }
 
+static bool may_any_resume(const struct broker_shard *here)
+{
+    for (const struct share *share = shares_first(here->node); share; share = share->next)
+        if (here->shard->now_ms < share->output.resumes_until_ms)
+            return true;
+    return false;
+}
+
 static void start_timer(struct output_watch *watch)
 {
     struct shard *shard = watch->here->shard;
 
-    timer_start(&shard->timers, &watch->timer, shard->now_ms + STALL_MS);
+    timer_start(&shard->timers, &watch->timer,
+                shard->now_ms + (may_any_resume(watch->here) ? RESUME_LOOK_MS : STALL_MS));
 }
 
 static void close_stopped_clients(struct timer *timer)
 {
     struct output_watch *watch = CONTAINER_OF(timer, struct output_watch, timer);
+    uint64_t now_ms = watch->here->shard->now_ms;
 
     if (!report_stalls(watch->here))
         return;
-    start_timer(watch);
     LIST_FOR_EACH_SAFE (link, &watch->here->connections) {
         struct connection *connection = CONTAINER_OF(link, struct connection, link);
 
-        if (holds_up_its_vhost(connection, watch->here->shard->now_ms))
-            unread_output_close_if_stopped(connection);
+        if (!holds_up_its_vhost(connection, now_ms))
+            continue;
+        connection->vhost->share->output.resumes_until_ms = now_ms + RESUME_MS;
+        unread_output_close_if_stopped(connection);
     }
+    start_timer(watch);
 }
 
 void output_watch_init(struct output_watch *watch, struct broker_shard *here)

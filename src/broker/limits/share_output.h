@@ -27,6 +27,7 @@ struct share_output {
     _Atomic uint64_t transit_bytes;
     _Atomic enum delivery_pause stall; /* This node's unread bytes ask for this pause. */
     _Atomic uint64_t stalled_since_ms;
+    _Atomic uint64_t resumes_until_ms; /* A stall that begins before this continues the last one. */
     _Atomic uint32_t stalled_peers[PAUSE_ALL + 1]; /* This many other nodes ask for each pause. */
 };
 

@@ -3,6 +3,7 @@
 #include "broker/limits/unread_output.h"
 
 #include "broker/limits/alarm.h"
+#include "broker/session/session.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/connection.h"
 #include "broker/state/memory_use.h"
@@ -12,20 +13,71 @@
 /* A client counts as stopped when its socket has taken no output for this many seconds. So does a subscription
  * whose deliveries have waited that long for credit. */
 #define STOPPED_S 30U
+/* A client that has been silent for STOPPED_S gets only this many seconds more to take its one delivery. Otherwise a crowd
+ * of frozen consumers would pass large messages on, a few at a time, and each would keep them for STOPPED_S. */
+#define SILENT_STOPPED_S 5U
 /* The large messages that are under way when their pause begins must not pause the small ones, too. */
 #define OVERSHOOT_BYTES ((uint64_t)64 << 20)
+
+static bool has_taken_nothing(const struct stream *stream, uint64_t seconds)
+{
+    return stream->out_bytes > 0 && !list_is_linked(&stream->dirty) &&
+           stream->shard->now_ms >= stream->last_sent_ms + seconds * 1000;
+}
+
+/* While we do not read a connection, silence says nothing about its client. */
+static bool is_silent(const struct stream *stream)
+{
+    return !stream->is_paused &&
+           stream->shard->now_ms >= stream->last_received_ms + STOPPED_S * 1000ULL;
+}
+
+static bool loses_by_close(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    const struct queue_record *record =
+        view_find_queue(broker_view(session->broker, session->vhost), subscription->queue_name);
+
+    return subscription->no_ack || !record || record->auto_delete;
+}
+
+/* Returns true if the unread output is the client's only delivery, so that it cannot be busy with another. A close must
+ * also return that delivery to a queue that stays. */
+static bool has_only_unread_delivery(const struct connection *connection)
+{
+    uint64_t unacknowledged = 0;
+
+    if (!list_is_empty(&connection->exclusive_queues))
+        return false;
+    LIST_FOR_EACH (link, &connection->sessions) {
+        const struct session *session = CONTAINER_OF(link, struct session, link);
+
+        unacknowledged += session->ledger.total;
+        LIST_FOR_EACH (at, &session->subscriptions)
+            if (loses_by_close(CONTAINER_OF(at, struct subscription, link)))
+                return false;
+    }
+    return unacknowledged == 1;
+}
+
+static bool seems_frozen(const struct connection *connection)
+{
+    const struct stream *stream = connection->stream;
+
+    return has_taken_nothing(stream, SILENT_STOPPED_S) && is_silent(stream) &&
+           has_only_unread_delivery(connection) &&
+           stream_send_pause_ms(stream) >= SILENT_STOPPED_S * 1000U;
+}
 
 uint64_t unread_output_stopped_bytes(struct connection *connection)
 {
     const struct connection_events *events = connection->events;
-    const struct stream *stream = connection->stream;
     bool has_stopped;
 
     if (!events->drop)
         return 0;
-    has_stopped = stream->out_bytes > 0 && !list_is_linked(&stream->dirty) &&
-                  stream->shard->now_ms >= stream->last_sent_ms + STOPPED_S * 1000ULL;
-    return (has_stopped ? stream_pinned_bytes(stream) : 0) +
+    has_stopped = has_taken_nothing(connection->stream, STOPPED_S) || seems_frozen(connection);
+    return (has_stopped ? stream_pinned_bytes(connection->stream) : 0) +
            (events->stalled_bytes ? events->stalled_bytes(connection, STOPPED_S * 1000ULL) : 0);
 }
 
@@ -49,10 +101,17 @@ void unread_output_close_if_stopped(struct connection *connection)
 
     if (bytes == 0)
         return;
-    (void)snprintf(reason, sizeof reason,
-                   "the client has read nothing for %u s, or has given a consumer no credit, and "
-                   "the node needs the memory of its output (%llu bytes)",
-                   STOPPED_S, (unsigned long long)bytes);
+    if (!has_taken_nothing(connection->stream, STOPPED_S) && seems_frozen(connection))
+        (void)snprintf(reason, sizeof reason,
+                       "the client has sent nothing for %u s and read nothing for %u s, and "
+                       "the node needs the memory of its output (%llu bytes)",
+                       STOPPED_S, SILENT_STOPPED_S, (unsigned long long)bytes);
+    else
+        (void)snprintf(
+            reason, sizeof reason,
+            "the client has read nothing for %u s, or has given a consumer no credit, and "
+            "the node needs the memory of its output (%llu bytes)",
+            STOPPED_S, (unsigned long long)bytes);
     connection->events->drop(connection, reason);
 }
 
