@@ -52,6 +52,20 @@ def a_body_is_refused_by_its_content_length():
 
 
 @check
+def a_head_of_any_length_gets_an_answer():
+    def status(header, length):
+        with dial(port) as sock:
+            sock.sendall(b"GET /api/none HTTP/1.1\r\nHost: h\r\n%s: a=%s\r\n\r\n" % (header, b"x" * length))
+            return answer_on(sock)[0]
+
+    with TokkiMQ() as broker:
+        port = broker.http_port()
+        for header, limit in (b"X-Long", 32768), (b"Cookie", 16384):  # The library keeps cookies twice.
+            statuses = [status(header, length) for length in range(limit - 1000, limit + 9000, 40)]
+            eq((set(statuses), statuses), ({404, 431}, sorted(statuses)))
+
+
+@check
 def bodies_share_the_watermark():
     with TokkiMQ() as broker:
         api = Api(broker.http_port())

@@ -52,6 +52,8 @@
 #define PIECE_BYTES 65536U
 /* A refused request's body is read to its end, or some clients do not see the answer; but not for longer than this. */
 #define REFUSED_BODY_MAX (32U << 20)
+/* The library writes the head of an answer into the memory that the request's head has left, so a connection has this much more. */
+#define ANSWER_HEAD_BYTES 8192U
 
 struct http_port {
     const struct http_events *events;
@@ -528,6 +530,24 @@ static void discard_unread_body(struct MHD_Connection *connection)
             break;
 }
 
+static size_t head_bytes_max(const struct http_port *port)
+{
+    return MAX(keep_alive_memory_bytes(&port->keep_alive),
+               keep_alive_memory_bytes(&port->tls_keep_alive));
+}
+
+/* The library closes the connection if it has no memory left for the head of an answer, so this refusal bypasses it. */
+static enum MHD_Result refuse_long_head(struct MHD_Connection *connection)
+{
+    static const char answer[] = "HTTP/1.1 431 Request Header Fields Too Large\r\n"
+                                 "Connection: close\r\nContent-Length: 0\r\n\r\n";
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+
+    if (send(fd, answer, sizeof answer - 1, MSG_NOSIGNAL) > 0 && shutdown(fd, SHUT_WR) == 0)
+        discard_unread_body(connection);
+    return MHD_NO;
+}
+
 static void drop_body(struct http_port *port, struct arrival *arrival)
 {
     if (arrival->body)
@@ -613,6 +633,8 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     (void)path;
     if (!arrival->has_begun) {
         stop_watching(port, state_of(connection)); /* a login may wait for its backend */
+        if (request_head_bytes(&arrival->request) > head_bytes_max(port))
+            return refuse_long_head(connection);
         begin(port, arrival, method);
         take_share(port, arrival);
         state_of(connection)->requests++;
@@ -695,7 +717,8 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
 #define DAEMON_OPTIONS(self)                                                                       \
     MHD_OPTION_CONNECTION_TIMEOUT, longest_silence(self), MHD_OPTION_NOTIFY_COMPLETED, on_end,     \
         self, MHD_OPTION_URI_LOG_CALLBACK, on_address, self, MHD_OPTION_NOTIFY_CONNECTION,         \
-        on_connection, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX
+        on_connection, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX,                                \
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, head_bytes_max(self) + ANSWER_HEAD_BYTES
 
 static struct http_port *make_port(const struct http_events *events, enum http_role role)
 {
@@ -757,15 +780,12 @@ int http_port_open_tools(const struct http_events *events, const char *data_dir,
 /* The library does not accept by itself, because it would use up the node's reserve of descriptors. */
 static int start_daemon(struct http_port *self, uint64_t clients_max)
 {
-    size_t memory_bytes = MAX(keep_alive_memory_bytes(&self->keep_alive),
-                              keep_alive_memory_bytes(&self->tls_keep_alive));
-
     self->connections.max = (unsigned)MIN(self->connections.max, clients_max);
     errno = 0;
-    self->daemon = MHD_start_daemon(
-        DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL, on_request, self,
-        MHD_OPTION_PER_IP_CONNECTION_LIMIT, self->connections.max_per_address + REFUSED_CLIENTS_MAX,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, memory_bytes, DAEMON_OPTIONS(self), MHD_OPTION_END);
+    self->daemon = MHD_start_daemon(DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
+                                    on_request, self, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+                                    self->connections.max_per_address + REFUSED_CLIENTS_MAX,
+                                    DAEMON_OPTIONS(self), MHD_OPTION_END);
     if (self->daemon)
         return 0;
     return errno ? -errno : -EIO;

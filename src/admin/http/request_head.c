@@ -107,6 +107,19 @@ void request_read_head(struct request *request)
     request->reason = str_from_c(reason ? reason : "");
 }
 
+/* The library keeps a record of each header, argument and cookie, and a second copy of the cookies. */
+size_t request_head_bytes(const struct request *request)
+{
+    const size_t record_bytes = 8 * sizeof(void *);
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+    int count = MHD_get_connection_values(
+        request->connection, MHD_HEADER_KIND | MHD_GET_ARGUMENT_KIND | MHD_COOKIE_KIND, NULL, NULL);
+
+    return (info ? info->header_size : 0) + (size_t)count * record_bytes +
+           str_from_c(request_header(request, "Cookie")).len;
+}
+
 struct longest_header {
     size_t name;
     size_t value;

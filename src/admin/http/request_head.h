@@ -13,6 +13,9 @@ struct MHD_Connection;
 /* Fills the members of the request that come from arguments and headers which all routes share. */
 void request_read_head(struct request *request);
 
+/* Returns how much of its connection's memory the request's head takes in the library. */
+size_t request_head_bytes(const struct request *request);
+
 /* Refuses the request and returns false if its head exceeds a configured limit. */
 bool request_head_fits(struct request *request, const struct keep_alive_rules *rules,
                        size_t line_bytes);
