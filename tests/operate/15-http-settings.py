@@ -5,6 +5,7 @@ import http.client
 import os
 import re
 import socket
+import time
 from pathlib import Path
 
 from broker import free_port
@@ -125,6 +126,7 @@ def requests_are_written_to_the_access_log():
         eq(Api(broker.http_port(), "no\nbody", "hush", prefix="/mq/api").send("DELETE", "/vhosts/a")[0], 401)
         eq(Api(broker.http_port(), None).send("GET", "/none", headers={"Authorization": "Bearer hush"})[0], 404)
         Api(broker.http_port(), None).send("GET", "/auth/hash_password/hush", headers={"Referer": "a?hush"})
+        until(lambda: sum(file.read_text().count("\n") for file in directory.iterdir()) >= 4, "the lines")
         files = sorted(directory.iterdir())
         assert all(re.fullmatch(r"access\.log\.\d{4}_\d\d_\d\d_\d\d", file.name) for file in files), files
         text = "".join(file.read_text() for file in files)
@@ -134,6 +136,30 @@ def requests_are_written_to_the_access_log():
         assert lines[2].startswith('127.0.0.1 - - TIME "GET /api/none HTTP/1.1" 404 '), lines
         assert len(lines) == 4 and "hush" not in text, text
     assert_refused("cannot open the HTTP access log", f"management.http_log_dir = {os.devnull}/log\n")
+
+
+@check
+def an_access_log_that_hangs_holds_up_no_request():
+    with Configured(starts=False) as broker:
+        directory = Path(broker.directory, "http")
+        broker.write("rabbitmq.conf", f"management.http_log_dir = {directory}\n")
+        broker.start()
+        api, now = Api(broker.http_port()), time.time()
+        # Opening a pipe that nobody reads hangs like a write to a frozen disk. The next hour may begin meanwhile.
+        pipes = [directory / time.strftime("access.log.%Y_%m_%d_%H", time.gmtime(at)) for at in (now, now + 3600)]
+        for pipe in pipes:
+            pipe.unlink(missing_ok=True)
+            os.mkfifo(pipe)
+        for _ in range(3):
+            eq(api.get("/whoami")["name"], "guest")
+        readers = [open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0) for pipe in pipes]
+        written = bytearray()
+
+        def has_all_lines():
+            written.extend(b"".join(reader.read() or b"" for reader in readers))
+            return written.count(b"GET /api/whoami") == 3
+
+        until(has_all_lines, "the lines that have waited")
 
 
 @check

@@ -8,7 +8,8 @@
 #include <sys/socket.h>
 
 /* Several logs may share a directory, because each line is appended by one write.
- * Owner: a port. Thread: any that may wait for a disk. Freed by: access_log_close. */
+ * A thread of its own writes the lines, so that no request waits for a disk.
+ * Owner: a port. Thread: any. Freed by: access_log_close. */
 struct access_log;
 
 /* All texts come from the client, and may be NULL. */
@@ -27,7 +28,7 @@ struct access_entry {
 
 /* Missing directories are made. Errors: -errno. */
 MUST_CHECK int access_log_open(const char *directory, struct access_log **out);
-/* NULL is fine. */
+/* Waits a few seconds at most for the last lines to be written. NULL is fine. */
 void access_log_close(struct access_log *self);
 
 /* A line that cannot be written costs a warning, and the request is answered all the same. */
