@@ -185,6 +185,22 @@ def kept_purges_and_deleted_queues_go_first():
 
 
 @check
+def a_purge_at_the_limit_says_that_it_is_final():
+    tenant = Tenant(broker)
+    publisher, queue = tenant.channel(), tenant.queue()
+    path = f"/queues/{tenant.name}/{queue}"
+    eq(tenant.api.get(path).get("undo_suspended"), None)
+    fill(publisher, "", queue)
+    tenant.await_usage(limit_reached=True)
+    until(lambda: tenant.api.get(path).get("undo_suspended"), "the flag")
+    said = broker.ctl("purge_queue", "-p", tenant.name, queue)
+    assert "this cannot be undone, because the vhost has reached max-bytes" in said, said
+    resume(publisher)
+    eq(tenant.api.get(f"/deleted-queues/{tenant.name}"), [])
+    assert "undone" not in broker.ctl("purge_queue", "-p", tenant.name, queue)
+
+
+@check
 def dead_letters_and_due_messages_go_on():
     tenant = Tenant(broker)
     channel, target = tenant.channel(), tenant.queue()

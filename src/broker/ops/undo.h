@@ -11,9 +11,9 @@ void undo_init(struct node *node);
 
 /* queue_host_events.undo_window_ms: what is configured, or less while the room is needed. */
 uint64_t undo_window_ms(const struct queue_host *host);
-/* Returns whether undo is configured, but node `home` keeps nothing now for lack of room. Of another node only the disk alarm
- * is known. Thread: any, under a pin. */
-bool undo_is_suspended(const struct node *node, uint32_t home);
+/* If undo is configured, but node `home` keeps nothing of the vhost now for lack of room, this returns why; else NULL. Of
+ * another node only the disk alarm is known. Thread: any, under a pin. */
+const char *undo_why_suspended(const struct node *node, struct str vhost, uint32_t home);
 /* Returns true if the disk has room for the whole window, but would not after a few more writes. Thread: any. */
 bool undo_is_about_to_shrink(const struct node *node);
 /* Shrink or restore the window. Thread: the disk watch, after each look. */

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/disk_budget.h"
+#include "broker/limits/share.h"
 #include "broker/ops/undo.h"
 #include "broker/ops/undo_internal.h"
 #include "broker/state/memory_use.h"
@@ -37,10 +38,18 @@ uint64_t undo_window_ms(const struct queue_host *host)
     return 0;
 }
 
-bool undo_is_suspended(const struct node *node, uint32_t home)
+const char *undo_why_suspended(const struct node *node, struct str vhost, uint32_t home)
 {
-    return node_limits(node)->undo_window_ms > 0 &&
-           (peer_has_disk_alarm(node, home) || (home == node->home && window_of(node) == 0));
+    const struct vhost *found = catalog_find_vhost(node->catalog, vhost);
+    const struct share *share = found ? share_if_limited(found) : NULL;
+
+    if (node_limits(node)->undo_window_ms == 0)
+        return NULL;
+    if (peer_has_disk_alarm(node, home) || (home == node->home && window_of(node) == 0))
+        return "the queue's node is short of disk space or memory";
+    if (home == node->home && share && share->forbids_undo)
+        return "the vhost has reached max-bytes";
+    return NULL;
 }
 
 /* Kept messages leave memory like others. They cause an alarm only where the watermark is near the queue memory. */

@@ -64,37 +64,38 @@ static void put_exchange(struct request *request)
 
 /* ---- delete ---- */
 
-/* The leader undoes a purge, and any member undoes a deletion. */
-static bool is_final(const struct request *request, const struct object_change *change)
+/* The leader undoes a purge, and any member undoes a deletion. Returns NULL if nothing is known to prevent that. */
+static const char *why_final(const struct request *request, const struct object_change *change)
 {
+    struct str vhost = request->names[0];
     struct reclaim_pin pin;
     struct copies copies;
-    bool is;
+    const char *why;
 
-    if (!copies_find(request->node, request->names[0], change->name, &copies))
-        return false;
+    if (!copies_find(request->node, vhost, change->name, &copies))
+        return NULL;
     reclaim_pin(request->node->reclaim, &pin);
-    is = undo_is_suspended(request->node, copies.group.leader);
+    why = undo_why_suspended(request->node, vhost, copies.group.leader);
     for (uint32_t i = 0; change->kind == QUEUE_DELETE && i < copies.group.count; i++)
-        is = is && undo_is_suspended(request->node, copies.group.members[i].node);
+        if (!undo_why_suspended(request->node, vhost, copies.group.members[i].node))
+            why = NULL;
     reclaim_unpin(request->node->reclaim, &pin);
-    return is;
+    return why;
 }
 
 /* The tools print how many messages went. */
 static void end_queue_change(struct request *request, const struct object_change *change)
 {
-    const char *warning =
-        is_final(request, change)
-            ? "this cannot be undone, because the queue's node is short of disk space or memory"
-            : NULL;
+    const char *why = why_final(request, change);
     uint64_t dropped;
 
     if (!object_change_make(request, change, &dropped))
         return;
     if (request->caller.is_local)
-        request_answer(request,
-                       json_pack("{s:I, s:s*}", "count", (json_int_t)dropped, "warning", warning));
+        request_answer(
+            request,
+            json_pack("{s:I, s:o*}", "count", (json_int_t)dropped, "warning",
+                      why ? json_sprintf("this cannot be undone, because %s", why) : NULL));
     else
         request_end(request, 0);
 }

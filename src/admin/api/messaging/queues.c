@@ -417,7 +417,7 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     add_replica_readers(json, row, &all->statistics);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);
-    if (record->durable && undo_is_suspended(request->node, request->node->home))
+    if (record->durable && undo_why_suspended(request->node, row->vhost, request->node->home))
         row_add_flag(request, json, "undo_suspended", true);
     if (request->is_part && all->views.is_wanted)
         queue_views_mark(json, &row->trend, &row->counts, row->consumers);
