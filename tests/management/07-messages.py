@@ -149,6 +149,15 @@ def max_connections_applies_to_publishing_and_getting():
         publish("taken", key="limited", by=by)
         eq(by.post(f"{Q}/limited/get", getting)[0]["payload"], "taken")
         api.delete(limit)
+    api.put(f"/user-limits/{user}/max-channels", {"value": 1})
+    client = connect(user=user, password="p", vhost=vhost)
+    client.channel()
+    status = by_target(tokkimq=401, rabbitmq=500)
+    publish("refused", key="limited", status=status, by=by)
+    by.post(f"{Q}/limited/get", getting, status)
+    api.put(f"/user-limits/{user}/max-channels", {"value": 100})
+    eq(by.post(f"{Q}/limited/get", getting), [])
+    client.end()
     api.delete(f"/users/{user}")
 
 

@@ -58,6 +58,17 @@ bool connection_would_fit(const struct node *node, const struct vhost *vhost, st
                         STR("max-connections"));
 }
 
+static uint64_t channel_limit_of(const struct node *node, struct str user)
+{
+    return limit_of(catalog_settings(node->catalog), SETTING_USER_LIMITS, user,
+                    STR("max-channels"));
+}
+
+bool channel_would_fit(const struct node *node, struct str user)
+{
+    return usage_channels(node->usage, user) < channel_limit_of(node, user);
+}
+
 static int check_access(const struct connection *connection, const struct vhost *vhost,
                         struct refusal *refusal)
 {
@@ -149,8 +160,7 @@ int connection_check_user_channels(const struct broker_shard *broker,
                                    const struct connection *connection, struct refusal *refusal)
 {
     const struct identity *identity = &connection->identity;
-    uint64_t limit = limit_of(catalog_settings(broker->node->catalog), SETTING_USER_LIMITS,
-                              identity_name(identity), STR("max-channels"));
+    uint64_t limit = channel_limit_of(broker->node, identity_name(identity));
 
     if (atomic_load_explicit(&connection->user_usage->all_channels, memory_order_relaxed) >= limit)
         return refuse(refusal, REFUSAL_NOT_ALLOWED,

@@ -12,6 +12,8 @@ MUST_CHECK int connection_admit(struct broker_shard *broker, struct connection *
                                 struct str name, struct refusal *refusal);
 /* Do the limits of the vhost and the user allow one more connection? Thread: any, under a pin of the catalog. */
 bool connection_would_fit(const struct node *node, const struct vhost *vhost, struct str user);
+/* Does the user's limit allow one more channel? Thread: any, under a pin of the catalog. */
+bool channel_would_fit(const struct node *node, struct str user);
 /* The connection ends. */
 void connection_leave(struct broker_shard *broker, struct connection *connection);
 

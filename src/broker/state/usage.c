@@ -73,6 +73,19 @@ uint32_t usage_connections(struct usage_table *table, enum usage_kind kind, stru
     return count;
 }
 
+uint32_t usage_channels(struct usage_table *table, struct str user)
+{
+    struct usage *usage;
+    uint32_t count;
+
+    pthread_mutex_lock(&table->mutex);
+    usage = find(table, USAGE_OF_USER, user);
+    count = usage->all_channels;
+    drop_unused(table, usage);
+    pthread_mutex_unlock(&table->mutex);
+    return count;
+}
+
 /* ---- clients of this node ---- */
 
 static void note_change(struct usage_table *table, struct usage *usage)

@@ -58,6 +58,8 @@ uint32_t usage_departed(struct usage_table *table, const struct usage *usage);
 void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more);
 /* Returns the connections on all nodes. */
 uint32_t usage_connections(struct usage_table *table, enum usage_kind kind, struct str name);
+/* Returns the user's channels on all nodes. */
+uint32_t usage_channels(struct usage_table *table, struct str user);
 
 /* ---- between nodes ---- */
 

@@ -50,23 +50,24 @@ static bool read_count(struct request *request, const json_t *value, uint64_t *o
     return false;
 }
 
-/* RabbitMQ opens a connection for each request, so max-connections applies. False: the request is refused. */
+/* RabbitMQ opens a connection and a channel for each request, so their limits apply. False: the request is refused. */
 static bool has_room_to_connect(struct request *request)
 {
     const struct identity *identity = caller_identity(&request->caller);
     const struct vhost *vhost;
     struct reclaim_pin pin;
-    bool has_room;
+    const char *reached = NULL;
 
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
-    has_room =
-        !identity || !vhost || connection_would_fit(request->node, vhost, identity_name(identity));
+    if (identity && vhost && !connection_would_fit(request->node, vhost, identity_name(identity)))
+        reached = "The vhost or the user has reached max-connections";
+    else if (identity && vhost && !channel_would_fit(request->node, identity_name(identity)))
+        reached = "The user has reached max-channels";
     reclaim_unpin(request->node->reclaim, &pin);
-    if (!has_room)
-        request_refuse(request, REQUEST_NOT_AUTHORISED,
-                       "Access refused. The vhost or the user has reached max-connections.");
-    return has_room;
+    if (reached)
+        request_refuse(request, REQUEST_NOT_AUTHORISED, "Access refused. %s.", reached);
+    return !reached;
 }
 
 /* ---- publish ---- */
