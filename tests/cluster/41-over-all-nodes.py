@@ -181,6 +181,7 @@ def a_node_that_is_gone_does_not_count():
     a.declare("source")
     a.publish("source", b"stays")
     b.declare("down")
+    Api(b.http_port()).post("/bindings/%2F/e/amq.direct/q/down", {"routing_key": "source"}, 201)
     eq(a.halt(), [])
     a.start()
     until(lambda: "limit" in refusal(a, tenant), "the count of the other node")
@@ -195,6 +196,13 @@ def a_move_to_a_queue_that_is_down_fails():
     code, _, said = a.tool("move_messages", "source", "down")
     assert code == 69 and "queue 'down' is unavailable" in said, (code, said)
     eq(a.ctl("list_jobs", "-s", "state", "messages_done", "messages_left").split(), ["failed", "0", "1"])
+
+
+@check
+def so_does_a_move_through_an_exchange():
+    code, _, said = a.tool("move_messages", "source", "amq.direct", "--to-exchange")
+    eq(a.ctl("list_jobs", "-s", "state", "messages_done", "messages_left").split(), ["failed", "0", "1"] * 2)
+    assert code == 69 and "queue 'down' is unavailable" in said, (code, said)
 
 
 @check

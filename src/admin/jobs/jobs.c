@@ -47,6 +47,8 @@ struct job {
     struct refusal refusal; /* why the job must end; only its thread uses this */
     struct job_choice choice;
     json_t *order;
+    /* The keys are the queues that were sent a copy. Only the job's work uses this. */
+    json_t *targets;
     uint64_t rate;   /* 0: no limit */
     uint64_t due_ns; /* with a rate: when the next part may be changed */
     struct job_share share;
@@ -77,6 +79,7 @@ static void free_job(struct job *job)
 {
     mandate_fini(&job->mandate);
     json_decref(job->order);
+    json_decref(job->targets);
     mem_free(job);
 }
 
@@ -335,6 +338,14 @@ static const struct identity *identity_for_shard(const struct job *job)
     return caller->identity.rights ? NULL : caller_identity(caller);
 }
 
+/* This runs on a shard, while the job's thread waits for it. */
+static void on_target(void *context, struct str queue)
+{
+    struct job *job = context;
+
+    json_object_setn_new_nocheck(job->targets, queue.data, queue.len, json_null());
+}
+
 /* Returns what messages_change returned. */
 static int change_part(struct job *job, const struct browsing *browsing,
                        struct chosen_message *list, uint32_t count)
@@ -355,7 +366,9 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                     .queue = browsing->queue,
                                     .is_of_past = browsing->scope.is_past,
                                     .list = list,
-                                    .count = count};
+                                    .count = count,
+                                    .on_target = on_target,
+                                    .context = job};
     int rc;
 
     if (count == 0 || !may_go_on(job))
@@ -426,22 +439,32 @@ static int find_undone(const struct job *job, struct queue_ref *out)
     return rc;
 }
 
-/* A queue that is down or deleted refuses messages as a full one does, but then the job has failed. Returns 0 or ERR_REFUSED. */
-static int check_destination(const struct job *job, struct refusal *refusal)
+static int check_queue(const struct job *job, struct str name, bool must_exist,
+                       struct refusal *refusal)
 {
-    const json_t *name = json_object_get(job->order, "to_queue");
     struct copies copies;
-    bool exists;
+    bool exists =
+        copies_find(job->node, json_text(json_object_get(job->order, "vhost")), name, &copies);
 
-    if (!name)
-        return 0;
-    exists = copies_find(job->node, json_text(json_object_get(job->order, "vhost")),
-                         json_text(name), &copies);
-    if (exists && copies_serve(&copies))
+    if (exists ? copies_serve(&copies) : !must_exist)
         return 0;
     return refuse(refusal, REFUSAL_NOT_FOUND,
                   "queue '%.*s' %s; the messages that it has not taken are where they were",
-                  STR_ARG(json_text(name)), exists ? "is unavailable" : "was deleted");
+                  STR_ARG(name), exists ? "is unavailable" : "was deleted");
+}
+
+/* A queue that is down or deleted refuses messages as a full one does, but then the job has failed. The queues behind an
+ * exchange may come and go, so only those count that are down. Returns 0 or ERR_REFUSED. */
+static int check_destination(const struct job *job, struct refusal *refusal)
+{
+    const json_t *name = json_object_get(job->order, "to_queue");
+    int rc = name ? check_queue(job, json_text(name), true, refusal) : 0;
+
+    for (void *at = json_object_iter(job->targets); at && rc == 0;
+         at = json_object_iter_next(job->targets, at))
+        rc = check_queue(job, str_of(json_object_iter_key(at), json_object_iter_key_len(at)), false,
+                         refusal);
+    return rc;
 }
 
 static int work(struct job *job, struct refusal *refusal)
@@ -547,6 +570,7 @@ static struct job *make_job(struct jobs *jobs, struct node *node, const struct c
     mandate_init(&job->mandate, node, caller, TAG_MANAGEMENT,
                  json_text(json_object_get(order, "vhost")));
     job->order = json_deep_copy(order);
+    job->targets = json_object();
     job->choice =
         (struct job_choice){action, job->order, json_text(json_object_get(job->order, "queue"))};
     job->rate = (uint64_t)json_integer_value(json_object_get(order, "rate"));

@@ -124,6 +124,9 @@ struct message_change {
     struct sender_id sender;
     struct chosen_message *list;
     uint32_t count;
+    /* The shard calls this, unless it is NULL, for each queue that a copy is sent to. */
+    void (*on_target)(void *context, struct str queue);
+    void *context;
     struct refusal
         refusal;           /* why the last one stays; code 0: a queue was full, or there was none */
     struct drop_risk risk; /* It is filled. */

@@ -223,9 +223,16 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
     (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
 }
 
+static void note_target(struct change_call *ask, const struct vhost *vhost, struct str name)
+{
+    note_risk_of(ask, vhost, name);
+    if (ask->change->on_target)
+        ask->change->on_target(ask->change->context, name);
+}
+
 /* A confirm does not tell what a queue has dropped, and the queue may be on another node. Its settings are known here. */
-static void note_risk(struct change_call *ask, const struct chosen_message *chosen,
-                      const struct vhost *vhost)
+static void note_targets(struct change_call *ask, const struct chosen_message *chosen,
+                         const struct vhost *vhost)
 {
     const struct route_cache *route = ask->session.route;
     struct str name;
@@ -233,12 +240,12 @@ static void note_risk(struct change_call *ask, const struct chosen_message *chos
     if (ask->change->kind == MESSAGES_ADD) /* No job does that, so nobody asks. */
         return;
     if (chosen->queue.data) {
-        note_risk_of(ask, vhost, chosen->queue);
+        note_target(ask, vhost, chosen->queue);
         return;
     }
     for (uint32_t i = 0; i < route->count; i++)
         if (queue_names_find(ask->session.broker, vhost, route->targets[i], &name))
-            note_risk_of(ask, vhost, name);
+            note_target(ask, vhost, name);
 }
 
 static bool is_unroutable(struct session *session, const struct intake *intake)
@@ -275,7 +282,7 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
         message_unref(here->shard, &here->queues.descriptors, &message);
         return false;
     }
-    note_risk(ask, chosen, vhost);
+    note_targets(ask, chosen, vhost);
     chosen->publish = session->confirms.next;
     ask->waiting++;
     if (ask->change->first_number != 0)
