@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # In a cluster only the node that was asked records an action, and any node searches all records. timeout: 120
 import os
+import pwd
 import subprocess
 
 from audited import Audited
@@ -44,6 +45,16 @@ def only_the_node_that_was_asked_writes_a_record():
     b.ctl("add_vhost", "v")
     eq(b.actions(), [("statistics.reset",), ("connection.close",), ("vhost.set",)])
     eq(a.actions(), [])
+
+
+@check
+def the_end_of_a_job_names_the_account_of_its_tool():
+    a.declare("worked")
+    a.news()
+    for node in a, b:  # The queue's node runs the job.
+        node.ctl("copy_messages", "worked", "amq.direct", "--to-exchange")
+        users = {record["action"]: record["user"] for record in a.news() + b.news()}
+        eq(users, dict.fromkeys(["job.start", "job.end"], pwd.getpwuid(os.getuid()).pw_name))
 
 
 @check

@@ -80,9 +80,6 @@ void http_port_close(struct http_port *self);
 
 /* Who sends it. */
 void http_peer(const struct request *request, struct sockaddr_storage *out);
-#define HTTP_ACCOUNT_MAX 64U
-/* Returns the operating system's account of a tool on this machine, in `room`; "" for a tool of another machine. */
-struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX]);
 /* Has the client left? Over TCP that looks the same as a client that has only shut down its sending side and still waits
  * for the answer. So the end of its input counts only a second after `since_ns`. */
 bool http_peer_has_left(const struct request *request, uint64_t since_ns);

@@ -10,6 +10,7 @@
 #include <microhttpd.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- arguments and headers ---- */
@@ -193,16 +194,23 @@ void http_peer(const struct request *request, struct sockaddr_storage *out)
     http_connection_peer(request->connection, out);
 }
 
-struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX])
+struct str request_account(const struct request *request, char room[REQUEST_ACCOUNT_MAX])
 {
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    const union MHD_ConnectionInfo *info;
     struct sockaddr_storage peer;
 
+    if (!request->caller.is_local || !request->connection)
+        return STR("");
+    if (request->is_part) {
+        (void)snprintf(room, REQUEST_ACCOUNT_MAX, "%.*s",
+                       STR_ARG(str_from_c(request_argument(request, REQUEST_ACCOUNT_ARGUMENT))));
+        return str_from_c(room);
+    }
     http_peer(request, &peer);
     if (peer.ss_family != AF_UNSPEC)
         return STR("");
-    return local_socket_account(info->connect_fd, room, HTTP_ACCOUNT_MAX);
+    info = MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    return local_socket_account(info->connect_fd, room, REQUEST_ACCOUNT_MAX);
 }
 
 bool http_has_tls(const struct request *request)

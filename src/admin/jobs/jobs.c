@@ -44,6 +44,8 @@ struct job {
     struct node *node;
     uint64_t id;
     struct mandate mandate;
+    struct str user; /* for the audit log; that of a tool is in `account` */
+    char account[REQUEST_ACCOUNT_MAX];
     struct refusal refusal; /* why the job must end; only its thread uses this */
     struct job_choice choice;
     json_t *order;
@@ -506,7 +508,7 @@ static void audit_end(const struct job *job)
     (void)snprintf(messages, sizeof messages, "%llu", (unsigned long long)job->done);
     audit_write(&(struct audit_record){
         .node = job->node->settings.name,
-        .user = identity_name(&job->mandate.caller.identity),
+        .user = job->user,
         .address = "",
         .via = "broker",
         .action = "job.end",
@@ -611,12 +613,15 @@ static bool has_room(const struct jobs *jobs, const struct job *wanted)
            MAX(of_vhost, of_user) < JOBS_SHARE_MAX;
 }
 
-uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
-                    enum job_action action, const json_t *order)
+uint64_t jobs_start(const struct request *request, enum job_action action, const json_t *order)
 {
-    struct job *job = make_job(jobs, node, caller, action, order);
+    const struct caller *caller = &request->caller;
+    struct jobs *jobs = request->jobs;
+    struct job *job = make_job(jobs, request->node, caller, action, order);
     uint64_t id = 0;
 
+    job->user = caller->is_local ? request_account(request, job->account)
+                                 : identity_name(&job->mandate.caller.identity);
     job->share = (struct job_share){.is_of_tenant = !caller_is_administrator(caller),
                                     .user_hash = str_hash(identity_name(&caller->identity), 0)};
     pthread_mutex_lock(&jobs->mutex);

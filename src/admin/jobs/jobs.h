@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_JOBS_H
 
 #include "admin/request/mandate.h"
+#include "admin/request/request.h"
 #include "broker/control/browse.h"
 #include "broker/control/messages.h"
 
@@ -74,8 +75,7 @@ void jobs_open(struct jobs *jobs);
  *     queue_id                  JOB_UNDO: the id of a row of undo_list
  *     rate                      messages in a second
  * Its values were checked. Returns the job's number; 0: there are too many, or the node stops. */
-uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
-                    enum job_action action, const json_t *order);
+uint64_t jobs_start(const struct request *request, enum job_action action, const json_t *order);
 /* An array of all, or of the one with this number, except those of deleted vhosts. One whose user was deleted has
  * "user_deleted". The caller's. */
 json_t *jobs_describe(struct jobs *jobs, uint64_t id);

@@ -85,6 +85,10 @@ static bool write_path(const struct request *request, const char *kind, const ch
         writer_str(&w, STR("&x-reason="));
         percent_encode(&w, str_cut_utf8(request->reason, UINT8_MAX));
     }
+    if (request->caller.is_local) {
+        writer_str(&w, STR("&" REQUEST_ACCOUNT_ARGUMENT "="));
+        percent_encode(&w, request_account(request, (char[REQUEST_ACCOUNT_MAX]){0}));
+    }
     if (request->address[path_len] == '?') {
         writer_u8(&w, '&');
         writer_str(&w, str_from_c(request->address + path_len + 1));

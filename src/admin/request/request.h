@@ -94,6 +94,11 @@ struct request {
 
 /* What follows the '?' of the path: NULL when `name` is not there. Borrowed. */
 const char *request_argument(const struct request *request, const char *name);
+#define REQUEST_ACCOUNT_MAX 64U
+#define REQUEST_ACCOUNT_ARGUMENT "x-account"
+/* Returns the operating system's account of a local tool, in `room`, also if its node has passed the request on. Returns "" for
+ * a remote tool and for a user. */
+struct str request_account(const struct request *request, char room[REQUEST_ACCOUNT_MAX]);
 /* One that may be there several times; fills `values` and returns their number. */
 size_t request_arguments(const struct request *request, const char *name, const char **values,
                          size_t max);

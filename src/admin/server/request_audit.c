@@ -120,7 +120,7 @@ void request_audit(const struct admin_operation *operation, const struct request
     bool has_logged_in = caller->is_local || (caller->tags & TAG_MANAGEMENT);
     const struct audit_action *action = audit_action_find(operation);
     struct draft_record draft = {0};
-    char account[HTTP_ACCOUNT_MAX];
+    char account[REQUEST_ACCOUNT_MAX];
     char host[INET6_ADDRSTRLEN] = "";
     struct sockaddr_storage peer;
 
@@ -131,8 +131,8 @@ void request_audit(const struct admin_operation *operation, const struct request
         (void)address_host(&peer, host);
     draft.record = (struct audit_record){
         .node = node,
-        .user = caller->is_local ? http_peer_account(request, account)
-                                 : identity_name(&caller->identity),
+        .user =
+            caller->is_local ? request_account(request, account) : identity_name(&caller->identity),
         .address = peer.ss_family == AF_UNSPEC ? "local" : host,
         .via = caller->is_local ? "tool" : "HTTP",
         .outcome = outcome_of(request->status),

@@ -204,7 +204,7 @@ void job_request_start(struct request *request, enum job_action action, const js
         object_refuse(request, rc, &refusal);
         return;
     }
-    id = jobs_start(request->jobs, request->node, &request->caller, action, order);
+    id = jobs_start(request, action, order);
     if (id == 0) {
         request_refuse(request, REQUEST_UNAVAILABLE,
                        "Cannot start the job: there are too many jobs (%u for one user or vhost, "
