@@ -101,6 +101,17 @@ def the_end_of_a_job_has_its_number_of_messages():
 
 
 @check
+def a_name_is_recorded_without_the_line_breaks_that_were_dropped():
+    node.api.put("/queues/%2F/two%0D%0Alines")
+    node.api.put("/exchanges/%2F/one%0Aline")
+    node.api.post("/bindings/%2F/e/one%0Aline/q/two%0Alines", {}, 201)
+    node.api.delete("/queues/%2F/two%0Alines", 404)
+    records = node.news()
+    eq([record["object"] for record in records], ["twolines", "oneline", "twolines", "two\nlines"])
+    eq(records[2]["details"]["source"], "oneline")
+
+
+@check
 def reading_the_hash_of_a_password_is_recorded():
     for path in "/users", "/users?page=1", "/users/ann", "/users/without-permissions", "/users?columns=password_hash":
         node.api.get(path)

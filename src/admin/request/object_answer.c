@@ -35,13 +35,15 @@ bool object_is_there(const struct request *request, bool is_queue)
     return object_exists(request, request->names[1], is_queue);
 }
 
-struct str object_name_meant(const struct request *request, struct str name, bool is_queue,
-                             char buffer[256])
+struct str object_name_meant(struct request *request, size_t index, bool is_queue)
 {
+    struct str name = request->names[index];
+
     if (!name_has_line_break(name) || name.len > UINT8_MAX || !caller_identity(&request->caller) ||
         object_exists(request, name, is_queue))
         return name;
-    return name_without_line_breaks(name, buffer);
+    request->names[index] = name_without_line_breaks(name, request->mended_names[index]);
+    return request->names[index];
 }
 
 bool object_arguments_read(struct request *request, struct str *out)

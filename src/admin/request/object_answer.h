@@ -14,9 +14,9 @@ bool object_is_there(const struct request *request, bool is_queue);
 bool object_exists(const struct request *request, struct str name, bool is_queue);
 
 /* As in AMQP 0-9-1, a declaration or a binding drops the line breaks from a name. Definitions can bring objects that have
- * them, so the name of an existing object stays as it is. So does a name from the local tools, which restore such objects. */
-struct str object_name_meant(const struct request *request, struct str name, bool is_queue,
-                             char buffer[256]);
+ * them, so the name of an existing object stays as it is. So does a name from the local tools, which restore such objects.
+ * This changes names[index], which the audit log shows, and returns it. */
+struct str object_name_meant(struct request *request, size_t index, bool is_queue);
 
 /* The body's "arguments" as a table; the caller's (heap). False: they are none, and the request is refused. */
 bool object_arguments_read(struct request *request, struct str *out);

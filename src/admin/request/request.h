@@ -73,6 +73,9 @@ struct request {
     const char *address;                 /* path and arguments, as they came */
     struct MHD_Connection *connection;   /* http.c's */
 
+    /* This holds the names that object_name_meant has changed. */
+    char mended_names[REQUEST_NAMES_MAX][256];
+
     bool must_ask; /* what the caller may do has to be found out, then the handler begins again */
 
     unsigned status;              /* of the answer */

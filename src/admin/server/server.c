@@ -261,7 +261,8 @@ static void serve(void *context, const struct admin_operation *operation, struct
     missing_nodes_begin(request);
     dispatch(server, operation, request);
     missing_nodes_end(request);
-    request_audit(operation, request, names, server->program.node_name);
+    request_audit(operation, request, operation->is_of_node ? names : request->names,
+                  server->program.node_name);
 }
 
 static void admit(void *context, enum http_role role, const struct admin_operation *operation,

@@ -327,14 +327,12 @@ static void add(struct request *request, enum destination_kind kind)
 {
     char key[BINDING_KEY_MAX];
     char quoted[3 * BINDING_KEY_MAX];
-    char source[256];
-    char name[256];
-    struct object_change change = {
-        .kind = BIND,
-        .source = object_name_meant(request, exchange_of_path(request->names[1]), false, source),
-        .name = object_name_meant(request, request->names[2], kind == DESTINATION_QUEUE, name),
-        .routing_key = json_text(json_object_get(request->body, "routing_key")),
-        .is_to_exchange = kind == DESTINATION_EXCHANGE};
+    struct object_change change = {.kind = BIND,
+                                   .source = exchange_of_path(object_name_meant(request, 1, false)),
+                                   .name = object_name_meant(request, 2, kind == DESTINATION_QUEUE),
+                                   .routing_key =
+                                       json_text(json_object_get(request->body, "routing_key")),
+                                   .is_to_exchange = kind == DESTINATION_EXCHANGE};
     char encoded[3 * UINT8_MAX];
     struct writer destination = writer_of(encoded, sizeof encoded);
     struct str shown;

@@ -24,10 +24,9 @@ static bool finds(struct request *request, bool is_queue)
 
 static void declare(struct request *request, struct object_change *change, bool is_queue)
 {
-    char name[256];
     bool was_there;
 
-    change->name = object_name_meant(request, request->names[1], is_queue, name);
+    change->name = object_name_meant(request, 1, is_queue);
     was_there = object_exists(request, change->name, is_queue);
     if (!object_flag_read(request, "durable", &change->durable) ||
         !object_flag_read(request, "auto_delete", &change->auto_delete) ||
