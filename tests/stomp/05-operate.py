@@ -82,6 +82,18 @@ def connections_are_listed_blocked_and_closed():
 
 
 @check
+def the_event_of_a_connection_has_its_channel_and_a_product():
+    with Server() as server:
+        server.ctl("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")
+        ch = server.amqp()
+        ch.bind(queue := ch.queue(), "amq.rabbitmq.event", "connection.created")
+        client = server.client()
+        headers = until(lambda: ch.get(queue), "the event").props["headers"]
+        eq(headers["peer_port"], client.sock.getsockname()[1])
+        eq((headers.get("channels"), headers["client_properties"]), (1, ['{<<"product">>,longstr,<<"STOMP client">>}']))
+
+
+@check
 def settings_of_stomp():
     own = "implicit_connect = true", "hide_server_info = true", "default_nack_requeue = false", "default_vhost = v"
     own += "default_user = u", "default_pass = secret", "default_topic_exchange = amq.direct", "trailing_lf = false"

@@ -175,6 +175,8 @@ void event_connection_created(struct broker_shard *here, const struct connection
         return;
     describe(connection, &about);
     event_put_text(&event, "type", STR("network"));
+    if (about.description.has_stomp_events)
+        event_put_number(&event, "channels", 1);
     put_connection(&event, connection, &about);
     event_end(&event, "connection.created");
 }

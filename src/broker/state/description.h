@@ -28,7 +28,9 @@ struct connection_description {
     uint32_t channels;
     /* The event connection.closed repeats connection.created, and properties are named by atoms. */
     bool has_mqtt_events;
-    uint64_t blocked_ms; /* since when an alarm stops it, since 1970; 0: none does */
+    bool
+        has_stomp_events; /* The event connection.created counts the one channel that is to come. */
+    uint64_t blocked_ms;  /* since when an alarm stops it, since 1970; 0: none does */
     uint64_t
         memory_bytes; /* of itself and its channels, without buffers: those are counted by the shard */
 };

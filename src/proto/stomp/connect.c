@@ -204,6 +204,9 @@ void stomp_describe(const struct client *client, struct connection_description *
     const struct stomp_conn *conn = CONTAINER_OF(client, const struct stomp_conn, client);
 
     out->protocol = versions[conn->version].titles[conn->is_web];
+    /* STOMP has no client properties, so RabbitMQ makes up this table. */
+    out->client_properties = STR("\007productS\0\0\0\014STOMP client");
+    out->has_stomp_events = true;
     out->details = conn->details;
     out->heartbeat_s = conn->expect_every_ms / 1000;
     out->frame_max = conn->settings->frame_max;
