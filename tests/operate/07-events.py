@@ -290,6 +290,22 @@ def what_administrators_do():
 
 
 @check_alone
+def a_new_vhost_tells_its_metadata():
+    w, api = Watcher("amq.rabbitmq.event", "vhost.created"), Api(broker.http_port())
+    given = {"description": 'my "own"', "tags": ["x", "Y-z"], "default_queue_type": "quorum"}
+    term = r"""#{description => <<"my \"own\"">>,tags => [x,'Y-z'],default_queue_type => <<"quorum">>}"""
+    same = {"tracing": False, "cluster_state": {NODE: "running"}, **GUEST}
+    api.put("/vhosts/put", given)
+    w.expect("vhost.created", name="put", metadata=term, **given, **same)
+    api.post("/definitions", {"vhosts": [{"name": "put"}, {"name": "bare"}, {"name": "imported", **given}]})
+    bare = {"description": "", "tags": [], "default_queue_type": "undefined"}
+    w.expect("vhost.created", name="bare", metadata="#{description => <<>>,tags => []}", **bare, **same)
+    w.expect("vhost.created", name="imported", metadata=term, **given, **same)
+    for name in "put", "bare", "imported":
+        api.delete(f"/vhosts/{name}")
+
+
+@check_alone
 def a_vhost_takes_its_permissions_along():
     ctl("add_vhost", "brief")
     ctl("set_permissions", "-p", "brief", "guest", "", "", "")

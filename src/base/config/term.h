@@ -5,6 +5,8 @@
 
 #include "base/arena.h"
 
+#include <stdio.h>
+
 enum term_kind {
     TERM_ATOM,
     TERM_INTEGER,
@@ -40,6 +42,9 @@ MUST_CHECK int term_parse(struct arena *arena, struct str text, struct term **ou
 
 /* Returns `text` without the blanks and comments at its beginning. */
 struct str term_text_start(struct str text);
+
+/* An atom gets quotes when it needs them. */
+void term_print_atom(const char *text, FILE *to);
 
 /* Is it the atom `name`? */
 static inline bool term_is_atom(const struct term *term, struct str name)

@@ -29,7 +29,8 @@ struct change_call {
     struct call call;
     struct requester by;
     struct setting_change setting;
-    struct str vhost; /* to add or delete */
+    struct str vhost;    /* to add or delete */
+    struct str metadata; /* of the vhost to add */
     char text[];
 };
 
@@ -316,7 +317,7 @@ static void on_vhost_deleted(struct operation *operation, struct broker_shard *h
 static void add_vhost(struct call *call, struct shard *here)
 {
     struct change_call *change = CONTAINER_OF(call, struct change_call, call);
-    struct vhost_add add = {.name = change->vhost};
+    struct vhost_add add = {.name = change->vhost, .metadata = change->metadata};
 
     add.operation = (struct operation){.by = change->by, .done = on_vhost_added, .context = change};
     vhost_add_start(broker_of(here), &add);
@@ -333,7 +334,7 @@ static void delete_vhost(struct call *call, struct shard *here)
 }
 
 static int change_vhost(struct node *node, const struct identity *by, struct str name,
-                        call_step *step)
+                        struct str metadata, call_step *step)
 {
     struct str actor = actor_name(by);
     struct change_call *change;
@@ -342,20 +343,21 @@ static int change_vhost(struct node *node, const struct identity *by, struct str
 
     if (name.len > UINT8_MAX)
         return ERR_TOO_BIG;
-    change = mem_alloc_zero(sizeof *change + actor.len + name.len);
+    change = mem_alloc_zero(sizeof *change + actor.len + name.len + metadata.len);
     at = change->text;
     change->call.ended = on_given_up;
     change->by.name = str_place(actor, &at);
     change->vhost = str_place(name, &at);
+    change->metadata = str_place(metadata, &at);
     rc = call_wait(&change->call, catalog_shard(node), step, TIMEOUT_MS);
     if (rc != -ETIMEDOUT)
         mem_free(change);
     return rc;
 }
 
-int vhosts_add(struct node *node, const struct identity *by, struct str name)
+int vhosts_add(struct node *node, const struct identity *by, struct str name, struct str metadata)
 {
-    int rc = change_vhost(node, by, name, add_vhost);
+    int rc = change_vhost(node, by, name, metadata, add_vhost);
 
     if (rc == 0)
         log_info("Adding vhost", "'%.*s'", STR_ARG(name));
@@ -364,7 +366,7 @@ int vhosts_add(struct node *node, const struct identity *by, struct str name)
 
 int vhosts_delete(struct node *node, const struct identity *by, struct str name)
 {
-    int rc = change_vhost(node, by, name, delete_vhost);
+    int rc = change_vhost(node, by, name, STR(""), delete_vhost);
 
     if (rc == 0)
         log_info("Deleting vhost", "'%.*s'", STR_ARG(name));

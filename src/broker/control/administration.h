@@ -66,8 +66,9 @@ MUST_CHECK int parameters_put(struct node *node, const struct identity *by, stru
                               struct str component, struct str name, struct str value,
                               bool *was_there, struct refusal *refusal);
 
-/* ERR_EXISTS: it is there. ERR_REFUSED: there are as many as the node's limit lets in. */
-MUST_CHECK int vhosts_add(struct node *node, const struct identity *by, struct str name);
+/* ERR_EXISTS: it is there. ERR_REFUSED: there are as many as the node's limit lets in. `metadata` is only for the event. */
+MUST_CHECK int vhosts_add(struct node *node, const struct identity *by, struct str name,
+                          struct str metadata);
 /* With all that is in it; its connections are closed. */
 MUST_CHECK int vhosts_delete(struct node *node, const struct identity *by, struct str name);
 

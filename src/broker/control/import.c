@@ -173,12 +173,26 @@ static void make_in_vhost(struct import_call *self, struct broker_shard *here,
         bind_ends(self, here, vhost, &command->binding);
 }
 
+/* A vhost's metadata, if it has any, is the command behind the one that adds it. */
+static struct str peek_metadata(struct cursor rest, struct str vhost)
+{
+    struct catalog_command_scratch scratch;
+    struct catalog_command next;
+
+    if (import_next_command(&rest, &next, &scratch) && next.kind == CATALOG_SETTING_PUT &&
+        next.setting.kind == SETTING_VHOST && str_equals(next.vhost, vhost))
+        return next.setting.value;
+    return STR("");
+}
+
+/* `rest` has the commands that follow in the piece. */
 static void make(struct import_call *self, struct broker_shard *here,
-                 const struct catalog_command *command)
+                 const struct catalog_command *command, struct cursor rest)
 {
     if (command->kind == CATALOG_VHOST_ADD) {
         const struct vhost_add add = {.operation = begin_one(self, on_made),
-                                      .name = command->vhost};
+                                      .name = command->vhost,
+                                      .metadata = peek_metadata(rest, command->vhost)};
         vhost_add_start(here, &add);
     } else if (command->kind == CATALOG_SETTING_PUT) {
         change_setting(self, here, command);
@@ -264,7 +278,7 @@ static void apply_piece(struct import_call *self, struct broker_shard *here,
     struct catalog_command command;
 
     while (!self->drops && import_next_command(&commands, &command, &scratch))
-        make(self, here, &command);
+        make(self, here, &command, commands);
     if (commands.failed)
         lines_add(&self->left_out, "piece %.*s of the import cannot be read", STR_ARG(piece->name));
     change_setting(self, here, &deletion);

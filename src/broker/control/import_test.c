@@ -171,7 +171,7 @@ static void write_pieces(struct node *node, const struct import *import, uint32_
         }
     }
     /* Without a log a change is told before its turn ends, and seen after that. */
-    assert_int_equal(vhosts_add(node, NULL, STR("/")), ERR_EXISTS);
+    assert_int_equal(vhosts_add(node, NULL, STR("/"), STR("")), ERR_EXISTS);
 }
 
 static void a_start_finishes_what_was_interrupted(void **state)
@@ -182,7 +182,8 @@ static void a_start_finishes_what_was_interrupted(void **state)
 
     (void)state;
     add_shop(&import, 2000);
-    assert_int_equal(vhosts_add(node, NULL, STR("shop")), 0); /* by piece 0, which is gone */
+    assert_int_equal(vhosts_add(node, NULL, STR("shop"), STR("")),
+                     0); /* by piece 0, which is gone */
     write_pieces(node, &import, 1, import.count);
     assert_int_equal(import_run(node, NULL, &(struct import){0}, &left_out), 0);
     assert_int_equal(import_resume(node), 0);
@@ -228,7 +229,7 @@ static void a_start_joins_the_parts_of_a_large_command(void **state)
     assert_int_equal(import_piece_count_parts(&import.pieces[0]), 4);
     write_pieces(node, &import, 0, import.count);
     assert_int_equal(import_resume(node), 0);
-    assert_int_equal(vhosts_add(node, NULL, STR("/")), ERR_EXISTS);
+    assert_int_equal(vhosts_add(node, NULL, STR("/"), STR("")), ERR_EXISTS);
     reclaim_pin(node->reclaim, &pin);
     assert_non_null(
         view_find_queue(catalog_view(catalog_find_vhost(node->catalog, STR("/"))), STR("large")));

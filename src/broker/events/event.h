@@ -42,6 +42,9 @@ void event_channel_created(const struct session *session);
 void event_channel_closed(struct session *session);
 void event_consumer_created(const struct subscription *subscription, bool exclusive);
 void event_consumer_deleted(const struct subscription *subscription);
+/* `metadata` is the table that is about to become the vhost's SETTING_VHOST. */
+void event_vhost_created(struct broker_shard *here, struct str name, struct str metadata,
+                         const struct requester *by);
 /* A queue has got `policy`, or has lost one if that is NULL. */
 void event_queue_policy(struct broker_shard *here, const struct queue *queue,
                         const struct setting *policy, const struct requester *by);

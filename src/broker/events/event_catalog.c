@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Events about all that is declared or set: the catalog says what it has done. */
 #include "auth/user/user.h"
+#include "base/config/term.h"
+#include "base/mem.h"
 #include "broker/events/event.h"
 #include "broker/policy/argument_rules.h"
 #include "broker/state/pid.h"
+
+#include <stdlib.h>
 
 /* Events carry names and values as RabbitMQ's do, odd ones included: a global parameter that is cleared is "set", without
  * a value. */
@@ -41,20 +45,74 @@ static void write_vhost(struct event *event, const struct catalog_command *effec
     event_put_text(event, "name", effect->vhost);
 }
 
-static void write_new_vhost(struct event *event, const struct catalog_command *effect)
+static void print_binary(const struct table_value *text, FILE *to)
 {
+    size_t cap = 4 * text->bytes.len + sizeof "<<\"\">>";
+    char *term = mem_alloc(cap);
+
+    (void)table_term_text(text, term, cap);
+    fputs(term, to);
+    mem_free(term);
+}
+
+/* RabbitMQ repeats the three as an Erlang map: #{description => <<"text">>,tags => [a,b]}. `queue_type` may be NULL. */
+static void put_vhost_map(struct event *event, const struct table_value *description,
+                          const struct table_value *tags, const struct table_value *queue_type)
+{
+    char *text = NULL;
+    size_t len;
+    FILE *to = open_memstream(&text, &len);
+    struct table_iter iter;
+    struct table_value tag;
+
+    if (!to)
+        abort(); /* out of memory */
+    fputs("#{description => ", to);
+    print_binary(description, to);
+    fputs(",tags => [", to);
+    table_iter_init(&iter, tags->bytes);
+    for (const char *comma = ""; array_next(&iter, &tag); comma = ",") {
+        struct str name = str_dup(tag.bytes);
+        fputs(comma, to);
+        term_print_atom(name.data, to);
+        str_free(name);
+    }
+    fputs(queue_type ? "],default_queue_type => " : "]", to);
+    if (queue_type)
+        print_binary(queue_type, to);
+    fputc('}', to);
+    fclose(to);
+    event_put_text(event, "metadata", str_of(text, len));
+    free(text);
+}
+
+void event_vhost_created(struct broker_shard *here, struct str name, struct str metadata,
+                         const struct requester *by)
+{
+    struct table_value description = {.tag = 'S'};
+    struct table_value queue_type = {.tag = 'S', .bytes = STR("undefined")};
+    struct table_value tags;
+    struct event event;
+    bool has_type;
     size_t mark;
 
-    /* Its description and tags are settings, which follow. */
-    write_vhost(event, effect);
-    event_put_text(event, "description", STR(""));
-    event_put_text(event, "tags", STR(""));
-    event_put_text(event, "metadata", STR("#{description => <<>>,tags => <<>>}"));
-    event_put_text(event, "default_queue_type", STR("undefined"));
-    table_put_bool(&event->headers, STR("tracing"), false);
-    mark = table_begin_nested(&event->headers, STR("cluster_state"), 'F');
-    table_put_longstr(&event->headers, event->here->node->settings.name, STR("running"));
-    table_end(&event->headers, mark);
+    if (!event_begin(&event, here))
+        return;
+    (void)table_find_longstr(metadata, STR("description"), &description.bytes);
+    has_type = table_find_longstr(metadata, STR("default_queue_type"), &queue_type.bytes);
+    if (!table_find(metadata, STR("tags"), &tags) || tags.tag != 'A')
+        tags = (struct table_value){.tag = 'A'};
+    event_put_actor(&event, by);
+    event_put_text(&event, "name", name);
+    table_put_bool(&event.headers, STR("tracing"), false);
+    mark = table_begin_nested(&event.headers, STR("cluster_state"), 'F');
+    table_put_longstr(&event.headers, here->node->settings.name, STR("running"));
+    table_end(&event.headers, mark);
+    event_put_text(&event, "default_queue_type", queue_type.bytes);
+    event_put_value(&event, STR("tags"), &tags);
+    event_put_text(&event, "description", description.bytes);
+    put_vhost_map(&event, &description, &tags, has_type ? &queue_type : NULL);
+    event_end(&event, "vhost.created");
 }
 
 static void write_exchange(struct event *event, const struct catalog_command *effect)
@@ -319,7 +377,6 @@ static const struct {
     const char *key;
     write_effect *write;
 } of_declarations[] = {
-    [CATALOG_VHOST_ADD] = {"vhost.created", write_new_vhost},
     [CATALOG_VHOST_DELETE] = {"vhost.deleted", write_vhost},
     [CATALOG_EXCHANGE_DECLARE] = {"exchange.created", write_new_exchange},
     [CATALOG_EXCHANGE_DELETE] = {"exchange.deleted", write_exchange},
@@ -447,7 +504,8 @@ void event_on_catalog(void *context, const struct catalog_command *effect)
     const struct node *node = context;
     struct broker_shard *here = node->brokers[CATALOG_SHARD];
 
-    if (here->follows_others)
+    /* The command for a new vhost lacks its metadata, so its operation sends that event. */
+    if (here->follows_others || effect->kind == CATALOG_VHOST_ADD)
         return;
     if (effect->kind == CATALOG_VHOST_DELETE) {
         tell_permissions_of_vhost(here, effect, SETTING_TOPIC_PERMISSION);

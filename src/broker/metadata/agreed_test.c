@@ -102,7 +102,7 @@ static struct node *begin_cluster(struct str name)
     struct node *node = start_node(name, NULL);
 
     meeting = (struct meeting)MEETING_INITIALIZER;
-    assert_int_equal(vhosts_add(node, NULL, STR("before")), 0);
+    assert_int_equal(vhosts_add(node, NULL, STR("before"), STR("")), 0);
     assert_int_equal(agreed_found(open_agreed(ERR_NOT_FOUND), node), 0);
     add_member(node, name, 0);
     return node;
@@ -272,7 +272,7 @@ static void without_a_majority_nothing_changes(void **state)
     while (!agreed_is_alone(a->agreed))
         usleep(10000);
     assert_int_equal(declare(a, STR("late"), true), REFUSAL_INTERNAL_ERROR);
-    assert_int_equal(vhosts_add(a, NULL, STR("late")), ERR_AGAIN);
+    assert_int_equal(vhosts_add(a, NULL, STR("late"), STR("")), ERR_AGAIN);
     assert_int_equal(declare(a, STR("before"), true), 0);
     meeting_be_silent(&meeting, false);
     while (agreed_is_alone(a->agreed))

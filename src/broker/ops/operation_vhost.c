@@ -2,6 +2,7 @@
 /* Adding and deleting vhosts. */
 #include "broker/ops/operation_vhost.h"
 
+#include "broker/events/event.h"
 #include "broker/metadata/propose.h"
 #include "broker/limits/entry.h"
 #include "broker/limits/room.h"
@@ -47,6 +48,8 @@ static void add_applied(struct operation *operation, struct broker_shard *here,
     struct vhost_add *add = CONTAINER_OF(operation, struct vhost_add, operation);
 
     add->existed = result->status == CATALOG_EXISTED;
+    if (result->status == CATALOG_DONE)
+        event_vhost_created(here, add->name, add->metadata, &operation->by);
     if (add->existed)
         operation_return(operation, here);
     else
@@ -66,9 +69,11 @@ static void add_propose(struct operation *operation, struct broker_shard *here)
 
 void vhost_add_start(struct broker_shard *here, const struct vhost_add *request)
 {
-    struct vhost_add *add = operation_new(here, request, sizeof *request, request->name.len);
+    struct vhost_add *add =
+        operation_new(here, request, sizeof *request, request->name.len + request->metadata.len);
 
     operation_keep(&add->operation, &add->name);
+    operation_keep(&add->operation, &add->metadata);
     operation_send(&add->operation, here, CATALOG_SHARD, add_propose);
 }
 

@@ -10,6 +10,7 @@
 struct vhost_add {
     struct operation operation;
     struct str name;
+    struct str metadata; /* a table, only for the event; the caller stores it as SETTING_VHOST */
 
     bool existed; /* result */
 

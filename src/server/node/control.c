@@ -60,7 +60,7 @@ static int permit_topic(struct node *node, const struct str *a)
 
 static int add_vhost(struct node *node, const struct str *a)
 {
-    return vhosts_add(node, NULL, a[0]);
+    return vhosts_add(node, NULL, a[0], STR(""));
 }
 
 static int delete_vhost(struct node *node, const struct str *a)

@@ -163,6 +163,18 @@ static int put_metadata(struct request *request, const json_t *metadata)
     return rc;
 }
 
+/* Metadata that is too long is left out of the event, and put_metadata refuses it. */
+static int add_vhost(const struct request *request, const json_t *metadata)
+{
+    struct writer table = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
+    struct str written = json_write_table(metadata, &table) == 0 ? writer_text(&table) : STR("");
+    int rc =
+        vhosts_add(request->node, caller_identity(&request->caller), request->names[0], written);
+
+    mem_free(table.start);
+    return rc;
+}
+
 /* Who makes a vhost over HTTP may use it, as in RabbitMQ. */
 static int grant_all(const struct request *request)
 {
@@ -200,7 +212,7 @@ static void put_vhost(struct request *request)
     }
     if (!read_metadata(request, &metadata))
         return;
-    rc = vhosts_add(request->node, caller_identity(&request->caller), request->names[0]);
+    rc = add_vhost(request, metadata);
     is_new = rc == 0;
     if (rc == ERR_EXISTS && !request->must_be_new)
         rc = 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Expressions about one node: whether it runs, its alarms, its users, and what test suites do to it. */
 #include "admin/json/json.h"
+#include "base/config/term.h"
 #include "base/escape.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/eval/evaluation.h"

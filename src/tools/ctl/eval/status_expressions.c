@@ -2,6 +2,7 @@
 /* Expressions with which monitoring scripts read the figures of a node and the state of its links. */
 #include "admin/json/json.h"
 #include "admin/json/json_print.h"
+#include "base/config/term.h"
 #include "tools/ctl/eval/evaluation.h"
 #include "tools/ctl/format/terms.h"
 

@@ -3,6 +3,7 @@
 #include "tools/ctl/format/terms.h"
 
 #include "base/attr.h"
+#include "base/config/term.h"
 #include "base/escape.h"
 
 #include <stdbool.h>
@@ -75,43 +76,6 @@ static const char *type_of(const json_t *value)
 }
 
 /* A small letter of Latin-1, the first byte of which is 0xC3. */
-static bool is_small_latin(const unsigned char *text)
-{
-    return text[0] == 0xC3 && text[1] >= 0x9F && text[1] != 0xB7;
-}
-
-static bool is_bare_atom(const char *text)
-{
-    static const char others[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@";
-    const unsigned char *at = (const unsigned char *)text;
-
-    if ((*at < 'a' || *at > 'z') && !is_small_latin(at))
-        return false;
-    while (*at)
-        if (is_small_latin(at))
-            at += 2;
-        else if (!strchr(others, *at++))
-            return false;
-    return true;
-}
-
-void term_print_atom(const char *text, FILE *to)
-{
-    if (is_bare_atom(text)) {
-        fputs(text, to);
-        return;
-    }
-    fputc('\'', to);
-    while (*text) {
-        size_t plain = strcspn(text, "'\\");
-        escape_print(to, str_of(text, plain));
-        text += plain;
-        if (*text)
-            fprintf(to, "\\%c", *text++);
-    }
-    fputc('\'', to);
-}
-
 static bool is_printable(const char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {

@@ -10,8 +10,6 @@
  * such here (terms.c); other text is a binary. null is `undefined`. */
 void term_print(const json_t *value, FILE *to);
 
-/* An atom gets quotes when it needs them. */
-void term_print_atom(const char *text, FILE *to);
 /* An array of strings is printed as a list of atoms. */
 void term_print_atoms(const json_t *names, FILE *to);
 
