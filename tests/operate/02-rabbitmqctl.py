@@ -207,6 +207,39 @@ def general_options_of_rabbitmq():
 
 
 @check
+def options_that_rabbitmq_ignores():
+    unwritten = os.path.join(broker.directory, "unwritten")
+    eq(ctl("list_users", "--printer", "file", "--file", unwritten), ctl("list_users"))
+    assert not os.path.exists(unwritten)
+    for verb in "deactivate", "activate":
+        ctl(f"{verb}_free_disk_space_monitoring", "--unit", "gb")
+    ctl("--script-name", "rabbitmq-streams", "list_stream_tracking", "s", "--stream", "other", "--dry-run")
+
+
+@check
+def cells_are_padded_to_their_headers():
+    ctl("add_vhost", "é", "--description", "longer than its title")
+    table = ctl("list_vhosts", "name", "description", "tracing", "--pad-to-header")
+    assert "\né   \tlonger than its title\tfalse  \n" in table, table
+    ctl("delete_vhost", "é")
+
+
+@check
+def aliases_stand_for_commands():
+    path = os.path.join(broker.directory, "aliases")
+    with open(path, "w") as file:
+        print("lv = status", "no alias", "lv = list_vhosts  -s name", "list_users = status", sep="\n", file=file)
+        print(r"""av=add_vhost --description 'a "b"'\ "c=\"" """, "au = add_user", sep="\n", file=file)
+    ctl("--aliases-file", path, "av", "aliased")
+    assert 'aliased\ta "b" c="\n' in ctl("lv", "description", f"--aliases-file={path}")
+    ctl("delete_vhost", "aliased")
+    eq(ctl("list_users", "--aliases-file", path), ctl("list_users"))
+    assert "hush" not in ctl("--aliases-file", path, "au", "ann", "hush", "too many", code=64)
+    ctl("--aliases-file", path, "no alias", code=64)
+    assert "cannot read the aliases" in ctl("lv", "--aliases-file", path + "-missing", code=64)
+
+
+@check
 def a_dry_run_changes_nothing():
     eq(ctl("--dry-run", "add_vhost", "dry"), 'Adding vhost "dry" ...\n')
     ctl("stop", "--dry-run")

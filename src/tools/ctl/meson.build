@@ -2,6 +2,7 @@
 # Files of tools/ctl/: the tool tokkictl; the lists are explained in the root meson.build.
 
 ctl_sources += files(
+  'cli/aliases.c',
   'cli/expand.c',
   'cli/help.c',
   'cli/invocation.c',

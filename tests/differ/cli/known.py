@@ -74,9 +74,6 @@ KNOWN = [
     r"^list_stream_group_consumers: (lacks|adds) .*STREAM_PORT\tactive( \(connected\))?$",
     # A stored offset uses up an offset in RabbitMQ, which shows as lag. Its properties are an Erlang term.
     r"^list_stream_consumers: (lacks 0\tstream\t1\t0\t[01]|adds 0\tstream\t1\t0\t0)\t10\ttrue\tsingle_active\t#?\{",
-    # RabbitMQ's help does not name these options. It ignores the last two.
-    r": --(printer|file|aliases-file|pad-to-header) is refused$",
-    r"^(list_stream_tracking: --stream|(de)?activate_free_disk_space_monitoring: --unit) is refused$",
 ]
 # Faults that no pattern may hide.
 FAULTS = [

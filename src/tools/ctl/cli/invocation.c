@@ -3,7 +3,9 @@
 #include "tools/ctl/cli/invocation.h"
 
 #include "base/escape.h"
+#include "base/mem.h"
 #include "base/spelling.h"
+#include "tools/ctl/cli/aliases.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/cli/switch_word.h"
 
@@ -33,6 +35,8 @@ enum {
     OPTION_DRY_RUN,
     OPTION_SCRIPT_NAME,
     OPTION_PLUGINS_FILE,
+    OPTION_PAD_TO_HEADER,
+    OPTION_ALIASES_FILE,
     OPTION_NEEDLESS,
     OPTION_OWN
 };
@@ -161,6 +165,9 @@ static bool take_switch(int option, bool is_on, struct invocation *out)
     case OPTION_DRY_RUN:
         out->is_dry_run = is_on;
         return true;
+    case OPTION_PAD_TO_HEADER:
+        out->pads_to_header = is_on;
+        return true;
     case 'l':
         return setenv("RABBITMQ_USE_LONGNAME", is_on ? "true" : "false", 1) == 0;
     default:
@@ -209,6 +216,8 @@ static bool take_option(int option, struct invocation *out)
         return true;
     case OPTION_PLUGINS_FILE:
         return setenv("RABBITMQ_ENABLED_PLUGINS_FILE", optarg, 1) == 0;
+    case OPTION_ALIASES_FILE: /* aliases_expand has read it. */
+        return true;
     default:
         return take_switch(option, true, out);
     }
@@ -305,12 +314,16 @@ static const struct option general[] = {
 };
 
 /* These must be spelled out, so that they make no abbreviation of the others ambiguous. The needless ones are about Erlang's
- * code and its stack traces; scripts pass them all the same. */
+ * code and its stack traces, or RabbitMQ ignores them too; scripts pass them all the same. */
 static const struct option unabbreviated[] = {
     {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
     {"script-name", required_argument, NULL, OPTION_SCRIPT_NAME},
     {"enabled-plugins-file", required_argument, NULL, OPTION_PLUGINS_FILE},
     {"longnames", no_argument, NULL, 'l'},
+    {"pad-to-header", no_argument, NULL, OPTION_PAD_TO_HEADER},
+    {"aliases-file", required_argument, NULL, OPTION_ALIASES_FILE},
+    {"printer", required_argument, NULL, OPTION_NEEDLESS},
+    {"file", required_argument, NULL, OPTION_NEEDLESS},
     {"print-stacktrace", no_argument, NULL, OPTION_NEEDLESS},
     {"rabbitmq-home", required_argument, NULL, OPTION_NEEDLESS},
     {"plugins-dir", required_argument, NULL, OPTION_NEEDLESS},
@@ -468,6 +481,7 @@ static int find_command(int argc, char **argv, struct invocation *out)
     int option;
 
     list_options(out, argv, true, &known);
+    optind = 0;
     while ((option = getopt_long(argc, argv, known.letters, known.all, NULL)) != -1)
         if (option == OPTION_SCRIPT_NAME)
             out->tools = tools_of(optarg);
@@ -497,6 +511,13 @@ bool invocation_read(int argc, char **argv, struct invocation *out)
     keep_words(argc, argv, out);
     opterr = 0;
     at = find_command(argc, argv, out);
+    if (out->command && !command_find(out->command, out->tools))
+        out->own_words = aliases_expand(&argc, argv, at);
+    if (out->own_words) {
+        argv = out->own_words;
+        keep_words(argc, argv, out); /* Only the real command tells which words are passwords. */
+        at = find_command(argc, argv, out);
+    }
     find_own(out);
     if (!read_options(at, argv, true, out))
         return false;
@@ -521,4 +542,5 @@ void invocation_fini(struct invocation *invocation)
 {
     free(invocation->own_cookie);
     free(invocation->own_password);
+    mem_free(invocation->own_words);
 }

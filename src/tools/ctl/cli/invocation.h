@@ -70,6 +70,7 @@ struct invocation {
     enum format format;
     bool is_json_stream;   /* With FORMAT_JSON, each row is a line of its own, outside any array. */
     bool escapes_formulas; /* in CSV */
+    bool pads_to_header;   /* In a table, each cell is at least as wide as its title. */
     const char *command;
     const char *arguments[ARGUMENTS_MAX];
     size_t count;
@@ -78,6 +79,7 @@ struct invocation {
     char node_name[NODE_NAME_MAX]; /* of the node that answers, once it was asked */
     char *own_cookie;              /* heap: copies of what argv does not show any more */
     char *own_password;
+    char **own_words; /* heap: argv with an alias replaced; or NULL */
 };
 
 /* Of an own option of the command: its value, "" when it takes none; NULL: it was not given. */

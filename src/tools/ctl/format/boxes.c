@@ -12,8 +12,7 @@
 #define BOLD "\033[1m"
 #define PLAIN "\033[0m"
 
-/* Places that UTF-8 text takes; accents that stand alone count, as in RabbitMQ. */
-static size_t width_of(const char *text)
+size_t boxes_width_of(const char *text)
 {
     size_t width = 0;
 
@@ -37,7 +36,7 @@ static void print_texts(char *const *texts, const size_t *widths, size_t columns
 {
     for (size_t i = 0; i < columns; i++)
         printf(LINES_ON "x" LINES_OFF " %s%s%s%*s ", is_title ? BOLD : "", texts[i],
-               is_title ? PLAIN : "", (int)(widths[i] - width_of(texts[i])), "");
+               is_title ? PLAIN : "", (int)(widths[i] - boxes_width_of(texts[i])), "");
     puts(LINES_ON "x" LINES_OFF);
 }
 
@@ -46,7 +45,7 @@ void boxes_print(char *const *texts, size_t columns, size_t rows)
     size_t *widths = mem_alloc_zero((columns + 1) * sizeof *widths);
 
     for (size_t i = 0; i < columns * rows; i++) {
-        size_t width = width_of(texts[i]);
+        size_t width = boxes_width_of(texts[i]);
         if (widths[i % columns] < width)
             widths[i % columns] = width;
     }

@@ -172,12 +172,24 @@ static void print_header(const struct columns *columns, enum format format)
     putchar('\n');
 }
 
-static void print_table_row(const char *cells, const struct columns *columns)
+static void print_padded_cell(struct str cell, const struct column *column)
+{
+    char *text = text_of(cell, column);
+    size_t width = strlen(column->title);
+
+    printf("%s%*s", text, (int)(width - MIN(width, boxes_width_of(text))), "");
+    free(text);
+}
+
+static void print_table_row(const char *cells, const struct columns *columns, bool pads)
 {
     for (size_t i = 0; i < columns->count; i++) {
         if (i > 0)
             putchar('\t');
-        cell_print(cell_next(&cells), &columns->all[i], stdout);
+        if (pads)
+            print_padded_cell(cell_next(&cells), &columns->all[i]);
+        else
+            cell_print(cell_next(&cells), &columns->all[i], stdout);
     }
     putchar('\n');
 }
@@ -260,7 +272,7 @@ static void print_lines(const struct list *list, const struct invocation *invoca
         else if (format == FORMAT_CSV)
             print_csv_row(cells, list->columns, invocation->escapes_formulas);
         else
-            print_table_row(cells, list->columns);
+            print_table_row(cells, list->columns, invocation->pads_to_header);
     }
 }
 

@@ -213,6 +213,7 @@ static const struct command commands[] = {
      .help = "set the free disk space limit, until the next start or reload"},
     {.name = "activate_free_disk_space_monitoring",
      .usage = "",
+     .options = "unit=", /* RabbitMQ also ignores it. */
      .tools = TOOL_CTL | TOOL_DIAGNOSTICS,
      .banner = "[Re-]activating free disk space monitoring on node $N...",
      .method = "POST",
@@ -220,6 +221,7 @@ static const struct command commands[] = {
      .help = "resume monitoring free disk space"},
     {.name = "deactivate_free_disk_space_monitoring",
      .usage = "",
+     .options = "unit=", /* RabbitMQ also ignores it. */
      .tools = TOOL_CTL | TOOL_DIAGNOSTICS,
      .banner = "Deactivating free disk space monitoring on node $N...",
      .method = "DELETE",

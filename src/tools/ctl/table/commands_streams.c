@@ -218,7 +218,7 @@ static const struct command commands[] = {
      .banner = "Listing tracking information for stream $1 ...",
      .method = "GET",
      .path = "/api/stream/$p/$1/tracking",
-     .options = "all offset writer",
+     .options = "all offset writer stream=", /* RabbitMQ also ignores --stream. */
      .run = list_stream_tracking,
      .has_csv = true,
      .help = "list stored offsets and the last publishing ids of named publishers"},
