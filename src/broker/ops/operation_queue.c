@@ -671,6 +671,8 @@ void queue_declare_start(struct broker_shard *here, const struct queue_declare *
 
 /* ---- purge ---- */
 
+#define CLOCK_SLACK_MS 100U
+
 static void purge_drop(struct operation *operation, struct broker_shard *here);
 
 static struct queue_errand purge_errand(struct queue_purge *purge)
@@ -689,6 +691,9 @@ static void purged_far(struct operation *operation, struct broker_shard *here,
     struct queue_purge *purge = CONTAINER_OF(operation, struct queue_purge, operation);
     const struct queue_errand errand = purge_errand(purge);
 
+    /* A leader without its majority refuses after REPLICA_PATIENCE_MS by its own clock, and that wait counts here too. */
+    if (here->shard->now_ms + CLOCK_SLACK_MS >= purge->began_ms + REPLICA_PATIENCE_MS)
+        operation->patient_until_ms = here->shard->now_ms;
     if (failover_retries_far(here, answer, &errand))
         return;
     purge->message_count = answer->messages;
@@ -746,6 +751,7 @@ void queue_purge_start(struct broker_shard *here, const struct queue_purge *requ
 
     operation_keep(operation, &purge->name);
     operation->audit = audit_queue_purge;
+    purge->began_ms = here->shard->now_ms;
     operation->is_audited = true;
     if (check_undivided(here, operation->by, purge->vhost, purge->name, "purge",
                         &operation->refusal) != 0 ||

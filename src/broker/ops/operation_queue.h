@@ -67,6 +67,7 @@ struct queue_purge {
 
     struct queue_ref queue;  /* on the way */
     uint32_t prepared_epoch; /* of the last leader that has prepared it */
+    uint64_t began_ms;
 };
 
 /* All exclusive queues of a connection. Each change of the catalog takes a batch of them, in a turn of its own. */
