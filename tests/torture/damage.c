@@ -186,22 +186,6 @@ static bool is_header_hit(const struct look *whole, uint64_t id, const struct ex
     return damage->bytes > 1 && overlap(&header, damage);
 }
 
-/* Damage that ends within a part's header, or begins within its last record, may leave records that all look whole. Then
- * nothing shows where it is, and each reference of that part is in doubt (../known-faults.md). */
-static bool may_be_hidden(const struct look *whole, size_t index, const struct extent *damage)
-{
-    uint64_t part = record_id_part(whole->records[index].id);
-    struct extent first = place_of_record(whole->log, record_id(part, 0), 0);
-    const struct extent *last;
-
-    while (index + 1 < whole->count && record_id_part(whole->records[index + 1].id) == part)
-        index++;
-    last = &whole->records[index].place;
-    if (is_header_hit(whole, record_id(part, 0), damage))
-        return damage->offset + damage->bytes < first.offset;
-    return overlap(last, damage) && damage->offset > last->offset;
-}
-
 static bool is_hit(const struct look *whole, const struct recovered_queue *lane,
                    const struct recovered_entry *entry, const struct extent *damage)
 {
@@ -213,9 +197,6 @@ static bool is_hit(const struct look *whole, const struct recovered_queue *lane,
 
         if (record.command.incarnation != lane->incarnation || record.position != entry->position)
             continue;
-        if (record.kind == RECORD_ENQUEUE_REF && damage->bytes > 1 &&
-            may_be_hidden(whole, i, damage))
-            return true;
         /* A reference has no checksum, so the one in front of the damage is in doubt. */
         if (record.kind == RECORD_ENQUEUE_REF && damage->bytes > 1)
             record.place.bytes += RECORD_HEADER_BYTES + RECORD_BODY_FIXED + RECORD_REF_BYTES;

@@ -12,11 +12,6 @@
 
 #include <string.h>
 
-static bool are_zeros(const uint8_t *at, size_t bytes)
-{
-    return bytes == 0 || (at[0] == 0 && memcmp(at, at + 1, bytes - 1) == 0);
-}
-
 /* The bytes of the whole parts at the beginning of a batch, of which at most `bytes` are looked at. */
 static uint32_t count_whole(const uint8_t *at, size_t bytes, uint32_t seed)
 {

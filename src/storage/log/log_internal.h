@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <string.h>
 
 /* A batch is cut at this, so that the confirms of a burst do not wait for all of it. */
 #define BATCH_BYTES (4U * 1024U * 1024U)
@@ -251,6 +252,11 @@ struct log {
     pthread_t helper;
     bool has_threads;
 };
+
+static inline bool are_zeros(const uint8_t *at, size_t bytes)
+{
+    return bytes == 0 || (at[0] == 0 && memcmp(at, at + 1, bytes - 1) == 0);
+}
 
 /* Names of files. */
 void segment_name(uint64_t number, char name[DISK_NAME_MAX]);

@@ -125,6 +125,7 @@ static int take_damaged_parts(struct replay *replay, uint64_t offset, uint64_t e
         (void)repair_byte(replay, offset, end);
         part = salvage_examine(&log->salvage, at, (uint32_t)(end - offset), replay->segment->seed,
                                replay->last_part != 0 ? replay->last_part : next_part);
+        salvage_examine_end(&log->salvage, &part, at, (uint32_t)(end - offset), offset);
         if (part.header.number == 0 || part_places_find(&log->places, part.header.number, &known))
             part.header.number = next_part + PARTS_APART;
         if (part.has_records)

@@ -100,6 +100,7 @@ struct survey {
     uint32_t difference; /* what the damaged messages do to the part's checksum */
     /* There are bytes that are no record, padding that is not 0, or a wrong checksum that is no CRC32C. */
     bool has_other_damage;
+    bool is_end_checked; /* The last record has a checksum of its own. */
 };
 
 static struct survey survey_of(const struct walk *walk)
@@ -116,6 +117,7 @@ static struct survey survey_of(const struct walk *walk)
         }
         survey.records++;
         survey.hits += record.check.is_hit;
+        survey.is_end_checked = record.check.is_checked;
         survey.has_other_damage |= (record.check.is_hit && record.check.difference == 0) ||
                                    !has_clean_padding(walk, at, &record);
         survey.difference ^= crc_carry(
@@ -236,10 +238,42 @@ struct damaged_part salvage_examine(const struct salvage_rules *rules, const uin
     walk = walk_of(rules, at, part.header.bytes);
     survey = survey_of(&walk);
     part.has_records = survey.records > 0;
-    part.is_located = survey.has_other_damage || survey.hits > 0 || !part.has_header;
+    /* No part has the number 0, so that shows zeros which end within the header. */
+    part.is_located =
+        survey.has_other_damage || survey.hits > 0 || !part.has_header || part.header.number == 0;
     if (!part.is_proven && !part.is_located && number_may_be_hit(at, &part.header, seed, near))
         part.header.number = 0;
     return part;
+}
+
+/* Behind a part stands the number of the next one, or the zeros that fill its batch. Those zeros hide a sector of zeros, but
+ * the sample shows it, since that covers the part's last word. */
+static bool is_last_sector_destroyed(const uint8_t *at, uint32_t bytes, uint32_t left,
+                                     uint64_t offset)
+{
+    uint32_t in_sector = (uint32_t)((offset + bytes) % DISK_SECTOR);
+    bool has_sample = load_u32(at + PART_CHECKED_BYTES) != 0;
+    uint64_t behind;
+
+    if (in_sector == 0)
+        return false;
+    behind = load_u64(at + bytes);
+    if (behind != 0)
+        return !is_near(behind, load_u64(at), NEAR_PARTS);
+    return left > bytes || (in_sector < bytes && are_zeros(at + bytes - in_sector, in_sector) &&
+                            has_sample && !part_sample_agrees(at));
+}
+
+/* A destroyed stretch that begins behind the header of the last record may leave only records that look whole. */
+void salvage_examine_end(const struct salvage_rules *rules, struct damaged_part *part,
+                         const uint8_t *at, uint32_t left, uint64_t offset)
+{
+    const struct walk walk = walk_of(rules, at, part->header.bytes);
+
+    if (part->is_proven || part->is_located || survey_of(&walk).is_end_checked)
+        return;
+    part->is_end_hit = is_last_sector_destroyed(at, PART_HEADER_BYTES + walk.bytes, left, offset);
+    part->is_located = part->is_end_hit;
 }
 
 /* Damage is taken to come in stretches. So a record that looks whole can have been touched only at its end, where wrong padding
@@ -270,7 +304,8 @@ int salvage_walk(const struct salvage_rules *rules, const struct damaged_part *p
             doubt.was_searched = true;
             *lost_bytes += record.end - offset;
         } else {
-            doubt.may_be_hit = !part->is_located || is_touched(&walk, offset, &record);
+            doubt.may_be_hit = !part->is_located || is_touched(&walk, offset, &record) ||
+                               (part->is_end_hit && record.end == walk.bytes);
             doubt.is_before_padding = !part->has_header && record.end >= walk.used;
             doubt.lost_bytes = *lost_bytes;
             if (part->is_proven || rules->admits(rules->context, &record.header, payload, &doubt))

@@ -51,11 +51,16 @@ struct damaged_part {
     bool has_records;
     bool is_proven;  /* all damage lies within records whose own checksum shows it */
     bool is_located; /* the damage was found, so records elsewhere are taken to be whole */
+    bool is_end_hit; /* The damage is in the last record, although that looks whole. */
 };
 
 /* `near` is the number of a part that was written at about the same time. `left` is at least PART_HEADER_BYTES. */
 struct damaged_part salvage_examine(const struct salvage_rules *rules, const uint8_t *at,
                                     uint32_t left, uint32_t seed, uint64_t near);
+/* Looks at the end of a part whose damage was not found, and at what follows it. `offset` is the place of `at` in its file,
+ * and the rest of the part's last sector must be readable. */
+void salvage_examine_end(const struct salvage_rules *rules, struct damaged_part *part,
+                         const uint8_t *at, uint32_t left, uint64_t offset);
 /* Calls `fn` with each record that is proven or admitted, and adds the bytes of the others to `*lost_bytes`. */
 MUST_CHECK int salvage_walk(const struct salvage_rules *rules, const struct damaged_part *part,
                             const uint8_t *at, uint64_t *lost_bytes, log_replay_fn fn,
