@@ -201,6 +201,112 @@ static void test_a_batch_in_the_place_of_another(void **state)
     fixture_free(&o.f);
 }
 
+/* ---- a last batch over old bytes (R4) ---- */
+
+#define SPARE "spare-0000000000000001"
+#define LONG_PART_RECORDS 30U
+/* This byte of a batch lies in its second sector, and the sample of its part does not cover it. */
+#define UNSAMPLED_BYTE (DISK_SECTOR + 100U)
+
+/* The next batch goes to `offset` of `segment`, and that file has the name `file` until then. */
+struct old_bytes {
+    uint32_t batches_before;
+    const char *file;
+    const char *segment;
+    uint64_t offset;
+    uint64_t end;
+};
+
+/* Starts on a copy of the disk, and writes a batch until the power goes at the call `cut`, or never if that is 0. */
+static struct log_fixture write_long_part(const struct log_fixture *before, uint64_t cut)
+{
+    struct log_fixture f = *before;
+    struct log_settings settings = fixture_settings(&f);
+
+    f.disk = disk_memory_clone(before->disk);
+    fixture_open(&f, &settings);
+    disk_memory_cut_after(f.disk, cut);
+    for (uint32_t i = 0; i < LONG_PART_RECORDS; i++)
+        stage_one(&f, 0, f.written);
+    log_submit_all(f.log);
+    assert_true(log_wait_idle(f.log) == 0 || disk_memory_is_cut(f.disk));
+    fixture_end(&f);
+    return f;
+}
+
+/* The file has held another segment, whose records differed from the coming ones in only two bits. */
+static void leave_old_bytes(const struct log_fixture *before, const struct old_bytes *old)
+{
+    struct log_fixture rehearsal = write_long_part(before, 0);
+    uint8_t block[FORMAT_BLOCK];
+    struct disk_file *file;
+    size_t got;
+
+    assert_int_equal(disk_open(rehearsal.disk, old->segment, 0, &file), 0);
+    assert_int_equal(disk_read(file, block, sizeof block, old->offset, &got), 0);
+    disk_close(file);
+    fixture_free(&rehearsal);
+    batch_header_write(&(struct batch_header){.segment = 99}, format_seed(99), block);
+    block[UNSAMPLED_BYTE] ^= 0x11;
+    assert_int_equal(disk_open(before->disk, old->file, DISK_CREATE, &file), 0);
+    assert_int_equal(disk_reserve(file, LOG_SEGMENT_MIN), 0);
+    for (uint64_t at = strcmp(old->file, SPARE) == 0 ? 0 : old->offset; at < old->end;
+         at += FORMAT_BLOCK)
+        assert_int_equal(disk_write(file, block, sizeof block, at), 0);
+    assert_int_equal(disk_sync(file), 0);
+    disk_close(file);
+    assert_int_equal(disk_sync_dir(before->disk), 0);
+}
+
+/* No power cut makes a start refuse the batch, and two flipped bits in it still do. */
+static void check_torn_and_damaged(const struct old_bytes *old)
+{
+    struct log_fixture before;
+    struct log_fixture f;
+    struct log_settings settings = fixture_settings(&f);
+
+    fixture_new(&before);
+    for (uint32_t i = 0; i < old->batches_before; i++)
+        write_batch(&before, 1);
+    fixture_end(&before);
+    leave_old_bytes(&before, old);
+    for (uint64_t cut = 1; cut <= 16; cut++)
+        for (uint64_t seed = 0; seed < 64; seed++) {
+            f = write_long_part(&before, cut);
+            disk_memory_crash(f.disk, seed);
+            assert_int_equal(fixture_try(&f, &settings), 0);
+            assert_found(&f, f.found.count == f.written ? f.written : before.written);
+            fixture_free(&f);
+        }
+    f = write_long_part(&before, 0);
+    assert_int_equal(disk_memory_corrupt(f.disk, old->segment, old->offset + UNSAMPLED_BYTE, 0x11),
+                     0);
+    assert_int_equal(fixture_try(&f, &settings), ERR_CORRUPT);
+    fixture_free(&before);
+}
+
+static void test_old_bytes_end_in_the_last_batch(void **state)
+{
+    (void)state;
+    check_torn_and_damaged(&(struct old_bytes){LOG_SEGMENT_MIN / FORMAT_BLOCK - 1, SPARE,
+                                               "segment-0000000000000002", FORMAT_BLOCK,
+                                               2 * FORMAT_BLOCK});
+}
+
+static void test_old_bytes_end_in_the_first_batch_after_a_start(void **state)
+{
+    (void)state;
+    check_torn_and_damaged(
+        &(struct old_bytes){1, SEGMENT, SEGMENT, 2 * FORMAT_BLOCK, 3 * FORMAT_BLOCK});
+}
+
+static void test_old_bytes_end_where_zeros_are_written_ahead(void **state)
+{
+    (void)state;
+    check_torn_and_damaged(
+        &(struct old_bytes){1, SEGMENT, SEGMENT, 2 * FORMAT_BLOCK, 4 * FORMAT_BLOCK});
+}
+
 /* ---- with --recover ---- */
 
 static void assert_reported(struct log_fixture *f, const char *file)
@@ -576,6 +682,9 @@ int main(void)
         cmocka_unit_test(test_a_cut_file_without_a_seal),
         cmocka_unit_test(test_no_byte_of_a_record_is_unchecked),
         cmocka_unit_test(test_a_batch_in_the_place_of_another),
+        cmocka_unit_test(test_old_bytes_end_in_the_last_batch),
+        cmocka_unit_test(test_old_bytes_end_in_the_first_batch_after_a_start),
+        cmocka_unit_test(test_old_bytes_end_where_zeros_are_written_ahead),
         cmocka_unit_test(test_recover_keeps_what_can_be_read),
         cmocka_unit_test(test_recover_keeps_the_other_parts_of_a_batch),
         cmocka_unit_test(test_damage_of_a_segment_header),

@@ -3,7 +3,8 @@
  *
  * So wrong bytes in the sector of the batch's header are damage. Elsewhere the old bytes must be known. They are zeros in a
  * file that was not used before. In a file that is used again they may differ from the new ones in just two bits, so nothing
- * can be told there. */
+ * can be told there. The writer therefore wipes the last old bytes before it writes over them (log_write.c): a batch that
+ * only zeros follow was written over zeros. */
 #include "storage/log/last_write.h"
 
 #include "base/err.h"
@@ -45,7 +46,7 @@ bool last_write_is_damaged(const uint8_t *at, size_t left, uint32_t seed,
     to = from + PART_HEADER_BYTES + part.bytes;
     if (to <= DISK_SECTOR)
         return true;
-    /* Old bytes may end within this batch, after an earlier torn write or in a file that is used again. They show in the
+    /* Programs before 0.12.0 wiped no old bytes, and a wipe whose sync has failed may be undone. Such bytes show in the
      * sample, or in the batch's padding, which is written as zeros. */
     return room < left && are_zeros(at + end, left - end) && !has_empty_sector(at, from, to) &&
            part_sample_agrees(at + from);
@@ -60,13 +61,18 @@ uint32_t last_write_without_header(const uint8_t *at, size_t left, uint32_t seed
     return count_whole(at, left - BATCH_HEADER_BYTES, seed);
 }
 
-uint32_t last_write_extent(const uint8_t *at, size_t left)
+size_t last_write_before_zeros(const uint8_t *at, size_t bytes)
 {
-    size_t end = MIN(left, (size_t)BATCH_BYTES + FORMAT_BLOCK) / FORMAT_BLOCK * FORMAT_BLOCK;
+    size_t end = bytes / FORMAT_BLOCK * FORMAT_BLOCK;
 
     while (end > 0 && are_zeros(at + end - FORMAT_BLOCK, FORMAT_BLOCK))
         end -= FORMAT_BLOCK;
-    return (uint32_t)end;
+    return end;
+}
+
+uint32_t last_write_extent(const uint8_t *at, size_t left)
+{
+    return (uint32_t)last_write_before_zeros(at, MIN(left, (size_t)BATCH_BYTES + FORMAT_BLOCK));
 }
 
 /* The old content of a file that is used again has batch headers, and goes on to nearly its end. */

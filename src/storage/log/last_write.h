@@ -19,6 +19,9 @@ bool last_write_is_damaged(const uint8_t *at, size_t left, uint32_t seed,
 uint32_t last_write_without_header(const uint8_t *at, size_t left, uint32_t seed,
                                    const struct log_position *place);
 
+/* Returns the size of the whole blocks at `at`, without those at the end that hold only zeros. */
+size_t last_write_before_zeros(const uint8_t *at, size_t bytes);
+
 /* No header of a batch is at `at`. Returns how many bytes could belong to a batch that has lost its header. */
 uint32_t last_write_extent(const uint8_t *at, size_t left);
 

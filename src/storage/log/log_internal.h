@@ -180,6 +180,7 @@ struct log {
     struct disk_file *file; /* of the last segment */
     struct segment *current;
     uint64_t zeroed_to; /* the current segment was written once up to here */
+    uint64_t old_end;   /* The current segment has no old bytes from here on. */
     uint64_t
         replayed; /* where the last batch of the replay begins; 0: none is in the last segment */
     struct disk_buffer buffer;

@@ -308,6 +308,7 @@ static int pass_last_write(struct replay *replay, bool *done)
     bool is_damaged = false;
     int rc;
 
+    replay->log->old_end = offset + last_write_before_zeros(at, left);
     if (load_batch(replay, &batch)) {
         is_damaged = was_durable || last_write_is_damaged(at, left, replay->segment->seed, &batch);
         replay->log->dropped_bytes = is_damaged ? 0 : BATCH_HEADER_BYTES + batch.bytes;

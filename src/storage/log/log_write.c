@@ -66,17 +66,47 @@ bool log_take_submitted(struct log *log)
 /* Without zeros in front of it, each sync of a small batch also writes metadata of the file system. A segment that has none
  * gets them here: the first one, the one that is continued after a start, and one that was prepared for large batches. The
  * stretch is short, since the batch waits for it. */
-static int zero_ahead(struct log *log, uint64_t end)
+static uint64_t zero_ahead_bytes(const struct log *log, uint64_t end)
+{
+    if (LIKELY(end <= log->zeroed_to) || log->usual_batch >= LARGE_BATCH_BYTES)
+        return 0;
+    return MIN((uint64_t)ZERO_AHEAD_BYTES, log->current->header.bytes - end);
+}
+
+static int write_zeros_between(struct log *log, uint64_t from, uint64_t end)
 {
     static const uint8_t zeros[ZERO_AHEAD_BYTES] __attribute__((aligned(DISK_ALIGN)));
-    uint64_t bytes = MIN((uint64_t)ZERO_AHEAD_BYTES, log->current->header.bytes - end);
+    int rc = 0;
+
+    for (; from < end && rc == 0; from += sizeof zeros)
+        rc = disk_write(log->file, zeros, (size_t)MIN(end - from, (uint64_t)sizeof zeros), from);
+    return rc;
+}
+
+static int zero_ahead(struct log *log, uint64_t end)
+{
+    uint64_t bytes = zero_ahead_bytes(log, end);
+
+    if (bytes == 0)
+        return 0;
+    log->zeroed_to = end + bytes;
+    return write_zeros_between(log, end, end + bytes);
+}
+
+/* A start takes a batch that only zeros follow to be written over zeros (last_write.c). So if this write reaches the last
+ * old bytes of the file, zeros must be durable in its place first. That costs at most one sync for each segment. */
+static int wipe_last_old_bytes(struct log *log, uint64_t end)
+{
+    uint64_t offset = log->position.offset;
     int rc;
 
-    if (LIKELY(end <= log->zeroed_to) || bytes == 0 || log->usual_batch >= LARGE_BATCH_BYTES)
+    if (log->old_end <= offset || log->old_end > end + zero_ahead_bytes(log, end))
         return 0;
-    rc = disk_write(log->file, zeros, (size_t)bytes, end);
-    log->zeroed_to = end + bytes;
-    return rc;
+    do
+        rc = write_zeros_between(log, offset, log->old_end);
+    while (room_await(log, rc));
+    log->old_end = 0;
+    return rc == 0 ? disk_sync(log->file) : rc;
 }
 
 /* A pause that runs out is over, and log_resume reports that. Thread: under the mutex. */
@@ -276,6 +306,10 @@ int log_write_batch(struct log *log, bool seals)
     if (rc == 0 && must_roll(log, log->position.offset + batch.whole)) {
         what = "begin a segment";
         rc = segment_roll(log);
+    }
+    if (rc == 0) {
+        what = "wipe old bytes";
+        rc = wipe_last_old_bytes(log, log->position.offset + batch.whole);
     }
     if (rc == 0) {
         batch_fill(&batch, log->current, log->position.sequence, log->buffer.data);

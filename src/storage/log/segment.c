@@ -299,6 +299,33 @@ static bool shall_be_cached(struct log *log)
     return cached <= log->settings.cached_bytes;
 }
 
+/* Returns where the last block of [from, end) ends that is not all zeros, or `from`. An unreadable block counts as such a
+ * block, since a write may still succeed there. */
+static uint64_t find_used_end(struct log *log, struct disk_file *file, uint64_t from, uint64_t end)
+{
+    while (end > from) {
+        size_t bytes = (size_t)MIN(end - from, (uint64_t)LOG_SEGMENT_MIN);
+        size_t got = 0;
+        size_t used;
+
+        if (disk_read(file, log->buffer.data, bytes, end - bytes, &got) != 0)
+            return end;
+        used = last_write_before_zeros(log->buffer.data, got);
+        end -= bytes;
+        if (used > 0)
+            return end + used;
+    }
+    return from;
+}
+
+/* A file that was used before has a header, so a new one need not be read. No start reads the transient log. */
+static uint64_t find_old_end(struct log *log, struct disk_file *file, uint64_t bytes)
+{
+    if (log->room.is_transient || find_used_end(log, file, 0, SEGMENT_HEADER_BYTES) == 0)
+        return 0;
+    return find_used_end(log, file, SEGMENT_HEADER_BYTES, bytes);
+}
+
 /* The header is on the disk before the file gets its name, so a segment has one always. */
 static int begin_segment(struct log *log, const char *from, uint64_t bytes)
 {
@@ -311,6 +338,7 @@ static int begin_segment(struct log *log, const char *from, uint64_t bytes)
     if (rc != 0)
         return rc;
     segment_name(header.number, name);
+    log->old_end = find_old_end(log, file, bytes);
     rc = write_header(log, file, &header);
     if (rc == 0)
         rc = disk_sync(file);
