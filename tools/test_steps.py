@@ -155,6 +155,9 @@ STEPS = [
     *(background(f"replication-{name}", "test-full", f"$BUILD/asan/replication --seed {seed} --histories 1",
                  "build-asan-tests")
       for name, seed in (("yield", 1798582470167008144), ("founder", 1798582470167008448))),
+    # In this history a message that a claim has lost comes back with an old disk, and is the original of a duplicate.
+    background("replication-returned", "test-full", "$BUILD/asan/replication --seed 1798969979521001025 --histories 1",
+               "build-asan-tests"),
     background("simulator", "test-full", simulate("asan", 1, 40), "build-asan-tests"),
     background("simulator-many", "test-full", simulate("release", 41, 300), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),

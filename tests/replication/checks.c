@@ -253,7 +253,8 @@ void check_commit(const struct sim_copy *copy)
         struct fate *fate = &queue->fates[i];
         fate->went_with_old_disk |=
             queue->blind_epoch > queue->claimed_epoch && !content.has[i] && is_owed(copy, fate);
-        fate->is_lost |= !content.has[i] && is_owed(copy, fate);
+        /* A message that a claim has lost can come back with an old disk. */
+        fate->is_lost = !content.has[i] && (fate->is_lost || is_owed(copy, fate));
         if (content.has[i])
             fate->is_settled = fate->needs_flag = false;
         else
