@@ -8,6 +8,7 @@ import time
 from durable import Node, Publisher, after, exists
 from frozen import freeze_process
 from harness import check, eq, main, only, unique, until
+from management import Api
 
 OPTIONS = ["--shards", "2", "--queue-memory", "1MiB"]
 COUNT = 6000
@@ -79,6 +80,30 @@ def a_queue_with_undeliverable_dead_letters_is_not_empty():
         until(lambda: b"kept and retried" in node.broker.log() and ch.count(name) == 0, "the first attempt")
         ch.refused(406, f"PRECONDITION_FAILED - queue '{name}' in vhost '/' not empty", "queue.delete", queue=name,
                    if_empty=True)
+
+
+@only("tokkimq")
+def a_queue_does_not_expire_while_its_dead_letters_wait_for_their_target():
+    with Node(OPTIONS) as node:
+        ch, name = node.channel(), unique()
+        arguments = AT_LEAST_ONCE | {"x-dead-letter-exchange": "amq.fanout", "x-expires": 1500}
+        ch.queue(name, exclusive=False, durable=True, arguments=arguments)
+        holder = hold_one(node, name)
+        fill(node, name, 1)
+        holder.send("basic.reject", delivery_tag=holder.delivery().delivery_tag, requeue=False)
+        holder.c.end()
+        api = Api(node.broker.http_port())
+        clock = ch.queue(unique(), exclusive=False, durable=True, arguments={"x-expires": 4000})
+
+        def is_gone(queue):
+            """A listing does not count as a use."""
+            return queue not in [row["name"] for row in api.get("/queues")]
+
+        until(lambda: is_gone(clock), "the time of the expiry")
+        target = ch.queue(unique(), exclusive=False, durable=True)
+        ch.bind(target, "amq.fanout")
+        until(lambda: ch.count(target) > 0, "the dead letter")
+        until(lambda: is_gone(name), "the expiry")
 
 
 @only("tokkimq")

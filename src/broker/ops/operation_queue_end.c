@@ -30,6 +30,7 @@
 #include "core/catalog/command_codec.h"
 #include "core/catalog/replicated.h"
 #include "core/mqtt_names.h"
+#include "core/queue/features/last_letters.h"
 #include "core/queue/features/remains.h"
 #include "core/queue/features/stories.h"
 #include "core/queue/model/consumer.h"
@@ -415,7 +416,8 @@ static bool puts_off_expiry(struct broker_shard *here, const struct vhost *vhost
                             struct queue *queue)
 {
     if (atomic_load(&here->shard->stop_requested) ||
-        moved_queue_find_shovel(broker_view(here, vhost), queue->name))
+        moved_queue_find_shovel(broker_view(here, vhost), queue->name) ||
+        (owed_letters_are_stuck(queue) && !last_letters_are_wanted(queue)))
         queue_touch(queue);
     else if (owed_letters_delay_expiry(queue))
         queue_delay_expiry(queue);

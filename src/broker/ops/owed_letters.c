@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/state/broker_shard.h"
+#include "core/queue/features/last_letters.h"
 #include "core/queue/lane/dead.h"
 #include "io/call.h"
 
@@ -36,10 +37,14 @@ bool owed_letters_are_stuck(const struct queue *queue)
     return queue->dead && queue->dead->waiting > 0 && queue->dead->is_put_off;
 }
 
+/* An at-most-once letter that is on its way does not count, or steady traffic would keep an unused queue for ever. */
 bool owed_letters_delay_expiry(const struct queue *queue)
 {
     const struct lane *lane;
 
+    if (queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE &&
+        !last_letters_are_wanted(queue) && queue_count(queue).dead > 0)
+        return true;
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         if (has_dead_letters(lane) && lane->due[DUE_EXPIRY])
             return true;
