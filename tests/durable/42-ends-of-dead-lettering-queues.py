@@ -5,6 +5,7 @@ import os
 import signal
 import time
 
+import codec
 from durable import Node, Publisher, after, exists
 from frozen import freeze_process
 from harness import check, eq, main, only, unique, until
@@ -56,6 +57,41 @@ def rejected_messages_arrive_although_their_queue_ends_at_once():
                 ch.c.end()
             until(lambda: observer.count(target) == COUNT, f"all dead letters after {ending} with {arguments}")
             until(lambda: not exists(observer, queue), "the end of the queue")
+
+
+@check
+def surplus_and_expired_messages_are_dead_letters_although_the_next_frame_ends_them():
+    with Node(OPTIONS) as node:
+        ch = node.channel()
+        for method in "queue.delete", "queue.purge":
+            queue, target = declare(ch, {"x-max-length": 5})
+            publish = codec.method_frame(1, "basic.publish", routing_key=queue) + codec.content_frames(1, b"x")
+            ch.c.write(12 * publish + codec.method_frame(1, method, queue=queue))
+            eq(ch.wait(method + "-ok").message_count, 5)
+            until(lambda: ch.count(target) == 7, f"the surplus before {method}")
+        queue, target = declare(ch, {"x-message-ttl": 1000})
+        clock, clock_target = declare(ch, {"x-message-ttl": 1100})
+        holder = hold_one(node, queue)
+        fill(node, queue, 1)
+        fill(node, clock, 1)
+        tag = holder.delivery().delivery_tag
+        until(lambda: ch.count(clock_target) == 1, "the end of the TTL")
+        holder.c.write(codec.method_frame(1, "basic.reject", delivery_tag=tag, requeue=True)
+                       + codec.method_frame(1, "queue.delete", queue=queue))
+        until(lambda: ch.count(target) == 1, "the expired message")
+
+
+@after("restart", options=OPTIONS)
+def an_auto_delete_queue_keeps_the_dead_letters_that_a_stop_holds_back(node):
+    ch = node.channel()
+    queue, target = declare(ch, {}, auto_delete=True)
+    fill(node, queue, COUNT)
+    ch.rpc("basic.qos", prefetch_count=COUNT)
+    ch.consume(queue)
+    ch.send("basic.nack", delivery_tag=ch.deliveries(COUNT)[-1].delivery_tag, multiple=True, requeue=False)
+    ch.count(queue)
+    ch = node.again()
+    assert ch.count(target) + (ch.count(queue) if exists(ch, queue) else 0) >= COUNT
 
 
 @only("tokkimq")

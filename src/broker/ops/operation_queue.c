@@ -10,6 +10,7 @@
 #include "broker/metadata/ephemeral.h"
 #include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_audit.h"
+#include "broker/ops/owed_letters.h"
 #include "broker/policy/arguments.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
@@ -725,6 +726,8 @@ static void purge_drop(struct operation *operation, struct broker_shard *here)
 
     if (failover_defers(here, queue, &errand))
         return;
+    if (queue)
+        owed_letters_catch_up(queue);
     if (prepare_purge(purge, queue) && failover_defers(here, queue, &errand))
         return;
     if (queue_is_live(queue)) {

@@ -332,6 +332,7 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         operation_after_queue(operation, queue, delete_decide);
         return;
     }
+    owed_letters_catch_up(queue);
     objection = find_objection(delete, queue);
     if (objection) {
         refuse(&operation->refusal, REFUSAL_PRECONDITION_FAILED, "queue '%.*s' in vhost '%.*s' %s",
@@ -426,6 +427,13 @@ static bool puts_off_expiry(struct broker_shard *here, const struct vhost *vhost
     return true;
 }
 
+/* A node that stops publishes no dead letters, so a durable auto-delete queue keeps such messages for the next start. */
+static bool outlasts_stop(const struct broker_shard *here, const struct queue *queue)
+{
+    return atomic_load(&here->shard->stop_requested) && queue->settings.durable &&
+           !last_letters_are_wanted(queue) && queue_count(queue).dead > 0;
+}
+
 void queue_delete_idle(struct queue *queue)
 {
     struct broker_shard *here = broker_of(queue->host->shard);
@@ -445,7 +453,9 @@ void queue_delete_idle(struct queue *queue)
         bool has_expired = queue->settings.effective.expires_ms != QUEUE_NO_TTL &&
                            !(queue->settings.auto_delete && queue->abandoned_ms != 0);
 
-        if (has_expired && !is_ending && puts_off_expiry(here, request.vhost, queue))
+        owed_letters_catch_up(queue);
+        if (!is_ending && (has_expired ? puts_off_expiry(here, request.vhost, queue)
+                                       : outlasts_stop(here, queue)))
             return;
         audit_unused_queue(here, queue);
         queue->has_expired = has_expired;
@@ -837,6 +847,7 @@ static void decide_batch(struct exclusive_queues_delete *delete, uint32_t count)
     delete->ids = mem_alloc(count * sizeof *delete->ids);
     for (uint32_t i = 0; i < count; i++, link = link->next) {
         struct queue *queue = CONTAINER_OF(link, struct queue, exclusive);
+        owed_letters_catch_up(queue);
         delete->dying[i] = queue;
         delete->ids[i] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
         undo_prepare(queue, STR(""),

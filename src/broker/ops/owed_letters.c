@@ -2,10 +2,12 @@
 /* A deletion polls, so that the path of a dead letter pays nothing for it. */
 #include "broker/ops/owed_letters.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/state/broker_shard.h"
 #include "core/queue/features/last_letters.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/model/copy_events.h"
 #include "io/call.h"
 
 #define POLL_MS 2U
@@ -30,6 +32,13 @@ struct letter_wait {
 static bool has_letters_to_publish(const struct queue *queue)
 {
     return queue->dead && queue->dead->waiting > 0 && !queue->dead->is_put_off;
+}
+
+void owed_letters_catch_up(struct queue *queue)
+{
+    if (queue->settings.effective.dead_letter_exchange.data && !queue->is_hidden &&
+        queue_serves(queue))
+        queue->ops->dispatch(queue);
 }
 
 bool owed_letters_are_stuck(const struct queue *queue)
@@ -75,6 +84,20 @@ static uint64_t patience_ms(const struct letter_wait *wait)
     return TARGET_PATIENCE_MS;
 }
 
+static void warn_of_unsent(const struct letter_wait *wait)
+{
+    for (uint32_t i = 0; i < wait->count; i++) {
+        uint64_t owed = count_owed(&wait->queues[i], 1);
+
+        if (owed > 0)
+            log_warn_rarely("a queue is deleted although no target has confirmed some of its dead "
+                            "letters; list_deleted_queues shows whether they can be restored",
+                            "queue='%.*s' vhost='%.*s' messages=%llu",
+                            STR_ARG(wait->queues[i]->name), STR_ARG(wait->vhost->name),
+                            (unsigned long long)owed);
+    }
+}
+
 static void poll_later(struct letter_wait *wait)
 {
     struct shard *shard = wait->here->shard;
@@ -96,6 +119,8 @@ static void on_poll(struct timer *timer)
         poll_later(wait);
         return;
     }
+    if (owed > 0 && !catalog_view(wait->vhost)->deleted)
+        warn_of_unsent(wait);
     operation_send(wait->operation, here, CATALOG_SHARD, wait->step);
     mem_free(wait);
     calls_release(here->shard);

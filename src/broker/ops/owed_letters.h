@@ -9,6 +9,8 @@
 
 #include "broker/commit/operation.h"
 
+/* A queue gives up expired and surplus messages only when it dispatches. Call this before it is deleted or purged. */
+void owed_letters_catch_up(struct queue *queue);
 /* Returns true if the queue is still finding expired messages or publishing dead letters. It must not expire yet. */
 bool owed_letters_delay_expiry(const struct queue *queue);
 /* Returns true if the queue keeps dead letters that no target takes now. A deletion would drop them, unless
