@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A replicated queue that fills its vhost on every node can still dead-letter to several queues, but no loop fills a node.
+# A replicated queue that fills its vhost on all nodes can dead-letter to several queues, but no loop fills a node.
 # timeout: 120
 from harness import check, eq, main, unique, until
 from management import Api
