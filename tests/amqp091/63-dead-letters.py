@@ -262,6 +262,27 @@ def die_at_least_once(ch, type_of_queue):
 
 
 @check
+def unroutable_letters_do_not_hold_up_later_ones(ch):
+    exchange, target = ch.exchange(unique(), "direct"), ch.queue(unique())
+    arguments = {"x-queue-type": "quorum", "x-overflow": "reject-publish", "x-dead-letter-exchange": exchange,
+                 "x-dead-letter-strategy": "at-least-once", "x-message-ttl": 0}
+    queue = ch.queue(unique(), exclusive=False, durable=True, arguments=arguments)
+    entry = ch.exchange(unique(), "fanout")
+    ch.bind(queue, entry)
+    ch.bind(target, exchange, "known")
+    ch.consume(target, no_ack=True)
+    for number in range(30):
+        ch.publish(entry, "unknown", str(number))
+    for number in range(40):  # Each would take seconds if it waited for the retries.
+        ch.publish(entry, "known", str(number))
+        eq(ch.delivery().body, b"%d" % number)
+    if TOKKI:  # RabbitMQ retries after three minutes.
+        ch.bind(target, exchange, "unknown")
+        eq([delivery.body for delivery in ch.deliveries(30)], [b"%d" % number for number in range(30)])
+    ch.rpc("queue.delete", queue=queue)
+
+
+@check
 def purged_or_deleted_is_no_death(ch):
     queue, dead = dead_letter_queue(ch)
     for _ in range(2):

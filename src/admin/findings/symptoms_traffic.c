@@ -195,7 +195,7 @@ static void look_at_queue(struct listing *symptoms, const struct queue *queue)
     counts = queue->history ? queue_count(queue) : (struct queue_counts){0};
     if (queue->history && !queue->settings.effective.dead_letter_exchange.data)
         add_deaths(symptoms, queue);
-    if (counts.dead > 0 && queue->dead && queue->dead->is_put_off)
+    if (counts.dead > 0 && dead_letters_are_stuck(queue))
         symptom_set_figures(add(symptoms, FINDING_STUCK_LETTERS, queue), counts.dead, 0);
     add_thresholds(symptoms, queue, queue_total(queue, &counts));
     if (queue->consumer_count == 0 && !queue->settings.exclusive &&

@@ -76,6 +76,8 @@ struct dead_letters {
     uint32_t count;
     uint32_t capacity;   /* power of two */
     struct list put_off; /* queues whose dead letters nobody takes now */
+    struct list
+        unroutable; /* queues with dead letters that had no target; their other ones go on */
     struct timer again;
     struct list leaderless; /* queues that wait while much is held for targets without a leader */
     struct rota costly;     /* their last letter has gone on */
@@ -232,6 +234,12 @@ static bool must_arrive(const struct queue *queue, enum queue_death death)
            (effective->overflow == OVERFLOW_REJECT_PUBLISH || death_is_of_queue(death));
 }
 
+/* Each target of such a letter gets it once if that can be helped, however often another one refuses it. */
+static bool may_go_serially(const struct queue *queue, enum queue_death death)
+{
+    return death != DEATH_DUE && (must_arrive(queue, death) || death_is_of_queue(death));
+}
+
 static void note_drop(const struct broker_shard *here, struct queue *queue, enum queue_death death,
                       enum drop_reason reason)
 {
@@ -245,14 +253,27 @@ static void note_drop(const struct broker_shard *here, struct queue *queue, enum
         drops_note(here->node, reason, queue->vhost, queue->name);
 }
 
-static void try_later(struct dead_letters *letters, struct queue *queue,
-                      const struct origin *origin)
+static void plan_retry(struct dead_letters *letters)
 {
     struct shard *shard = letters->session.broker->shard;
 
-    dead_put_off(queue, origin->position, origin->reason, &letters->put_off);
     if (!timer_is_running(&letters->again))
         timer_start(&shard->timers, &letters->again, shard->now_ms + AGAIN_MS);
+}
+
+static void try_later(struct dead_letters *letters, struct queue *queue,
+                      const struct origin *origin)
+{
+    dead_put_off(queue, origin->position, origin->reason, &letters->put_off);
+    plan_retry(letters);
+}
+
+static void keep_unroutable(struct dead_letters *letters, struct queue *queue,
+                            const struct origin *origin, uint64_t bytes)
+{
+    if (!dead_retry_later(queue, origin->position, origin->reason, bytes, &letters->unroutable))
+        dead_pause(queue, &letters->put_off);
+    plan_retry(letters);
 }
 
 static bool awaits_route(const struct queue *queue, enum queue_death death)
@@ -262,7 +283,7 @@ static bool awaits_route(const struct queue *queue, enum queue_death death)
 }
 
 static void on_unroutable(struct dead_letters *letters, struct queue *queue,
-                          const struct origin *origin, bool has_cycle)
+                          const struct origin *origin, uint64_t bytes, bool has_cycle)
 {
     if (must_arrive(queue, origin->reason)) {
         log_warn_rarely(
@@ -270,14 +291,14 @@ static void on_unroutable(struct dead_letters *letters, struct queue *queue,
             "and retried; check the queue's dead-letter exchange and its bindings",
             "queue='%.*s' vhost='%.*s' cycle=%s", STR_ARG(queue->name), STR_ARG(queue->vhost),
             has_cycle ? "yes" : "no");
-        try_later(letters, queue, origin);
+        keep_unroutable(letters, queue, origin, bytes);
     } else if (death_is_of_queue(origin->reason) && !has_cycle && last_letters_await_route(queue)) {
         log_warn_rarely("the messages of a deleted queue reach no queue, and are dropped when the "
                         "undo window ends; create its dead-letter exchange, and bind a queue to it",
                         "queue='%.*s' exchange='%.*s' vhost='%.*s'", STR_ARG(queue->name),
                         STR_ARG(queue->settings.effective.dead_letter_exchange),
                         STR_ARG(queue->vhost));
-        try_later(letters, queue, origin);
+        keep_unroutable(letters, queue, origin, bytes);
     } else {
         note_drop(letters->session.broker, queue, origin->reason,
                   has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
@@ -287,7 +308,10 @@ static void on_unroutable(struct dead_letters *letters, struct queue *queue,
 
 static void on_again(struct timer *timer)
 {
-    dead_resume(&CONTAINER_OF(timer, struct dead_letters, again)->put_off);
+    struct dead_letters *letters = CONTAINER_OF(timer, struct dead_letters, again);
+
+    dead_retry_all(&letters->unroutable);
+    dead_resume(&letters->put_off);
 }
 
 static uint64_t current_version(struct broker_shard *here, const struct queue *queue)
@@ -336,8 +360,7 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
         return;
     }
-    if (origin->reason != DEATH_DUE &&
-        (must_arrive(queue, origin->reason) || death_is_of_queue(origin->reason)) &&
+    if (may_go_serially(queue, origin->reason) &&
         (origin->has_several_targets || origin->only_target != 0 || origin->takers.count > 0)) {
         serial_letters_note_refusal(queue, origin->only_target);
         serial_letters_note_takers(queue, origin->position, &origin->takers);
@@ -402,6 +425,7 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     letters->session.is_confirming = true;
     letters->first = letters->session.confirms.next;
     list_init(&letters->put_off);
+    list_init(&letters->unroutable);
     list_init(&letters->leaderless);
     timer_init(&letters->again, on_again);
     rota_init(&letters->costly, here->shard);
@@ -611,6 +635,15 @@ static bool awaits_link(const struct dead_letters *letters, bool is_new)
     return false;
 }
 
+static bool turns_serial(const struct dead_letters *letters, struct queue *queue,
+                         enum queue_death reason, bool is_new)
+{
+    const struct letter_queues to = queues_of_letter(letters, is_new);
+
+    return UNLIKELY(may_go_serially(queue, reason)) &&
+           serial_letters_expect_refusal(queue, letters->session.broker->node, to.list, to.count);
+}
+
 /* Reduces here->route to the next target of a serial letter. Returns the number of targets, which is 0 if all have it. */
 static COLD uint32_t choose_one_target(struct dead_letters *letters, struct queue *queue,
                                        struct origin *origin)
@@ -682,6 +715,11 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         targets = 0;
         try_later(letters, queue, &origin);
         dead_keep_order(queue);
+    } else if (targets > 1 && !is_serial && turns_serial(letters, queue, reason, is_new)) {
+        letters->form.queue = 0;
+        targets = 0;
+        dead_hand_back(queue, position, reason);
+        dead_keep_order(queue);
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
@@ -700,7 +738,7 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         serial_letters_end(queue, position);
         queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     } else {
-        on_unroutable(letters, queue, &origin, has_cycle);
+        on_unroutable(letters, queue, &origin, entry_bytes(message), has_cycle);
     }
     if (targets > 0 && !obstacle && UNLIKELY(letters->session.route->is_leaderless) &&
         failover_holds_much(here))

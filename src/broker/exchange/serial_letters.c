@@ -4,6 +4,7 @@
 
 #include "base/id_map.h"
 #include "base/mem.h"
+#include "broker/session/far.h"
 #include "cluster/replica/replica.h"
 #include "core/queue/model/extension.h"
 
@@ -71,6 +72,18 @@ void serial_letters_note_refusal(struct queue *queue, uint64_t target)
     }
     if (target != 0)
         serial->refuser = target;
+}
+
+bool serial_letters_expect_refusal(struct queue *queue, const struct node *node,
+                                   const struct queue_ref *targets, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (targets[i].slot != LEADERLESS_SLOT && !far_is_unlinked(node, targets[i]))
+            continue;
+        serial_letters_note_refusal(queue, targets[i].incarnation);
+        return true;
+    }
+    return false;
 }
 
 bool serial_letters_are_on(struct queue *queue)

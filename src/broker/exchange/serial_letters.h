@@ -20,6 +20,10 @@
 /* `target` is what serial_letters_choose has named for a dead letter that was refused, or 0 if it was sent to several.
  * The queue sends serially until it has no dead letters left. */
 void serial_letters_note_refusal(struct queue *queue, uint64_t target);
+/* A target whose node is down, or that has no leader, is going to refuse. If one of `targets` is such a one, this notes its
+ * refusal beforehand, so that the others get no letter twice. Returns whether it did. */
+bool serial_letters_expect_refusal(struct queue *queue, const struct node *node,
+                                   const struct queue_ref *targets, uint32_t count);
 bool serial_letters_are_on(struct queue *queue);
 /* `route` has the targets of the letter at `position`. This leaves the next one that lacks it, or none.
  * Returns whether that is the last one. `*target` names it, and is 0 if there is none. */

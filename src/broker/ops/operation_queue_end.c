@@ -33,6 +33,7 @@
 #include "core/queue/features/last_letters.h"
 #include "core/queue/features/remains.h"
 #include "core/queue/features/stories.h"
+#include "core/queue/lane/dead.h"
 #include "core/queue/model/consumer.h"
 #include "core/stream/stream.h"
 #include "broker/ops/deleter.h"
@@ -208,7 +209,7 @@ static const char *find_objection(const struct queue_delete *delete, const struc
 {
     struct queue_counts counts = queue_count(queue);
 
-    if (delete->if_empty && (counts.ready + counts.delayed > 0 || owed_letters_are_stuck(queue)))
+    if (delete->if_empty && (counts.ready + counts.delayed > 0 || dead_letters_are_stuck(queue)))
         return "not empty";
     if (delete->if_unused && queue->consumer_count > 0)
         return "in use";
@@ -418,7 +419,7 @@ static bool puts_off_expiry(struct broker_shard *here, const struct vhost *vhost
 {
     if (atomic_load(&here->shard->stop_requested) ||
         moved_queue_find_shovel(broker_view(here, vhost), queue->name) ||
-        (owed_letters_are_stuck(queue) && !last_letters_are_wanted(queue)))
+        (dead_letters_are_stuck(queue) && !last_letters_are_wanted(queue)))
         queue_touch(queue);
     else if (owed_letters_delay_expiry(queue))
         queue_delay_expiry(queue);

@@ -29,21 +29,11 @@ struct letter_wait {
     uint64_t polls_without_progress;
 };
 
-static bool has_letters_to_publish(const struct queue *queue)
-{
-    return queue->dead && queue->dead->waiting > 0 && !queue->dead->is_put_off;
-}
-
 void owed_letters_catch_up(struct queue *queue)
 {
     if (queue->settings.effective.dead_letter_exchange.data && !queue->is_hidden &&
         queue_serves(queue))
         queue->ops->dispatch(queue);
-}
-
-bool owed_letters_are_stuck(const struct queue *queue)
-{
-    return queue->dead && queue->dead->waiting > 0 && queue->dead->is_put_off;
 }
 
 /* An at-most-once letter that is on its way does not count, or steady traffic would keep an unused queue for ever. */
@@ -57,7 +47,7 @@ bool owed_letters_delay_expiry(const struct queue *queue)
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         if (has_dead_letters(lane) && lane->due[DUE_EXPIRY])
             return true;
-    return has_letters_to_publish(queue);
+    return dead_letters_are_ready(queue);
 }
 
 /* A queue with last letters goes on after its deletion. Those of a hidden queue have lost their exchange. */
@@ -79,7 +69,7 @@ static bool can_publish(const struct broker_shard *here, const struct vhost *vho
 static uint64_t patience_ms(const struct letter_wait *wait)
 {
     for (uint32_t i = 0; i < wait->count; i++)
-        if (has_letters_to_publish(wait->queues[i]))
+        if (dead_letters_are_ready(wait->queues[i]))
             return READ_PATIENCE_MS;
     return TARGET_PATIENCE_MS;
 }

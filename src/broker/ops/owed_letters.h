@@ -13,9 +13,6 @@
 void owed_letters_catch_up(struct queue *queue);
 /* Returns true if the queue is still finding expired messages or publishing dead letters. It must not expire yet. */
 bool owed_letters_delay_expiry(const struct queue *queue);
-/* Returns true if the queue keeps dead letters that no target takes now. A deletion would drop them, unless
- * the queue sends last letters. */
-bool owed_letters_are_stuck(const struct queue *queue);
 /* Sends the operation to `step` on the catalog shard when these queues, which are in QUEUE_DELETING, have sent their dead
  * letters. It also goes on if those make no progress, the vhost is deleted, or the node stops. The array must stay valid. */
 void owed_letters_await(struct operation *operation, struct broker_shard *here,

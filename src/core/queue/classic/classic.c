@@ -653,6 +653,7 @@ static uint64_t purge_dead_letters(struct queue *queue, lsn_t *lsn)
     uint64_t buried = queue->stats.buried;
     uint64_t purged;
 
+    dead_retry_now(queue);
     while (queue->dead && queue->dead->runs.count > 0) {
         const struct dead_run run = *RING_AT(&queue->dead->runs, struct dead_run, 0);
         struct lane *lane = queue_lane(queue, (uint32_t)(run.first >> LANE_SHIFT));

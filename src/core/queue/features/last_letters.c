@@ -95,6 +95,7 @@ void last_letters_give_up_waiting(struct queue *queue)
 /* An entry does not tell whether it is dead or a consumer had it, so the dead ones are counted anew. */
 void last_letters_give_up_all(struct queue *queue)
 {
+    dead_retry_now(queue);
     while (queue->dead && queue->dead->runs.count > 0)
         dead_drop_first(queue->dead);
     for (uint32_t i = queue->lane_count + (queue->delayed != NULL); i-- > 0;) {

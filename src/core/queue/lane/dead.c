@@ -6,6 +6,10 @@
 #include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/keys.h"
 
+/* A queue pauses when so much waits for a retry. RabbitMQ stops at 32 messages. */
+#define RETRIES_MAX 64U
+#define RETRY_BYTES_MAX (4U << 20)
+
 static struct dead_run *run_at(const struct dead_queue *dead, uint32_t i)
 {
     return RING_AT(&dead->runs, struct dead_run, i);
@@ -19,6 +23,7 @@ static struct dead_queue *dead_of(struct queue *queue)
     queue->dead->queue = queue;
     list_init(&queue->dead->link);
     list_init(&queue->dead->behind);
+    list_init(&queue->dead->retry_link);
     return queue->dead;
 }
 
@@ -53,6 +58,17 @@ static void check_behind(struct dead_queue *dead)
         list_remove(&dead->behind);
 }
 
+const struct dead_run *dead_run_at(const struct queue *queue, uint32_t index)
+{
+    const struct dead_queue *dead = queue->dead;
+
+    if (!dead || index >= dead->runs.count + dead->retries.count)
+        return NULL;
+    return index < dead->runs.count
+               ? run_at(dead, index)
+               : RING_AT(&dead->retries, struct dead_run, index - dead->runs.count);
+}
+
 void dead_drop_first(struct dead_queue *dead)
 {
     struct dead_run *run = run_at(dead, 0);
@@ -71,9 +87,11 @@ void dead_queue_free(struct queue *queue)
     if (!queue->dead)
         return;
     list_remove(&queue->dead->link);
+    list_remove(&queue->dead->retry_link);
     queue->dead->waiting = 0;
     check_behind(queue->dead);
     mem_free(queue->dead->runs.items);
+    mem_free(queue->dead->retries.items);
     mem_free(queue->dead);
     queue->dead = NULL;
 }
@@ -182,13 +200,12 @@ void dead_loaded(struct queue *queue)
 
 void dead_hold(struct queue *queue)
 {
-    queue->copy->holds_dead_letters = true;
-    for (uint32_t i = 0; queue->dead && i < queue->dead->runs.count; i++) {
-        const struct dead_run *run = run_at(queue->dead, i);
+    const struct dead_run *run;
 
+    queue->copy->holds_dead_letters = true;
+    for (uint32_t i = 0; (run = dead_run_at(queue, i)); i++)
         mark_dead(queue_lane(queue, (uint32_t)(run->first >> LANE_SHIFT)), run->first & LANE_REST,
                   run->count, run->reason);
-    }
 }
 
 void dead_release(struct queue *queue)
@@ -242,4 +259,51 @@ void dead_resume(struct list *until)
 {
     while (!list_is_empty(until))
         dead_resume_first(until);
+}
+
+bool dead_retry_later(struct queue *queue, uint64_t position, enum queue_death reason,
+                      uint64_t bytes, struct list *until)
+{
+    struct dead_queue *dead = queue->dead;
+
+    *RING_PUSH(&dead->retries, struct dead_run) = (struct dead_run){position, 1, reason};
+    dead->waiting++;
+    dead->retry_bytes += bytes;
+    if (!list_is_linked(&dead->retry_link))
+        list_push_back(until, &dead->retry_link);
+    return dead->retries.count < RETRIES_MAX && dead->retry_bytes < RETRY_BYTES_MAX;
+}
+
+void dead_retry_now(struct queue *queue)
+{
+    struct dead_queue *dead = queue->dead;
+
+    if (!dead)
+        return;
+    for (; dead->retries.count > 0; ring_pop(&dead->retries)) {
+        const struct dead_run *run = RING_AT(&dead->retries, struct dead_run, 0);
+
+        dead->waiting--;
+        dead_hand_back(queue, run->first, run->reason);
+    }
+    dead->retry_bytes = 0;
+    list_remove(&dead->retry_link);
+}
+
+void dead_retry_all(struct list *until)
+{
+    while (!list_is_empty(until))
+        dead_retry_now(CONTAINER_OF(until->next, struct dead_queue, retry_link)->queue);
+}
+
+bool dead_letters_are_stuck(const struct queue *queue)
+{
+    const struct dead_queue *dead = queue->dead;
+
+    return dead && (dead->retries.count > 0 || (dead->waiting > 0 && dead->is_put_off));
+}
+
+bool dead_letters_are_ready(const struct queue *queue)
+{
+    return queue->dead && queue->dead->runs.count > 0 && !queue->dead->is_put_off;
 }

@@ -32,10 +32,13 @@ struct dead_queue {
     bool is_put_off;
     struct ring runs;  /* of struct dead_run */
     uint32_t requests; /* how often the first message was requested from the disk */
-    uint64_t waiting;  /* messages in `runs` */
+    uint64_t waiting;  /* messages in `runs` and `retries` */
     uint64_t
         paid; /* stats.published when they began to wait, and one more for each handed over since */
-    struct list behind; /* on host->dead_behind */
+    struct list behind;     /* on host->dead_behind */
+    struct ring retries;    /* of struct dead_run; the messages in `runs` do not wait for these */
+    uint64_t retry_bytes;   /* of the messages in `retries` */
+    struct list retry_link; /* on the list that dead_retry_later was given */
 };
 
 /* A queue that is flooded may give up messages faster than they are published once more. When so many wait of those that
@@ -74,6 +77,8 @@ void lane_give_up_in_page(struct lane *lane, struct entry_page *page, uint64_t n
                           const struct entry_bits *entries, struct gone_run *gone,
                           enum queue_death reason);
 
+/* Returns a run of those that wait, the retries last, or NULL after the last one. */
+const struct dead_run *dead_run_at(const struct queue *queue, uint32_t index);
 /* The first message of all was dealt with. */
 void dead_drop_first(struct dead_queue *dead);
 
@@ -88,6 +93,17 @@ void dead_hand_back(struct queue *queue, uint64_t position, enum queue_death rea
 void dead_resume(struct list *until);
 /* Only the queue that has waited longest goes on. The list is not empty. */
 void dead_resume_first(struct list *until);
+/* This message has no target, but others may have one. It waits on the list `until`, and they go on. Returns false if so many
+ * wait that the queue should pause, because each retry costs a routing and perhaps a read from the disk. */
+bool dead_retry_later(struct queue *queue, uint64_t position, enum queue_death reason,
+                      uint64_t bytes, struct list *until);
+/* The messages that dead_retry_later has kept are handed over again, after the others. */
+void dead_retry_now(struct queue *queue);
+void dead_retry_all(struct list *until);
+/* Returns whether the queue keeps dead letters that no target takes now. */
+bool dead_letters_are_stuck(const struct queue *queue);
+/* Returns whether the queue has dead letters that it is about to publish. */
+bool dead_letters_are_ready(const struct queue *queue);
 
 /* The leader of a replicated queue begins a handover. It publishes no more dead letters, and marks dead messages so that
  * its successor does. dead_release ends that. */

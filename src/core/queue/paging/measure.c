@@ -190,10 +190,9 @@ static uint64_t bytes_at(const struct queue *queue, uint64_t position)
 static bool add_dead(struct queue_measure *measure, const struct queue *queue)
 {
     for (uint32_t i = 0; i < STEP_CHUNKS * ENTRIES_PER_CHUNK; i++) {
-        const struct dead_run *run;
-        if (!queue->dead || measure->dead_runs >= queue->dead->runs.count)
+        const struct dead_run *run = dead_run_at(queue, measure->dead_runs);
+        if (!run)
             return false;
-        run = RING_AT(&queue->dead->runs, struct dead_run, measure->dead_runs);
         if (measure->dead_done < run->count) {
             measure->dead_bytes += bytes_at(queue, run->first + measure->dead_done++);
         } else {
