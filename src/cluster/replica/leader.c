@@ -189,7 +189,7 @@ static bool gathers_changes(struct leader *leader)
 {
     uint64_t age_ms;
 
-    if (leader->rounds.count == 0 || leader->changes >= GATHER_CHANGES)
+    if (leader->rounds.count == 0 || leader->changes >= GATHER_CHANGES || leader->wants_end)
         return false;
     age_ms =
         host_now(leader->replica->host) - round_at(leader, leader->rounds.count - 1)->sealed_ms;

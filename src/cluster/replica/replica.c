@@ -3,12 +3,15 @@
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/features/last_letters.h"
+#include "core/queue/lane/dead.h"
 #include "core/queue/lane/keys.h"
 
 /* A proposal whose outcome is open is sent again after this time. */
 #define PROPOSE_AGAIN_MS 5000U
 /* Rule 60. The client that deletes the queue must get its answer within REPLICA_PATIENCE_MS. */
 #define LAST_LETTERS_MS 10000U
+/* Rule 60. Other dead letters are awaited only while they move, since their target may be down or ending, too. */
+#define LETTER_PROGRESS_MS 1000U
 
 /* ---- what all roles use ---- */
 
@@ -215,16 +218,43 @@ static bool awaits_last_letters(const struct leader *leader)
              host_now(replica->host) < leader->last_letters_until_ms));
 }
 
+/* Rule 60: the replicas must learn which messages were dead-lettered, or an undo would bring these back. */
+static bool awaits_dead_letters(struct leader *leader)
+{
+    const struct queue *queue = leader->replica->queue;
+    const uint64_t now_ms = host_now(leader->replica->host);
+    const uint64_t dead = queue_count(queue).dead;
+    struct letters_at_end *letters = &leader->letters_at_end;
+
+    if (dead == 0 || queue->is_hidden || last_letters_are_wanted(queue))
+        return false;
+    if (letters->fewest == 0)
+        letters->until_ms = now_ms + LAST_LETTERS_MS;
+    if (letters->fewest == 0 || dead < letters->fewest) {
+        letters->fewest = dead;
+        letters->progress_ms = now_ms;
+    }
+    return (dead_letters_are_ready(queue) || dead_letters_are_in_flight(queue)) &&
+           now_ms < MIN(letters->until_ms, letters->progress_ms + LETTER_PROGRESS_MS);
+}
+
+static bool awaits_letters(struct leader *leader)
+{
+    return awaits_last_letters(leader) || awaits_dead_letters(leader);
+}
+
 static void look_at_end(struct leader *leader)
 {
     struct replica *replica = leader->replica;
 
-    if (!awaits_last_letters(leader)) {
+    if (!awaits_letters(leader)) {
+        if (leader->letters_at_end.fewest > 0)
+            leader_look(leader); /* This sends the last settlements. */
         replica->host->events->abandoned(replica);
         return;
     }
-    if (leader->last_letters_until_ms == 0) {
-        leader->wants_end = true;
+    leader->wants_end = true;
+    if (leader->last_letters_until_ms == 0 && last_letters_are_wanted(replica->queue)) {
         leader->last_letters_until_ms = host_now(replica->host) + LAST_LETTERS_MS;
         last_letters_give_up_waiting(replica->queue);
     }
@@ -330,7 +360,7 @@ bool replica_has_all(const struct replica *replica, uint64_t synced_copy)
 
 bool replica_end(struct replica *replica)
 {
-    if (!replica->leader || (replica->group.is_ending && !awaits_last_letters(replica->leader)))
+    if (!replica->leader || (replica->group.is_ending && !awaits_letters(replica->leader)))
         return false;
     replica->leader->wants_end = true;
     replica->leader->must_plan = true;

@@ -129,6 +129,13 @@ struct leader_claims {
     uint64_t end_round; /* its seal tells the members that no more claims are taken */
 };
 
+/* Rule 60: the wait of an ending queue for its ordinary dead letters. */
+struct letters_at_end {
+    uint64_t fewest; /* No look has found fewer. It is 0 before the wait. */
+    uint64_t progress_ms;
+    uint64_t until_ms;
+};
+
 /* handover.c draws them. */
 enum handover_step { HANDOVER_NONE, HANDOVER_PREPARING, HANDOVER_DRAINING, HANDOVER_CLOSED };
 
@@ -142,6 +149,7 @@ struct leader {
     struct leader_history history;
     struct leader_stall stall;
     struct leader_claims claims;
+    struct letters_at_end letters_at_end;
     uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
     uint64_t purge_round; /* the queue does not serve before this round commits (rule 44) */
     uint64_t committed;

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+# Neither an undo nor a target that is down makes a message arrive twice as a dead letter.
+# timeout: 120
+import time
+
+from harness import check, eq, main, until
+from replicated import QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes
+
+a, b, c = three_nodes()
+started = time.monotonic()
+COUNT = 3000
+AT_LEAST_ONCE = {**QUORUM, "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+
+
+def reject_all(channel, queue):
+    channel.rpc("basic.qos", prefetch_count=COUNT)
+    tag = channel.consume(queue)
+    last = channel.deliveries(COUNT)[-1].delivery_tag
+    channel.rpc("basic.cancel", consumer_tag=tag)
+    channel.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
+
+
+@check
+def an_undo_does_not_restore_what_the_deletion_has_dead_lettered():
+    mirror(a, "mirrored", sync_mode="automatic")
+    for queue, arguments in ("quorum", QUORUM), ("strict", AT_LEAST_ONCE), ("mirrored", {}):
+        target = "dead-" + queue
+        b.declare(target)
+        a.declare(queue, {**arguments, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": target})
+        await_all_in_sync(a, queue)
+        fill(a, queue, [bytes(5000)] * COUNT + [b"kept"])
+        with a.visit() as channel:
+            reject_all(channel, queue)
+            channel.rpc("queue.delete", queue=queue)
+            eq(channel.count(target), COUNT)
+        c.ctl("undelete_queue", queue)
+        restored = bodies(empty(c, queue))
+        eq((len(restored), restored[-1]), (1, b"kept"))
+
+
+@check
+def the_other_targets_get_each_letter_once_while_one_is_down():
+    b.declare("down")
+    b.declare("leaderless", {**QUORUM, "x-quorum-initial-group-size": 2})
+    until(lambda: len(in_sync(a, "leaderless")) == 2, "both replicas")
+    absent = "down", "leaderless"
+    with a.visit() as channel:
+        for target in absent:
+            a.declare("beside-" + target)
+            exchange = channel.exchange(target, "fanout")
+            channel.bind(target, exchange)
+            channel.bind("beside-" + target, exchange)
+            arguments = {**AT_LEAST_ONCE, "x-quorum-initial-group-size": 1, "x-dead-letter-exchange": exchange}
+            a.declare("to-" + target, arguments)
+            fill(a, "to-" + target, numbers(0, COUNT))
+        b.power_off()
+        shows(a, "leaderless", state="minority")
+        # Dead letters wait 15 s for a leader, and in a node's first 30 s also for a link. Then they are refused.
+        time.sleep(max(16, started + 31 - time.monotonic()))
+        for target in absent:
+            reject_all(channel, "to-" + target)
+            shows(a, "to-" + target, messages_dlx=COUNT)
+        b.start()
+        for target in absent:
+            shows(a, "to-" + target, messages_dlx=0, messages=0)
+            eq(sorted(bodies(empty(a, "beside-" + target))), sorted(numbers(0, COUNT)))
+            eq(set(bodies(empty(a, target))), set(numbers(0, COUNT)))
+
+
+main()
