@@ -21,6 +21,7 @@ struct mqtt_qos2 *mqtt_qos2_open(struct mqtt_conn *conn)
 {
     if (!conn->qos2) {
         conn->qos2 = mem_alloc_zero(sizeof *conn->qos2);
+        conn->qos2->conn = conn;
         conn->qos2->is_loaded = conn->is_connected;
     }
     return conn->qos2;
@@ -288,10 +289,26 @@ static void on_batch_passed(struct operation *operation, struct broker_shard *he
     struct mqtt_conn *conn = operation->context;
 
     (void)here;
-    if (!end_request(operation) || conn->qos2->has_failed || is_all_confirmed(conn))
+    if (!end_request(operation) || conn->qos2->has_failed)
         return;
+    if (is_all_confirmed(conn)) {
+        mqtt_qos2_commit(conn);
+        return;
+    }
     client_wait(&conn->client);
     conn->qos2->awaits_confirms = true;
+}
+
+/* The state follows its messages also when the connection ends. A client may begin the next one with new messages, and then
+ * its repeats get other tokens. */
+static void on_batch_confirmed(struct deferred *work, struct shard *shard)
+{
+    struct mqtt_conn *conn = CONTAINER_OF(work, struct mqtt_qos2, confirmed)->conn;
+
+    (void)shard;
+    client_go_on(&conn->client);
+    mqtt_schedule(conn);
+    mqtt_qos2_commit(conn);
 }
 
 /* Other queues may have a refused message. Without a new state its retry gets the same token. When no confirm is pending,
@@ -309,8 +326,7 @@ void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool needs_retry)
     if (!qos2->awaits_confirms || (!qos2->has_failed && conn->channel.confirms.pending > 0))
         return;
     qos2->awaits_confirms = false;
-    client_go_on(&conn->client);
-    mqtt_schedule(conn);
+    shard_defer(conn->client.broker->shard, &qos2->confirmed, on_batch_confirmed);
 }
 
 /* Queues deliver a message before its publisher's transaction is committed. If a crash undid that transaction after we

@@ -3,6 +3,7 @@
 #ifndef TOKKI_MQTT_QOS2_H
 #define TOKKI_MQTT_QOS2_H
 
+#include "io/shard.h"
 #include "proto/mqtt/codec/id_set.h"
 #include "proto/mqtt/store/repeats.h"
 
@@ -28,6 +29,9 @@ struct mqtt_conn;
 
 /* Owner: the connection. Thread: its shard. Freed by: mqtt_qos2_free. */
 struct mqtt_qos2 {
+    struct mqtt_conn *conn;
+    struct deferred
+        confirmed; /* The connection waits for it, because a confirm must not publish. */
     struct id_set
         received; /* published by the client and not released; the other direction is in flights.h */
     struct id_set refused; /* their last PUBREC said no (acks.c) */
