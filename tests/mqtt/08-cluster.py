@@ -213,6 +213,49 @@ def a_clean_start_discards_a_session_whose_node_is_down():
 
 
 @check
+def qos_2_is_exactly_once_when_a_client_resumes_with_a_new_message():
+    """Paho sends what is published during its CONNECT before it repeats the unacknowledged messages."""
+    topic, id = unique(), unique("p")
+    subscriber = a.lasting().subscribe(topic, 2)
+    b.lasting(id).publish("unheard", "so that the session has its queue", 2)
+    for number, node in enumerate([b, b, c, c, a, b]):
+        publisher = node.lasting(id)
+        publisher.write(publisher.publish_packet(topic, f"old {number}", 2, 100) + packet(DISCONNECT))
+        publisher.ends()
+        subscriber.gets(f"old {number}")
+        publisher = b.lasting(id)
+        publisher.publish(topic, f"new {number}", 2)
+        publisher.ids = iter([100])
+        publisher.publish(topic, f"old {number}", 2, dup=True)
+        subscriber.gets(f"new {number}")
+        publisher.disconnect()
+    subscriber.quiet()
+
+
+@check
+def an_mqtt_3_publisher_resends_only_when_the_absent_queue_is_back():
+    if "classic" not in SETTINGS:
+        skip("a quorum queue outlives its node")
+    topic, other, id = unique(), unique(), unique("sleeper")
+    c.lasting(id).subscribe(topic).disconnect()
+    live, publisher = b.client().subscribe(topic).subscribe(other), a.client(version=4)
+    c.halt()
+    try:
+        publisher.write(publisher.publish_packet(topic, "alert", 1, 100))
+        live.gets("alert")
+        for _ in range(3):
+            publisher.publish(other, "goes on")
+            live.gets("goes on")
+        publisher.quiet()
+    finally:
+        c.start()
+    publisher.ends()
+    sleeper = c.lasting(id)
+    until(lambda: a.client().publish(topic, "alert") == 0, "the return of the queue")
+    sleeper.gets("alert")
+
+
+@check
 def qos_2_is_exactly_once_when_nodes_are_killed():
     account([c, b, a], 2, int(os.environ.get("MQTT_KILLS", "2")))
 

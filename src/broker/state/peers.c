@@ -324,3 +324,23 @@ struct str peer_facts_write(const struct peer_facts *facts)
     BUG_ON(w.failed, "facts of a node do not fit in %zu bytes", size);
     return str_of(w.start, writer_len(&w));
 }
+
+bool peer_home_is_up(const struct node *node, uint32_t home)
+{
+    for (uint32_t peer = 0; peer < atomic_load(&node->peers.count); peer++)
+        if (peer_home(node, peer) == home)
+            return peer_is_up(node, peer);
+    return false;
+}
+
+bool peers_are_all_up(const struct node *node)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        if (facts.home != node->home && !facts.is_witness && !peer_home_is_up(node, facts.home))
+            return false;
+    return true;
+}

@@ -23,6 +23,7 @@ sources += files(
   'conn/qos2.c',
   'conn/queues.c',
   'conn/request.c',
+  'conn/resend.c',
   'conn/session.c',
   'conn/session_steps.c',
   'conn/shared.c',

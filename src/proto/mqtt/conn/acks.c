@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/acks.h"
 
 #include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/resend.h"
 
 #define ACK_BYTES 8U
 /* A client has 65,535 packet ids in each direction. One that needs far more places reuses ids that are not free. */
@@ -71,10 +72,8 @@ static void send_ack(struct mqtt_conn *conn, const struct waiting_ack *waiting)
     /* MQTT 3 cannot say no. For a full queue the client gets no answer, as in RabbitMQ, and so keeps the message. For a
      * queue that is down it would wait for ever, since it sends a message again only on a new connection. */
     if (waiting->is_refused && conn->version != MQTT_5) {
-        if (!waiting->is_full && conn->client.state == CLIENT_OPEN)
-            (void)mqtt_fail(conn, MQTT_UNSPECIFIED,
-                            "a queue is unavailable and has not confirmed a message; the client "
-                            "must reconnect and publish it again");
+        if (!waiting->is_full)
+            mqtt_resend_ask(conn);
         return;
     }
     if (waiting->is_refused && conn->wants_reasons)

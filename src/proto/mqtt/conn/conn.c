@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
+#include "proto/mqtt/conn/resend.h"
 #include "proto/mqtt/conn/sys.h"
 
 /* Settling frees places of the prefetch. So many refills share one send before other connections get a turn. */
@@ -319,6 +320,7 @@ static void on_ended(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
+    mqtt_resend_end(conn);
     mqtt_outbox_fini(conn);
     if (conn->is_connected)
         mqtt_count(conn->counts, MQTT_CONNECTED, -1);

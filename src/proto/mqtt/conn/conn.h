@@ -79,6 +79,7 @@ struct mqtt_conn {
     struct ring acks;           /* acks.h */
     struct mqtt_outbox *outbox; /* heap; NULL until mqtt_outbox_open */
     struct mqtt_qos2 *qos2;     /* heap; NULL until mqtt_qos2_open */
+    struct mqtt_resend *resend; /* heap; NULL until mqtt_resend_ask */
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct client *client)

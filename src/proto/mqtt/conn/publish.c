@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "broker/commit/late_publish.h"
 #include "broker/state/hidden_headers.h"
+#include "proto/mqtt/conn/resend.h"
 #include "proto/mqtt/store/message.h"
 
 /* ---- checks ---- */
@@ -179,6 +180,8 @@ HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet
     if (fault || (fault = resolve_alias(&conn->received_aliases, &publish.message)) ||
         (fault = mqtt_check_message(conn, &publish.message, &key)))
         return mqtt_fail_for(conn, fault);
+    if (UNLIKELY(conn->resend != NULL) && publish.message.qos > 0 && mqtt_resend_check(conn) != 0)
+        return ERR_REFUSED;
     if (publish.message.qos == 2 && id_set_has(&mqtt_qos2_open(conn)->received, publish.id)) {
         mqtt_acks_add_duplicate(conn, publish.id);
         return 0;

@@ -85,26 +85,6 @@ static bool store(struct mqtt_session *session)
 
 /* ---- which node has it ---- */
 
-static bool is_up(const struct node *node, uint32_t home)
-{
-    for (uint32_t peer = 0; peer < atomic_load(&node->peers.count); peer++)
-        if (peer_home(node, peer) == home)
-            return peer_is_up(node, peer);
-    return false;
-}
-
-static bool are_all_nodes_up(const struct node *node)
-{
-    struct peer_facts facts;
-    struct hamt_iter iter;
-
-    peers_iter_init(&iter, node);
-    while (peer_next(&iter, &facts))
-        if (facts.home != node->home && !facts.is_witness && !is_up(node, facts.home))
-            return false;
-    return true;
-}
-
 /* A record without an end is from a node that crashed. A home that is up would have ended an expired session itself, so its
  * date, which may be of a different clock, is not needed. */
 static uint64_t end_by_own_clock(const struct mqtt_session *session,
@@ -113,7 +93,7 @@ static uint64_t end_by_own_clock(const struct mqtt_session *session,
     const struct node *node = session->shard->broker->node;
     uint64_t now_ms = mqtt_session_now_ms(session);
 
-    if (record->ended_ms == 0 || is_up(node, record->home))
+    if (record->ended_ms == 0 || peer_home_is_up(node, record->home))
         return now_ms;
     return MIN(peer_date_ms(node, record->home, record->ended_ms), now_ms);
 }
@@ -157,7 +137,7 @@ static bool must_wait_for_home(const struct mqtt_session *session,
     const struct broker_shard *here = session->shard->broker;
     struct peer_facts home;
 
-    if (stored->ended_ms != 0 || !is_up(here->node, stored->home))
+    if (stored->ended_ms != 0 || !peer_home_is_up(here->node, stored->home))
         return false;
     if (here->shard->now_ms < session->claim_until_ms)
         return true;
@@ -267,7 +247,7 @@ static bool awaits_links(const struct mqtt_session *session)
 {
     const struct broker_shard *broker = session->shard->broker;
 
-    return broker->shard->now_ms < session->links_until_ms && !are_all_nodes_up(broker->node);
+    return broker->shard->now_ms < session->links_until_ms && !peers_are_all_up(broker->node);
 }
 
 /* What the vhost has used during the present alarm. */
