@@ -29,7 +29,7 @@ CAUSES = {
     "expiry": {"x-message-ttl": 0},
     "length": {"x-max-length": 1},
 }
-EVENTS = "nothing", "purge", "delete", "delete", "auto-delete", "policy", "move", "stop", "kill"
+EVENTS = "nothing", "purge", "delete", "delete", "auto-delete", "policy", "clear", "redirect", "move", "stop", "kill"
 
 
 def makes_sense(source, cause, event, is_cluster):
@@ -59,6 +59,11 @@ class Play:
     def node(self):
         return self.random.choice(self.nodes)
 
+    def set_policy(self, definition):
+        definition |= {"max-length-bytes": 1 << 30, **({"ha-mode": "all"} if self.source == "mirrored" else {})}
+        policy = {"pattern": f"^{self.queue}$", "priority": 9, "definition": definition}
+        Api(self.node().http_port()).put("/policies/%2F/last", policy)
+
     def declare(self):
         # An at-most-once letter is dropped while its target's node is down.
         needs_replicas = self.restarts and self.source != "strict" and len(self.nodes) > 1
@@ -70,8 +75,13 @@ class Play:
                 self.node().declare(target, arguments)
                 channel.bind(target, exchange)
                 replicated += [target] if arguments else []
+            arguments = SOURCES[self.source] | CAUSES[self.cause]
+            if self.event in ("clear", "redirect"):
+                self.set_policy({"dead-letter-exchange": exchange})
+            else:
+                arguments["x-dead-letter-exchange"] = exchange
             channel.queue(self.queue, durable=True, exclusive=False, auto_delete=self.event == "auto-delete",
-                          arguments={**SOURCES[self.source], **CAUSES[self.cause], "x-dead-letter-exchange": exchange})
+                          arguments=arguments)
         if len(self.nodes) > 1:
             await_all_in_sync(self.nodes[0], *replicated)
 
@@ -93,14 +103,13 @@ class Play:
 
     def happen(self, channel, tag):
         node = self.node()
-        api = Api(node.http_port())
         if self.event in ("purge", "delete"):
             channel.rpc("queue." + self.event, queue=self.queue)
         elif self.event == "auto-delete":
             channel.rpc("basic.cancel", consumer_tag=tag)
-        elif self.event == "policy":
-            definition = {"max-length-bytes": 1 << 30, **({"ha-mode": "all"} if self.source == "mirrored" else {})}
-            api.put("/policies/%2F/last", {"pattern": f"^{self.queue}$", "priority": 9, "definition": definition})
+        elif self.event in ("policy", "clear", "redirect"):
+            channel.count(self.queue)  # The queue has now given up its messages.
+            self.set_policy({"dead-letter-exchange": "amq.direct"} if self.event == "redirect" else {})
         elif self.event == "move":
             code, out, error = node.tool("transfer_leadership", self.queue, node.name, tool="rabbitmq-queues")
             assert code == 0, out + error

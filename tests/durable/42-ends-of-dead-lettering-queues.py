@@ -81,6 +81,26 @@ def surplus_and_expired_messages_are_dead_letters_although_the_next_frame_ends_t
         until(lambda: ch.count(target) == 1, "the expired message")
 
 
+@only("tokkimq")
+def dead_letters_keep_their_exchange_when_its_policy_changes():
+    with Node(OPTIONS) as node:
+        ch, api = node.channel(), Api(node.broker.http_port())
+        for arguments in CLASSIC, QUORUM, AT_LEAST_ONCE:
+            queue, first, second = (ch.queue(unique(), exclusive=False, durable=True, arguments=each)
+                                    for each in (arguments, {}, {}))
+            fill(node, queue, 2 * COUNT)
+            ch.rpc("basic.qos", prefetch_count=2 * COUNT)
+            ch.consume(queue)
+            tags = [delivery.delivery_tag for delivery in ch.deliveries(2 * COUNT)]
+            for target, last in (first, tags[COUNT - 1]), (second, tags[-1]):
+                route = {"dead-letter-exchange": "", "dead-letter-routing-key": target}
+                api.put("/policies/%2F/route", {"pattern": f"^{queue}$", "definition": route})
+                ch.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
+                ch.count(queue)
+            api.delete("/policies/%2F/route")
+            until(lambda: ch.count(first) == ch.count(second) == COUNT, f"all dead letters of {arguments}")
+
+
 @after("restart", options=OPTIONS)
 def an_auto_delete_queue_keeps_the_dead_letters_that_a_stop_holds_back(node):
     ch = node.channel()

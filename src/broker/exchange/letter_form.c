@@ -152,10 +152,8 @@ static COLD void drop_cycles_behind_memories(struct letter_form *form, struct br
 
 /* With the queue's own key, or with all keys that the message had. */
 static void find_targets(struct letter_form *form, struct broker_shard *here,
-                         const struct queue *queue, const struct vhost_view *view,
-                         struct publication *letter)
+                         const struct vhost_view *view, struct publication *letter)
 {
-    const struct queue_effective *effective = &queue->settings.effective;
     const struct exchange *exchange = view ? view_find_exchange(view, letter->exchange) : NULL;
 
     here->route.count = 0;
@@ -164,10 +162,9 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
     form->has_cycle = false;
     form->reaches_no_queue = false;
     form->is_too_costly = false;
-    /* A policy may have taken the exchange away since the message died. */
-    if (!exchange || !effective->dead_letter_exchange.data)
+    if (!exchange || !form->address.exchange.data)
         return;
-    publication_read_address(letter, !effective->dead_letter_key.data);
+    publication_read_address(letter, !form->address.key.data);
     letter->letter_vhost = form->vhost;
     if (UNLIKELY(letter->delay_ms != 0) && !letter->has_replies)
         form->reaches_no_queue = delayed_would_be_dropped(here, view, exchange, letter);
@@ -196,14 +193,6 @@ static struct str names_of(const struct message *message)
     return str_of(message_image(message), message->names_len);
 }
 
-/* A policy may have changed where the queue's letters go. */
-static bool is_same_address(const struct letter_form *form, const struct queue_effective *effective)
-{
-    return str_equals(form->exchange, effective->dead_letter_exchange) &&
-           (form->key.data != NULL) == (effective->dead_letter_key.data != NULL) &&
-           str_equals(form->key, effective->dead_letter_key);
-}
-
 static bool is_same_message(const struct letter_form *form, const struct message *message,
                             const struct content_props *props)
 {
@@ -224,20 +213,20 @@ static struct str keep(struct writer *w, struct str text)
 }
 
 static void write_form(struct letter_form *form, const struct queue *queue,
-                       const struct message *message, const struct content_props *props)
+                       struct dead_address address, const struct message *message,
+                       const struct content_props *props)
 {
-    const struct queue_effective *effective = &queue->settings.effective;
     struct str names = names_of(message);
     size_t size = 3 * props->headers.len + DEATH_HEADERS_MORE + names.len + props->expiration.len +
-                  effective->dead_letter_exchange.len + effective->dead_letter_key.len;
+                  address.exchange.len + address.key.len;
     struct writer w;
 
     mem_free(form->bytes);
     form->bytes = mem_alloc(size);
     w = writer_of(form->bytes, size);
     write_headers(&w, form, queue, message, props);
-    form->exchange = keep(&w, effective->dead_letter_exchange);
-    form->key = keep(&w, effective->dead_letter_key);
+    form->address.exchange = keep(&w, address.exchange);
+    form->address.key = keep(&w, address.key);
     form->names = keep(&w, names);
     form->old_headers = keep(&w, props->headers);
     form->expiration = keep(&w, props->expiration);
@@ -248,7 +237,7 @@ bool letter_form_fill(struct letter_form *form, const struct queue *queue,
                       const struct message *message, enum queue_death reason,
                       struct publication *letter)
 {
-    const struct queue_effective *effective = &queue->settings.effective;
+    const struct dead_address address = dead_address_of(queue);
     struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
     const struct vhost_view *view = find_view(form, here, queue);
     uint64_t time_s = stage_wall_ms(&here->stage, here->shard->now_ms) / 1000;
@@ -256,33 +245,33 @@ bool letter_form_fill(struct letter_form *form, const struct queue *queue,
     bool is_new;
 
     *letter = (struct publication){
-        .exchange = effective->dead_letter_exchange,
-        .routing_key = effective->dead_letter_key.data ? effective->dead_letter_key
-                                                       : message_routing_key(message),
+        .exchange = address.exchange,
+        .routing_key = address.key.data ? address.key : message_routing_key(message),
         .ttl_ms = UINT64_MAX,
     };
     BUG_ON(content_props_parse(message_properties(message), &letter->props) != 0,
            "a queued message has broken properties");
     is_new = form->queue != queue->ref.incarnation || form->reason != reason ||
              form->time_s != time_s || form->version != version ||
-             !is_same_address(form, effective) || !is_same_message(form, message, &letter->props);
+             !dead_address_equals(form->address, address) ||
+             !is_same_message(form, message, &letter->props);
     if (is_new) {
         form->queue = queue->ref.incarnation;
         form->reason = reason;
         form->time_s = time_s;
         form->version = version;
-        write_form(form, queue, message, &letter->props);
+        write_form(form, queue, address, message, &letter->props);
     }
     letter->props.headers = form->headers;
     letter->props.flags |= CONTENT_HAS_HEADERS;
     letter->props.flags &= (uint16_t)~CONTENT_HAS_EXPIRATION;
     if (UNLIKELY(letter->props.hidden.len > 0)) {
         mem_free(form->with_bcc);
-        form->with_bcc = publication_restore_bcc(letter, !effective->dead_letter_key.data);
+        form->with_bcc = publication_restore_bcc(letter, !address.key.data);
         is_new |= form->with_bcc != NULL;
     }
     if (is_new) {
-        find_targets(form, here, queue, view, letter);
+        find_targets(form, here, view, letter);
         form->target_count = form->is_too_costly ? 0 : here->route.count + letter->has_replies;
         if (here->route.depends_on_message || letter->has_replies || letter->has_bcc)
             form->queue = 0; /* the next one may go elsewhere */

@@ -6,6 +6,7 @@
 #include "broker/session/itinerary.h"
 #include "broker/session/publication.h"
 #include "broker/state/broker_shard.h"
+#include "core/queue/lane/dead_address.h"
 
 /* To write x-death and to route took half of a dead letter's time. Messages that die in a row often differ in their bodies
  * only, or in properties that do not matter here: what the last letter got is right for them as long as nothing that it was
@@ -31,8 +32,7 @@ struct letter_form {
     uint8_t *with_bcc;          /* heap, or NULL: the result of publication_restore_bcc */
     uint8_t *bytes;             /* heap, with all strings below */
     struct itinerary itinerary; /* It excludes the cycles behind exchanges that remember. */
-    struct str exchange;
-    struct str key;   /* without data: the message's own */
+    struct dead_address address;
     struct str names; /* exchange and key that the message was published with */
     struct str expiration;
     struct str old_headers;

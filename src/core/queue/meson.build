@@ -49,6 +49,7 @@ sources += files(
   'index/stamps.c',
   'lane/arrivals.c',
   'lane/dead.c',
+  'lane/dead_address.c',
   'lane/deferral.c',
   'lane/delivery_count.c',
   'lane/due.c',

@@ -15,6 +15,7 @@
 #include "core/queue/model/consumer.h"
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
+#include "core/queue/lane/dead_address.h"
 
 static const struct queue_ops keyed_queue_ops;
 static const struct queue_ops memory_queue_ops;
@@ -37,8 +38,10 @@ static void configure(struct queue *queue, const struct queue_effective *old)
         set_type_ops(queue, effective_has_keys(now) ? &keyed_queue_ops : &classic_queue_ops);
     classic_configure(queue, needs_steering(now) ? &steering_policy : NULL,
                       now->is_traced ? &stories_observer : NULL);
-    if (old)
+    if (old) {
         steering_follow(queue, old);
+        dead_address_follow(queue, old);
+    }
     if (old && old->delivery_limit != now->delivery_limit)
         queue_recount_deliveries(queue);
     if (old && (old->max_length != now->max_length || old->max_bytes != now->max_bytes))

@@ -74,6 +74,7 @@ void dead_drop_first(struct dead_queue *dead)
     struct dead_run *run = run_at(dead, 0);
 
     dead->waiting--;
+    dead->handed_over++;
     dead->paid += dead->paid < dead->queue->stats.published;
     check_behind(dead);
     run->first++;

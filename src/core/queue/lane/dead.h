@@ -36,6 +36,7 @@ struct dead_queue {
     uint64_t
         paid; /* stats.published when they began to wait, and one more for each handed over since */
     struct list behind;     /* on host->dead_behind */
+    uint64_t handed_over;   /* counts the messages that have left `runs` */
     struct ring retries;    /* of struct dead_run; the messages in `runs` do not wait for these */
     uint64_t retry_bytes;   /* of the messages in `retries` */
     struct list retry_link; /* on the list that dead_retry_later was given */
