@@ -227,6 +227,41 @@ def its_node_dies():
 
 
 @check
+def consumers_outlast_a_freeze_of_their_own_node():
+    single = {"x-queue-type": "quorum", "x-quorum-initial-group-size": 1}
+    queues = {unique("classic"): {}, unique("single"): single}
+    local, latecomer, ended = channel(a), channel(b), channel(b)
+    consumers = {name: channel(b) for name in queues}
+    for name, arguments in queues.items():
+        a.declare(name, arguments)
+        a.publish(name, b"before")
+        consumers[name].consume(name)
+        eq(consumers[name].delivery().body, b"before")
+    late = local.queue(unique("late"), exclusive=False)
+    ended.consume(gone := local.queue(unique("gone"), exclusive=False, auto_delete=True))
+    local.publish("", late, "late")
+    b.freeze()
+    try:
+        for name in queues:
+            until(lambda: local.count(name) == 1, "the end of the link", 60)
+            a.publish(name, b"meanwhile")
+        latecomer.send("basic.consume", queue=late, consumer_tag="late", no_ack=True)
+    finally:
+        b.thaw()
+    for name, consumer in consumers.items():
+        got = consumer.deliveries(2)
+        eq([(each.body, each.redelivered) for each in got], [(b"before", True), (b"meanwhile", False)])
+        consumer.ack(got[-1].delivery_tag, multiple=True)
+        consumer.c.close()
+        eq(local.count(name), 0)
+    latecomer.wait("basic.consume-ok")
+    eq(latecomer.delivery().body, b"late")
+    # An auto-delete queue has ended with the link, so its consumer must be told.
+    ended.wait("basic.cancel")
+    assert not is_known(gone)
+
+
+@check
 def its_node_stops():
     eq(a.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
     remote, local = channel(b), channel(a)

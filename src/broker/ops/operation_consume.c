@@ -381,7 +381,7 @@ static struct consume request_again(struct subscription *subscription,
     };
 }
 
-/* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */
+/* False: there is no leader or link to wait for. Strings are the subscription's, which outlives the operation. */
 static bool begin_move(struct subscription *subscription)
 {
     struct session *session = subscription->session;

@@ -79,7 +79,7 @@ void reply_address_check_start(struct broker_shard *here,
                                const struct reply_address_check *request);
 
 /* The queue has ended the subscription's consumer, or the link to its node has ended. The subscription goes on at a replicated
- * queue's next leader; else its protocol is told, and it is freed. */
+ * queue's next leader, or over the next link after a stall of this node; else its protocol is told, and it is freed. */
 void consumer_lost(struct subscription *subscription);
 
 /* These three are the steps of consumer_transfer.h. The first ends the subscription's consumer and keeps the subscription.

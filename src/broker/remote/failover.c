@@ -15,6 +15,7 @@
 struct waiting_errand {
     struct list link;
     struct queue_errand errand;
+    bool awaits_link; /* Its queue has no replicas, so it waits for the link to the queue's node. */
 };
 
 static const struct replicated_queue *find_queue(struct broker_shard *here,
@@ -33,19 +34,27 @@ void failover_send(struct operation *operation, struct broker_shard *here, struc
 
 /* ---- giving up ---- */
 
-static void give_up(struct broker_shard *here, const struct queue_errand *errand)
+/* `home` is the node that cannot be reached, or NULL if the queue is gone. */
+static void refuse_errand(struct broker_shard *here, const struct queue_errand *errand,
+                          const uint32_t *home)
 {
-    const struct replicated_queue *queue = find_queue(here, errand);
     const struct far_question asked = {
         .queue = *errand->queue, .vhost = errand->vhost->name, .name = errand->name};
     struct operation *operation = errand->operation;
     struct peer_facts leader;
 
-    if (queue && peer_find(here->node, queue->group.leader, &leader))
+    if (home && peer_find(here->node, *home, &leader))
         far_refuse_down(&operation->refusal, leader.name, &asked);
     else
         refuse_no_queue(&operation->refusal, errand->name, errand->vhost);
     operation_send(operation, here, operation->origin, errand->give_up);
+}
+
+static void give_up(struct broker_shard *here, const struct queue_errand *errand)
+{
+    const struct replicated_queue *queue = find_queue(here, errand);
+
+    refuse_errand(here, errand, queue ? &queue->group.leader : NULL);
 }
 
 static bool has_waited_enough(const struct broker_shard *here, const struct queue_errand *errand)
@@ -62,11 +71,13 @@ static void begin_waiting(struct broker_shard *here, void *moving)
     failover_poll(here);
 }
 
-static void wait_on(struct broker_shard *here, uint16_t shard, const struct queue_errand *errand)
+static void wait_on(struct broker_shard *here, uint16_t shard, const struct queue_errand *errand,
+                    bool awaits_link)
 {
     struct waiting_errand *waiting = mem_alloc(sizeof *waiting);
 
     waiting->errand = *errand;
+    waiting->awaits_link = awaits_link;
     errand->operation->refusal.code = REFUSAL_NONE;
     if (errand->operation->patient_until_ms == 0)
         errand->operation->patient_until_ms = here->shard->now_ms + REPLICA_PATIENCE_MS;
@@ -84,7 +95,14 @@ static bool is_for_another_node(const struct broker_shard *here, const struct qu
 
 bool failover_is_hopeless(const struct node *node, const struct replica_group *group)
 {
-    return group->count == 1 && group->leader != node->home && !peer_is_heard(node, group->leader);
+    return group->count == 1 && group->leader != node->home &&
+           !peer_is_heard(node, group->leader) && !peer_is_awaited(node, group->leader);
+}
+
+static bool is_on_awaited_node(const struct node *node, struct queue_ref queue)
+{
+    return queue.shard == node_link_shard(node) && queue.slot < PEERS_MAX &&
+           peer_is_awaited(node, peer_home(node, queue.slot));
 }
 
 /* It waits on the shard that asked, and so goes on behind the publishes that are held there. */
@@ -92,18 +110,21 @@ bool failover_retries(struct broker_shard *here, const struct queue_errand *erra
 {
     const struct replicated_queue *queue = find_queue(here, errand);
 
-    if (!queue || is_for_another_node(here, errand) ||
-        failover_is_hopeless(here->node, &queue->group))
+    if (is_for_another_node(here, errand) ||
+        (queue ? failover_is_hopeless(here->node, &queue->group)
+               : !is_on_awaited_node(here->node, *errand->queue)))
         return false;
-    wait_on(here, errand->operation->origin, errand);
+    wait_on(here, errand->operation->origin, errand, !queue);
     return true;
 }
 
 bool failover_retries_far(struct broker_shard *here, const struct far_answer *answer,
                           const struct queue_errand *errand)
 {
-    return (answer->is_gone || errand->operation->refusal.code == REFUSAL_NOT_FOUND) &&
-           failover_retries(here, errand);
+    bool may_be_elsewhere = answer->is_gone && find_queue(here, errand);
+    bool is_unreached = errand->operation->refusal.code == REFUSAL_NOT_FOUND;
+
+    return (may_be_elsewhere || is_unreached) && failover_retries(here, errand);
 }
 
 bool failover_defers(struct broker_shard *here, struct queue *queue,
@@ -117,7 +138,7 @@ bool failover_defers(struct broker_shard *here, struct queue *queue,
         return false;
     if (queue->state == QUEUE_LIVE) {
         queue_touch(queue); /* x-expires must not delete a queue that a client waits for */
-        wait_on(here, here->shard->id, errand);
+        wait_on(here, here->shard->id, errand, false);
     } else if (!failover_retries(here, errand)) {
         give_up(here, errand);
     }
@@ -146,6 +167,21 @@ static bool go_on(struct broker_shard *here, const struct queue_errand *errand)
     return true;
 }
 
+/* False: it goes on waiting. If the link does not return, the link shard refuses the request. */
+static bool go_on_over_link(struct broker_shard *here, const struct queue_errand *errand)
+{
+    uint32_t home = peer_home(here->node, errand->queue->slot);
+
+    if (has_waited_enough(here, errand)) {
+        refuse_errand(here, errand, &home);
+        return true;
+    }
+    if (far_is_unlinked(here->node, *errand->queue) && peer_is_awaited(here->node, home))
+        return false;
+    failover_send(errand->operation, here, *errand->queue, errand->step);
+    return true;
+}
+
 /* ---- the turn ---- */
 
 void failover_turn(struct broker_shard *here)
@@ -160,7 +196,8 @@ void failover_turn(struct broker_shard *here)
     list_take_all(&errands, &failover_of(here)->errands);
     while ((link = list_pop_front(&errands))) {
         struct waiting_errand *waiting = CONTAINER_OF(link, struct waiting_errand, link);
-        if (go_on(here, &waiting->errand))
+        if (waiting->awaits_link ? go_on_over_link(here, &waiting->errand)
+                                 : go_on(here, &waiting->errand))
             mem_free(waiting);
         else
             begin_waiting(here, waiting);

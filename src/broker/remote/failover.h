@@ -8,7 +8,10 @@
 
 /* While no leader is in reach, the queue's ref in the catalog has LEADERLESS_SLOT. After REPLICA_PATIENCE_MS requests get 404,
  * consumers are cancelled and publishes get a nack. A publish that was with the old leader is sent to the next one
- * (senders.h). */
+ * (senders.h).
+ *
+ * After a stall of this node, requests and consumers of a queue without replicas wait in the same way for the link to its
+ * node (peer_is_awaited). */
 
 /* What waits for the leader of a replicated queue. Owner: the broker_shard. Thread: its shard. */
 struct failover {
@@ -46,7 +49,7 @@ struct queue_errand {
 /* On the shard of `queue`, which may be NULL. True: this copy cannot do it now, and the operation is taken. */
 bool failover_defers(struct broker_shard *here, struct queue *queue,
                      const struct queue_errand *errand);
-/* The queue was not where its ref pointed. True: it is replicated, and the operation is taken. */
+/* The queue was not where its ref pointed. True: it is replicated or its node is awaited, and the operation is taken. */
 bool failover_retries(struct broker_shard *here, const struct queue_errand *errand);
 
 struct far_answer;

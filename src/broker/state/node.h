@@ -58,7 +58,8 @@ struct peers {
     _Atomic bool has_old_node; /* one of them knows no replicated queues: the link shard says so */
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */
     _Atomic uint64_t changed_s;    /* by the steady clock: when one of these changed last */
-    _Atomic bool has_disk_alarm[PEERS_MAX]; /* the link shard says so */
+    _Atomic bool has_disk_alarm[PEERS_MAX];       /* the link shard says so */
+    _Atomic uint64_t awaited_until_ms[PEERS_MAX]; /* see peer_is_awaited */
     struct peer_clock clocks[PEERS_MAX];
     _Atomic uint64_t seen
         [PEERS_MAX]; /* the newest place of the agreement that its clients see; UINT64_MAX: it is away */

@@ -87,6 +87,22 @@ void peer_set_up(struct node *node, uint32_t home, bool is_up)
     }
 }
 
+void peer_set_awaited(struct node *node, uint32_t home, uint64_t until_ms)
+{
+    uint32_t number;
+
+    if (find_number(node, home, &number))
+        atomic_store(&node->peers.awaited_until_ms[number], until_ms);
+}
+
+bool peer_is_awaited(const struct node *node, uint32_t home)
+{
+    uint32_t number;
+
+    return find_number(node, home, &number) &&
+           clock_mono_ms() < atomic_load(&node->peers.awaited_until_ms[number]);
+}
+
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on)
 {
     uint32_t number;

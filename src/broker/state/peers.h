@@ -49,6 +49,7 @@ uint32_t peer_of(struct node *node, uint32_t home);
 /* What the link shard has heard from it (struct peers). */
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
+void peer_set_awaited(struct node *node, uint32_t home, uint64_t until_ms);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
 struct peer_time {
     uint64_t run;
@@ -86,6 +87,9 @@ static inline bool peers_have_older(const struct node *node, uint32_t version)
 
 /* Is there a link to or from the node with this home? Thread: any. */
 bool peer_is_heard(const struct node *node, uint32_t home);
+/* True for some seconds after a stall of this node. The other node has probably closed the link for that silence, and will
+ * accept a new one, so a lost link does not mean that its queues are down. Thread: any. */
+bool peer_is_awaited(const struct node *node, uint32_t home);
 bool peer_named_is_heard(const struct node *node, struct str name);
 /* This node and those that it hears. Thread: any. */
 uint32_t peers_count_running(const struct node *node);

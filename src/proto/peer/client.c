@@ -23,6 +23,11 @@
 #define PAUSE_MS_FIRST 4U /* after a link that was up: a failover waits for the answer */
 #define PAUSE_MS_MAX 2000U
 
+/* Links are looked at each second. After a gap this long, the other node may be about to close them. */
+#define STALL_MS 3000U
+/* This covers the wait for etcd (broker/metadata/agreed_catch_up.c), after which sessions learn of a lost link. */
+#define AWAITED_MS 15000U
+
 /* ---- consumers ---- */
 
 struct far_consumer *far_consumer_find(const struct peer_links *links, struct consumer_ref ref)
@@ -258,10 +263,29 @@ static void try_again(struct peer_client *client)
         timer_start(&client->links->here->shard->timers, timer, client->dial_ms);
 }
 
+/* It reads the clock itself, because the stall may have begun within this turn. */
+static void notice_stall(struct peer_client *client)
+{
+    uint64_t now_ms = clock_mono_ms();
+
+    if (client->is_up && now_ms > client->looked_ms + STALL_MS)
+        peer_set_awaited(client->links->node, client->home, now_ms + AWAITED_MS);
+    client->looked_ms = now_ms;
+}
+
+/* A node that refuses connections has stopped or crashed, so nobody waits for it. */
+static void note_failure(struct peer_client *client, bool is_refusal)
+{
+    if (is_refusal)
+        peer_set_awaited(client->links->node, client->home, 0);
+    absence_on_failure(client, is_refusal);
+}
+
 static void on_lost(struct peer_link *link)
 {
     struct peer_client *client = CONTAINER_OF(link, struct peer_client, wire);
 
+    notice_stall(client);
     /* The host of a node that stops or crashes closes the connection. Only silence may be a partition. */
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
     replication_set_reach(client, client->is_up ? REACH_UNSURE : REACH_DOWN);
@@ -277,7 +301,7 @@ static void on_lost(struct peer_link *link)
         cancel_consumers(client);
         on_state(client, 0, 0);
     }
-    absence_on_failure(client, link->was_turned_away);
+    note_failure(client, link->was_turned_away);
     try_again(client);
 }
 
@@ -298,7 +322,7 @@ static void on_dialled(void *context, int fd)
     if (fd == -ECONNREFUSED)
         client->is_cut_off = false;
     if (fd < 0) {
-        absence_on_failure(client, fd == -ECONNREFUSED);
+        note_failure(client, fd == -ECONNREFUSED);
         replication_set_reach(client, fd == -ECONNREFUSED ? REACH_GONE : REACH_DOWN);
     }
     if (fd >= 0)
@@ -359,6 +383,7 @@ static struct peer_client *client_new(struct peer_links *links, const struct pee
     client->home = facts->home;
     client->pause_ms = PAUSE_MS_MIN;
     client->since_ms = clock_wall_ms();
+    client->looked_ms = clock_mono_ms();
     list_push_back(&links->clients, &client->link);
     return client;
 }
@@ -392,6 +417,7 @@ void clients_look(struct peer_links *links)
         peer_set_up(links->node, client->home,
                     client->is_up); /* it may have had no number before */
         peer_set_disk_alarm(links->node, client->home, client->state & PEER_LOW_DISK);
+        notice_stall(client);
         link_look(&client->wire);
         client->has_left = !peer_find(links->node, client->home, &facts);
         if (client->has_left) {

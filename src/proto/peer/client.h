@@ -34,15 +34,16 @@ struct peer_client {
     struct dial *dial; /* while a thread connects */
     bool is_cut_off;   /* see struct peer_status */
     bool is_up;
-    bool has_left;     /* the catalog does not name it any more */
-    uint32_t version;  /* of its last link; 0: there was none */
-    uint64_t since_ms; /* since 1970 */
-    uint64_t dial_ms;  /* not before */
-    uint32_t pause_ms; /* until the next try, when this one fails */
-    uint64_t place;    /* that the home was told */
-    uint64_t seen;     /* likewise */
-    uint32_t state;    /* enum peer_state bits of the home */
-    uint32_t room;     /* the disk_budget_report of the home */
+    bool has_left;      /* the catalog does not name it any more */
+    uint32_t version;   /* of its last link; 0: there was none */
+    uint64_t since_ms;  /* since 1970 */
+    uint64_t dial_ms;   /* not before */
+    uint32_t pause_ms;  /* until the next try, when this one fails */
+    uint64_t place;     /* that the home was told */
+    uint64_t seen;      /* likewise */
+    uint32_t state;     /* enum peer_state bits of the home */
+    uint32_t room;      /* the disk_budget_report of the home */
+    uint64_t looked_ms; /* A long gap since this time shows that this node was stalled. */
     struct outstanding outstanding;
     const struct queue_ref *last_target; /* Only far_publish_to_all uses this, while it runs. */
     /* What sessions here call the position of a delivery is its tag on the link, plus this: so tags of an older link are none
