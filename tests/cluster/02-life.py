@@ -65,6 +65,22 @@ def a_crash():
 
 
 @check
+def quorum_status_names_a_replica_that_is_behind():
+    def warnings():
+        code, _, said = b.tool("quorum_status", "quorum", tool="rabbitmq-queues")
+        eq(code, 0, said)
+        return said
+
+    a.declare("quorum", {"x-queue-type": "quorum"})
+    until(lambda: warnings() == "", "all replicas in sync")
+    c.kill()
+    a.publish("quorum", b"not on c")
+    until(lambda: f"the replica on {c.name} is not in sync" in warnings(), "the warning")
+    assert b.name not in warnings()
+    a.ctl("delete_queue", "quorum")
+
+
+@check
 def who_lost_his_disk_joins_under_his_old_name():
     c.wipe()
     c.start()
@@ -76,10 +92,23 @@ def who_lost_his_disk_joins_under_his_old_name():
 
 @check
 def the_survivor_goes_on_alone_when_the_others_are_forgotten():
+    # A mirror is in sync at once only if its queue is empty.
+    for name in "mirrored.behind", "mirrored.whole":
+        a.declare(name)
+    a.publish("mirrored.behind", b"only on a")
+    a.ctl("set_policy", "mirrored", "^mirrored", '{"ha-mode": "all"}')
+    until(lambda: b.ctl("list_queues", "synchronised_slave_pids").count(b.name) == 1, "the mirror in sync")
+    until(lambda: b.ctl("list_queues", "slave_pids").count(b.name) == 2, "both mirrors")
     a.kill()
     c.kill()
-    assert "no majority" in b.ctl("forget_cluster_node", a.name, code=69)
-    b.ctl("forget_cluster_node", c.name)
+    refusal = b.ctl("forget_cluster_node", a.name, code=69)
+    assert "no majority" in refusal, refusal
+    assert "Confirmed messages that it has not received are then lost" in refusal, refusal
+    code, _, warnings = b.tool("forget_cluster_node", c.name)
+    eq(code, 0, warnings)
+    for said in refusal, warnings:
+        assert f"queue 'mirrored.behind' in vhost '/'. Forgetting {a.name} loses" in said, said
+        assert "mirrored.whole" not in said, said
     eq(b.nodes(), ("b", "b"))
     declare(b, "alone")
     c.remove()

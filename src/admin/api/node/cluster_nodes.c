@@ -2,6 +2,7 @@
 /* Nodes that join, leave or are forgotten. The program around the node does all of it. */
 #include "admin/api/node/cluster_nodes.h"
 
+#include "admin/api/node/unreplicated.h"
 #include "admin/api/routes.h"
 #include "admin/totals/etcd_voters.h"
 #include "base/err.h"
@@ -68,6 +69,11 @@ static void get_cluster_status(struct request *request)
 static void get_sole_copies(struct request *request)
 {
     (void)run(request, CLUSTER_SOLE_COPIES);
+}
+
+static void get_stranded_queues(struct request *request)
+{
+    request_answer(request, unreplicated_find_stranded(request));
 }
 
 static void get_discovered_peers(struct request *request)
@@ -137,6 +143,8 @@ static const struct admin_operation cluster_membership_operations[] = {
     ROUTE("GET", "/api/cluster/metadata-store", get_metadata_store_status, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/discovered", get_discovered_peers, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/sole-copies", get_sole_copies, FOR_TOOLS, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/api/cluster/stranded-queues", get_stranded_queues, FOR_TOOLS,
+          .need = NEEDS_NOTHING),
     ROUTE("POST", "/api/cluster/join", join_cluster, FOR_TOOLS, .need = NEEDS_PROGRAM),
     ROUTE("POST", "/api/cluster/forget", forget_cluster_node, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("POST", "/api/cluster/seed", update_cluster_nodes, FOR_TOOLS, .need = NEEDS_PROGRAM),

@@ -163,3 +163,49 @@ json_t *unreplicated_find_sole_copies(const struct node *node)
     reclaim_unpin(node->reclaim, &pin);
     return rows;
 }
+
+/* ---- replicated queues whose replicas in sync are all down ---- */
+
+struct stranded {
+    const struct node *node;
+    json_t *rows;
+};
+
+static void add_if_stranded(const struct visited_queue *queue, void *context)
+{
+    const struct replica_group *group = &queue->copies.group;
+    const struct stranded *all = context;
+    struct str name = queue->exchange ? queue->exchange->name : queue->record->name;
+    char holders[1000] = "";
+    char text[2000];
+
+    for (uint32_t i = 0; i < group->count; i++) {
+        struct str holder = home_name(all->node, group->members[i].node);
+        size_t len = strlen(holders);
+
+        if (copies_can_lead(&queue->copies, i))
+            return;
+        if (group->members[i].copy != 0 && holder.data)
+            (void)snprintf(holders + len, sizeof holders - len, "%s%.*s", len > 0 ? ", " : "",
+                           STR_ARG(holder));
+    }
+    if (group->count < 2 || holders[0] == '\0')
+        return;
+    (void)snprintf(text, sizeof text,
+                   "No running node has all messages of %s '%.*s' in vhost '%.*s'. Forgetting %s "
+                   "loses those that the other replicas lack.",
+                   queue->exchange ? "exchange" : "queue", STR_ARG(name),
+                   STR_ARG(queue->vhost->name), holders);
+    json_array_append_new(all->rows, json_pack("{s:o}", "warning", json_of_text(str_from_c(text))));
+}
+
+json_t *unreplicated_find_stranded(struct request *request)
+{
+    struct stranded all = {.node = request->node, .rows = json_array()};
+
+    if (request->node) {
+        (void)copies_visit(request, STR(""), STR(""), add_if_stranded, &all);
+        (void)copies_visit_hidden(request, STR(""), add_if_stranded, &all);
+    }
+    return all.rows;
+}

@@ -13,4 +13,8 @@ json_t *unreplicated_describe(const struct request *request);
  * stores. It covers all vhosts and all nodes, also those of older releases, which do not warn themselves. */
 json_t *unreplicated_find_sole_copies(const struct node *node);
 
+/* Returns a new array with a "warning" for each replicated queue or exchange whose replicas in sync are all down, as far as
+ * this node's catalog shows. It is empty while the node does not run. */
+json_t *unreplicated_find_stranded(struct request *request);
+
 #endif

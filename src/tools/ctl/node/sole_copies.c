@@ -10,17 +10,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-static json_t *ask_rows(const struct invocation *invocation)
+#define SOLE_COPIES_PATH "/api/cluster/sole-copies"
+#define STRANDED_PATH "/api/cluster/stranded-queues"
+
+static json_t *ask_rows(const struct invocation *invocation, const char *path)
 {
     struct answer answer = {0};
 
-    client_request(invocation, "GET", "/api/cluster/sole-copies", NULL, false, &answer);
+    client_request(invocation, "GET", path, NULL, false, &answer);
     return answer.body;
 }
 
 void sole_copies_add_warnings(const struct invocation *invocation, json_t *warnings)
 {
-    json_t *rows = ask_rows(invocation);
+    json_t *rows = ask_rows(invocation, SOLE_COPIES_PATH);
 
     for (size_t i = 0; i < json_array_size(rows); i++)
         json_array_append(warnings, json_object_get(json_array_get(rows, i), "warning"));
@@ -47,24 +50,42 @@ void sole_copies_warn_offline(const struct invocation *invocation, const char *n
                           node);
 }
 
-int run_node_removal(struct invocation *invocation, const struct command *command)
+static void warn(const struct invocation *invocation, const char *path, const char *node)
+{
+    json_t *rows = ask_rows(invocation, path);
+
+    sole_copies_print(invocation, rows, node);
+    json_decref(rows);
+}
+
+static int remove_node(struct invocation *invocation, const struct command *command, bool is_final)
 {
     int code = begin_command(invocation, command);
     char node[NODE_NAME_MAX];
     json_t *body = NULL;
-    json_t *rows;
 
     if (code != EXIT_SUCCESS)
         return code;
     if (command->body && !(body = command->body(invocation)))
         return EXIT_DATA;
     node_name_fill(invocation->count > 0 ? invocation->arguments[0] : invocation->node_name, node);
-    rows = ask_rows(invocation);
-    sole_copies_print(invocation, rows, node);
-    json_decref(rows);
+    warn(invocation, SOLE_COPIES_PATH, node);
+    /* Without a majority, the last removal also carries out the refused ones, so this names the queues of all nodes. */
+    if (is_final)
+        warn(invocation, STRANDED_PATH, NULL);
     code = ask_path(invocation, command, command->method, command->path, body, NULL);
     json_decref(body);
     if (code == EXIT_SUCCESS)
         print_result(invocation, command);
     return code;
+}
+
+int run_node_removal(struct invocation *invocation, const struct command *command)
+{
+    return remove_node(invocation, command, false);
+}
+
+int run_node_forgetting(struct invocation *invocation, const struct command *command)
+{
+    return remove_node(invocation, command, true);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Warns of delayed messages that only one node of a cluster stores. */
+/* Warns of messages that the removal of a node would lose. */
 #ifndef TOKKI_CTL_SOLE_COPIES_H
 #define TOKKI_CTL_SOLE_COPIES_H
 
@@ -13,5 +13,7 @@ void sole_copies_print(const struct invocation *invocation, const json_t *rows, 
 void sole_copies_warn_offline(const struct invocation *invocation, const char *node);
 /* Warns, and then runs a command that takes away the node in its argument, or else the target node. */
 int run_node_removal(struct invocation *invocation, const struct command *command);
+/* Works as run_node_removal, and also names the queues whose replicas in sync are all down. */
+int run_node_forgetting(struct invocation *invocation, const struct command *command);
 
 #endif

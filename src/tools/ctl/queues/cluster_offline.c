@@ -103,7 +103,7 @@ static int forget_offline(struct invocation *invocation, const struct command *c
 int forget_node(struct invocation *invocation, const struct command *command)
 {
     return invocation->is_offline ? forget_offline(invocation, command)
-                                  : run_node_removal(invocation, command);
+                                  : run_node_forgetting(invocation, command);
 }
 
 static int rename_in(struct roll *roll, const char *old_text, const char *new_text)

@@ -2,6 +2,8 @@
 /* Commands that show and change members and leaders. */
 #include "tools/ctl/queues/replicas.h"
 
+#include "admin/json/json.h"
+#include "base/escape.h"
 #include "base/mem.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
@@ -13,6 +15,7 @@
 #include <unistd.h>
 
 #define POLL_US 100000U
+#define REPLICAS_PATH "/api/queues/$p/$1/replicas"
 
 /* For free. Control characters are escaped. */
 static char *cell_text(const json_t *value)
@@ -61,6 +64,31 @@ int show_in_boxes(struct invocation *invocation, const struct command *command)
         !rows_print_as_csv(rows, invocation))
         print_in_boxes(rows);
     json_decref(rows);
+    return code;
+}
+
+/* The table keeps RabbitMQ's columns, which scripts count, so a warning names the replicas that are behind. */
+int show_quorum_status(struct invocation *invocation, const struct command *command)
+{
+    int code = show_in_boxes(invocation, command);
+    struct answer members;
+    char path[3000];
+
+    if (code != EXIT_SUCCESS || invocation->is_silent)
+        return code;
+    (void)fflush(stdout);
+    command_expand(invocation, REPLICAS_PATH, true, path, sizeof path);
+    client_request(invocation, "GET", path, NULL, false, &members);
+    for (size_t i = 0; i < json_array_size(members.body); i++) {
+        const json_t *member = json_array_get(members.body, i);
+
+        if (json_is_false(json_object_get(member, "synchronised")))
+            escape_print_line(
+                stderr,
+                "Warning: the replica on %s is not in sync, so it may lack confirmed messages",
+                json_string_in(member, "node"));
+    }
+    json_decref(members.body);
     return code;
 }
 
@@ -128,7 +156,7 @@ static int look_at_mirrors(struct invocation *invocation, const struct command *
                            struct mirrors *out)
 {
     json_t *members;
-    int code = ask_path(invocation, command, "GET", "/api/queues/$p/$1/replicas", NULL, &members);
+    int code = ask_path(invocation, command, "GET", REPLICAS_PATH, NULL, &members);
 
     *out = (struct mirrors){0};
     for (size_t i = 0; i < json_array_size(members); i++) {

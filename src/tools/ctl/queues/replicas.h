@@ -8,8 +8,8 @@
 typedef int command_runner(struct invocation *invocation, const struct command *command);
 
 /* replicas.c */
-command_runner show_in_boxes, rebalance, resize_queues, force_checkpoint, sync_queue,
-    cancel_sync_queue;
+command_runner show_in_boxes, show_quorum_status, rebalance, resize_queues, force_checkpoint,
+    sync_queue, cancel_sync_queue;
 /* replica_checks.c */
 command_runner check_replicas, check_leaders, await_replicas;
 /* peek.c */
