@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Limits and statistics count the clients of all nodes, and users of other backends reach the queues of all nodes.
+import re
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Node
 from login_service import LoginService
@@ -218,6 +220,31 @@ def findings_fail_as_soon_as_a_node_hangs():
     finally:
         b.thaw()
     assert code == 69 and "no findings" not in out, (code, out, said)
+
+
+@check
+def a_move_outlives_the_node_that_was_asked():
+    def states():
+        return a.ctl("list_jobs", "-s", "state").split()
+
+    a.declare("moved")
+    a.declare("slow")
+    with a.visit() as ch:
+        for _ in range(1000):
+            ch.publish("", "slow", "")
+        until(lambda: ch.count("slow") == 1000, "the messages")
+    until(lambda: "1000" in b.ctl("list_queues", "messages"), "the link")
+    with ThreadPoolExecutor() as pool:
+        move = pool.submit(b.tool, "move_messages", "slow", "moved", "--rate", "2")
+        # By the third message, the tool has long had the number of its job.
+        with a.visit() as ch:
+            until(lambda: ch.count("moved") >= 3, "the job")
+        b.kill()
+        code, _, said = move.result()
+    assert code == 69 and "It goes on" in said and "still in the queue" not in said, (code, said)
+    assert "running" in states()
+    a.ctl("stop_job", re.search(r"stop_job (\d+)", said)[1])
+    until(lambda: "running" not in states(), "the end of the job")
 
 
 main()

@@ -290,14 +290,18 @@ int run_job(struct invocation *invocation, const struct command *command)
     json_t *job;
     int code = ask_node(invocation, command, &job);
     const char *reason;
+    long long id;
 
     if (code != EXIT_SUCCESS)
         return code;
+    id = number_of(job, "id");
     job = wait_for(invocation, job);
     if (!job) {
-        fputs("Error:\nthe node has stopped responding; messages that were not moved are still in "
-              "the queue\n",
-              stderr);
+        /* The job runs on the queue's node, which may not be the one that was asked. */
+        print_errorf(
+            "a node has stopped responding, so the state of job %lld is unknown. It goes on if the "
+            "queue's node still runs; use 'list_jobs' or 'stop_job %lld' on a running node",
+            id, id);
         return EXIT_UNAVAILABLE;
     }
     reason = json_string_value(json_object_get(job, "reason"));
