@@ -122,6 +122,54 @@ def classic_queues_come_back_as_such_whatever_the_default_type_is():
 
 
 @check
+def a_durable_queue_with_a_generated_name_comes_back():
+    with Node(SMALL_FILES) as node:
+        publisher, path = Publisher(node), f"{node.broker.directory}/backup"
+        name = publisher.ch.rpc("queue.declare", queue="", durable=True).queue
+        publisher.put(name, "kept")
+        back_up(node.broker, path)
+        publisher.ch.rpc("queue.delete", queue=name)
+        restore(node, path)
+        eq(publisher.ch.drain(name), ["kept"])
+
+
+@check
+def a_blocked_restore_names_the_cause_and_ends_at_its_timeout():
+    def attempt():
+        return ctl(node.broker.data, "restore", path, "--queue=.", "--timeout", 1, code=75)
+
+    with Node(SMALL_FILES) as node:
+        api, path, publisher = Api(node.broker.http_port()), backup_of(node, "classic"), Publisher(node)
+        declare(publisher.ch, "ballast", {})
+        publisher.put("ballast", "x" * 2_000_000)
+        ctl(node.broker.data, "set_vhost_limits", '{"max-bytes": 1048576}')
+        until(lambda: api.get("/vhost-usage/%2F")[0]["limit_reached"], "the full vhost")
+        said = attempt()
+        assert "has reached max-bytes" in said and "alarm" not in said, said
+        ctl(node.broker.data, "clear_vhost_limits")
+        ctl(node.broker.data, "set_vm_memory_high_watermark", 0)
+        until(lambda: api.get("/nodes")[0]["mem_alarm"], "the alarm")
+        assert "the timeout is over, and a memory or disk alarm" in attempt()
+        ctl(node.broker.data, "set_vm_memory_high_watermark", 0.6)
+        restore(node, path)
+        eq(node.channel().count("classic"), len(TEXTS))
+
+
+@check
+def a_queue_that_may_drop_duplicates_is_named():
+    with Node(SMALL_FILES) as node:
+        publisher, path = Publisher(node), f"{node.broker.directory}/backup"
+        declare(publisher.ch, "once", {"x-message-deduplication": True, "x-max-length": 10})
+        declare(publisher.ch, "limited", {"x-max-length": 10})
+        for name in "once", "limited":
+            publisher.put(name, "text", headers={"x-deduplication-header": "key"})
+        back_up(node.broker, path)
+        warnings = restore(node, path)
+        assert "queue 'once' in vhost '/' deduplicates" in warnings and "limited" not in warnings, warnings
+        eq([publisher.ch.count(name) for name in ("once", "limited")], [1, 2])
+
+
+@check
 def a_later_policy_limits_restored_messages():
     with Node(SMALL_FILES) as node:
         path = backup_of(node, "classic")

@@ -148,19 +148,13 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 /* Joins the warning that the order came with, if any, and that of a target which may drop messages. */
 static json_t *describe_warning(const struct job *job)
 {
-    static const char *const risks[] = {
-        [DROPS_OLDEST] =
-            "has a length limit, and may have dropped its oldest messages to make room",
-        [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
-        [DROPS_UNCONSUMED] =
-            "has a message TTL of 0, so messages that no consumer took at once have expired"};
     const char *given = json_string_in(job->order, "warning");
     char text[JOB_WARNING_MAX + sizeof job->risk.queue + 100];
 
     if (job->risk.kind == DROPS_NOTHING)
         return json_string(given);
     (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", given, *given ? "; " : "",
-                   job->risk.queue, risks[job->risk.kind]);
+                   job->risk.queue, drop_risk_text(&job->risk));
     return json_of_text(str_from_c(text));
 }
 

@@ -112,6 +112,9 @@ struct drop_risk {
     char queue[UINT8_MAX + 1]; /* the first such queue that got a copy */
 };
 
+/* Returns what a warning says after the queue's name. It is empty for DROPS_NOTHING. */
+const char *drop_risk_text(const struct drop_risk *risk);
+
 /* Owner: who asks, on its stack. Strings are borrowed. */
 struct message_change {
     enum message_change_kind kind;

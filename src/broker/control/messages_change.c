@@ -200,6 +200,19 @@ static bool publish_delayed(struct change_call *ask, struct chosen_message *chos
     return true;
 }
 
+const char *drop_risk_text(const struct drop_risk *risk)
+{
+    static const char *const texts[] = {
+        [DROPS_NOTHING] = "",
+        [DROPS_OLDEST] =
+            "has a length limit, and may have dropped its oldest messages to make room",
+        [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
+        [DROPS_UNCONSUMED] =
+            "has a message TTL of 0, so messages that no consumer took at once have expired"};
+
+    return texts[risk->kind];
+}
+
 static void note_risk_of(struct change_call *ask, const struct vhost *vhost, struct str name)
 {
     struct broker_shard *here = ask->session.broker;
@@ -213,7 +226,8 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
         (picks(ask->change) && queue->ref.incarnation == ask->change->queue.incarnation))
         return;
     rules = policy_queue_effective(&here->policies, view, queue->name, queue->arguments);
-    if (rules.overflow == OVERFLOW_DROP_HEAD &&
+    /* Numbered messages are from a backup, and pass any length limit (remote/restored.h). */
+    if (ask->change->first_number == 0 && rules.overflow == OVERFLOW_DROP_HEAD &&
         (rules.max_length != QUEUE_NO_LIMIT || rules.max_bytes != QUEUE_NO_LIMIT))
         risk->kind = DROPS_OLDEST;
     else if (rules.deduplicates)
@@ -237,8 +251,6 @@ static void note_targets(struct change_call *ask, const struct chosen_message *c
     const struct route_cache *route = ask->session.route;
     struct str name;
 
-    if (ask->change->kind == MESSAGES_ADD) /* No job does that, so nobody asks. */
-        return;
     if (chosen->queue.data) {
         note_target(ask, vhost, chosen->queue);
         return;

@@ -277,6 +277,8 @@ static void add_messages(struct request *request, const json_t *messages, bool a
         answer_added(request, rc, done, change.first_number != 0, &change.refusal);
     else
         request_refuse(request, REQUEST_BAD, "The messages are malformed");
+    if (done > 0 && change.risk.kind != DROPS_NOTHING)
+        json_object_set_new(request->answer, "risk", json_string(drop_risk_text(&change.risk)));
 }
 
 /* A stream takes each publishing id of a named publisher once. */
@@ -303,15 +305,26 @@ static void add_entries(struct request *request, struct str batch)
     answer_added(request, rc, outcome == PUBLISH_SAFE, token != 0, &refusal);
 }
 
+/* Returns true if publishers of the vhost must wait, and then the request is answered. */
+static bool answer_if_blocked(struct request *request)
+{
+    uint32_t alarms = vhost_alarms_by_name(request->node, request->names[0]);
+
+    if (alarms != 0)
+        request_answer(request, json_pack("{s:b, s:b}", "is_blocked", true, "is_at_max_bytes",
+                                          (alarms & ~ALARMS_OF_VHOST) == 0));
+    return alarms != 0;
+}
+
 /* The body has `messages` for a queue, or the `entries` of one batch for a stream. The answer counts those that are safe.
  * With `source`, `token` and `first` the messages are numbered (tools/ctl/queues/restore_run.h). */
 static void restore_messages(struct request *request)
 {
     const json_t *entries = json_object_get(request->body, "entries");
 
-    if (vhost_alarms_by_name(request->node, request->names[0]) != 0)
-        request_answer(request, json_pack("{s:b}", "is_blocked", true));
-    else if (entries)
+    if (answer_if_blocked(request))
+        return;
+    if (entries)
         add_entries(request, json_text(entries));
     else
         add_messages(request, json_object_get(request->body, "messages"), false);
@@ -320,9 +333,7 @@ static void restore_messages(struct request *request)
 /* The same for a delayed exchange. Behind its four texts each message has the time when it is due, in Unix milliseconds. */
 static void restore_delayed(struct request *request)
 {
-    if (vhost_alarms_by_name(request->node, request->names[0]) != 0)
-        request_answer(request, json_pack("{s:b}", "is_blocked", true));
-    else
+    if (!answer_if_blocked(request))
         add_messages(request, json_object_get(request->body, "messages"), true);
 }
 

@@ -2,6 +2,7 @@
 /* Options may stand before and behind the command. */
 #include "tools/ctl/cli/invocation.h"
 
+#include "base/clock.h"
 #include "base/escape.h"
 #include "base/mem.h"
 #include "base/spelling.h"
@@ -543,4 +544,10 @@ void invocation_fini(struct invocation *invocation)
     free(invocation->own_cookie);
     free(invocation->own_password);
     mem_free(invocation->own_words);
+}
+
+bool invocation_has_timed_out(const struct invocation *invocation, uint64_t since_ms)
+{
+    return invocation->has_timeout && invocation->timeout_s > 0 &&
+           (clock_mono_ms() - since_ms) / 1000 >= (uint64_t)invocation->timeout_s;
 }

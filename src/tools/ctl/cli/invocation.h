@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define ARGUMENTS_MAX 64U
 
@@ -91,5 +92,8 @@ const char *invocation_option(const struct invocation *invocation, const char *n
 MUST_CHECK bool invocation_read(int argc, char **argv, struct invocation *out);
 /* Nothing in it counts any more. */
 void invocation_fini(struct invocation *invocation);
+
+/* Has a --timeout that was given passed since `since_ms`? The default timeout ends no wait. */
+bool invocation_has_timed_out(const struct invocation *invocation, uint64_t since_ms);
 
 #endif

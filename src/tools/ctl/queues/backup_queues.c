@@ -10,6 +10,7 @@
 #include "backup/letters.h"
 #include "backup/rescue_file.h"
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/escape.h"
 #include "base/lines.h"
@@ -46,8 +47,9 @@ struct transfer {
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
-    bool is_unnumbered;    /* a node of an older version has ignored the numbers of messages */
-    bool has_real_queue;   /* among the chosen, which may all be exchanges */
+    bool is_unnumbered;  /* a node of an older version has ignored the numbers of messages */
+    bool has_real_queue; /* among the chosen, which may all be exchanges */
+    bool has_timed_out;
     struct lines warnings; /* of what stays behind */
     struct backup_failure failure;
 };
@@ -62,9 +64,10 @@ struct sending {
     size_t bytes;
     uint64_t waiting; /* messages in either */
     uint64_t sent;
-    uint64_t read;       /* entries of a stream: the number of the last one */
-    uint64_t read_bytes; /* of those entries */
-    bool has_told_of_alarm;
+    uint64_t read;          /* entries of a stream: the number of the last one */
+    uint64_t read_bytes;    /* of those entries */
+    const char *told_block; /* the last reason for waiting that was printed; or NULL */
+    bool has_told_of_risk;
 };
 
 /* ---- requests ---- */
@@ -243,10 +246,12 @@ static int check_can_be_declared(struct transfer *transfer, const struct stored_
         return backup_fail(&transfer->failure, ERR_STOPPED,
                            "the broker has no such virtual host; add it, or import the backup's "
                            "definitions first");
-    if (status == 200 && str_starts_with(queue->name, STR("amq.")))
-        return backup_fail(&transfer->failure, ERR_STOPPED,
-                           "only the broker gives such names, so it cannot be declared; choose a "
-                           "pattern without it, such as '^(?!amq\\.)'");
+    if (status == 200 && str_starts_with(queue->name, STR("amq.")) &&
+        !str_starts_with(queue->name, STR("amq.gen-")))
+        return backup_fail(
+            &transfer->failure, ERR_STOPPED,
+            "its name is reserved for the broker, so it cannot be declared; choose a "
+            "pattern without it, such as '^(?!amq\\.)|^amq\\.gen-'");
     return status == 200 ? 0 : ERR_STOPPED;
 }
 
@@ -344,29 +349,59 @@ static int check_destinations(struct transfer *transfer)
 
 /* ---- sending ---- */
 
-/* While an alarm blocks publishers, it waits as they do. Returns the answer; NULL: there is none. */
+/* Waits for a second. Returns false instead if a --timeout that was given is over. */
+static bool wait_while_blocked(struct sending *sending, bool is_at_max_bytes, uint64_t since_ms)
+{
+    static const char *const by_alarm = "a memory or disk alarm blocks publishers";
+    static const char *const by_limit =
+        "the vhost has reached max-bytes, which blocks its publishers";
+    const char *block = is_at_max_bytes ? by_limit : by_alarm;
+    struct transfer *transfer = sending->transfer;
+
+    if (invocation_has_timed_out(transfer->invocation, since_ms)) {
+        (void)backup_fail(&transfer->failure, 0, "the timeout is over, and %s", block);
+        transfer->has_timed_out = true;
+        return false;
+    }
+    if (sending->told_block != block)
+        fprintf(stderr, "Warning: %s; waiting for %s\n", block,
+                is_at_max_bytes ? "consumers or a higher limit" : "its end");
+    sending->told_block = block;
+    (void)sleep(1);
+    return true;
+}
+
+/* While publishers are blocked, it waits as they do. Returns the answer; NULL: there is none. */
 static json_t *post(struct sending *sending, const json_t *body)
 {
     const struct stored_queue *queue = sending->queue;
     const char *route = queue->exchange.data ? "/api/backup/delayed/" : "/api/backup/messages/";
     struct str name = stored_queue_name(queue);
+    uint64_t since_ms = clock_mono_ms();
 
     for (;;) {
         json_t *answer;
         long status =
             ask_about(sending->transfer, "POST", route, queue->vhost, &name, body, &answer);
+        bool is_at_max_bytes = json_is_true(json_object_get(answer, "is_at_max_bytes"));
 
         if (status == 200 && !json_is_true(json_object_get(answer, "is_blocked")))
             return answer;
         json_decref(answer);
-        if (status != 200)
+        if (status != 200 || !wait_while_blocked(sending, is_at_max_bytes, since_ms))
             return NULL;
-        if (!sending->has_told_of_alarm)
-            fputs("Warning: a memory or disk alarm blocks publishers; waiting for its end\n",
-                  stderr);
-        sending->has_told_of_alarm = true;
-        (void)sleep(1);
     }
+}
+
+/* A confirm does not tell whether the queue has kept a message, so the count cannot leave out the dropped ones. */
+static void warn_of_risk(struct sending *sending, const char *risk)
+{
+    if (risk[0] == '\0' || sending->has_told_of_risk)
+        return;
+    sending->has_told_of_risk = true;
+    escape_print_line(stderr,
+                      "Warning: queue '%.*s' in vhost '%.*s' %s; messages_restored counts them too",
+                      STR_ARG(sending->queue->name), STR_ARG(sending->queue->vhost), risk);
 }
 
 static void note_unnumbered(struct transfer *transfer)
@@ -390,6 +425,7 @@ static uint64_t send_batch(struct sending *sending, const json_t *body)
         bool is_repeatable = json_is_true(json_object_get(answer, "is_repeatable"));
         bool may_repeat = is_repeatable && failure->text[0] == '\0';
 
+        warn_of_risk(sending, json_string_in(answer, "risk"));
         if (answer && !is_repeatable)
             note_unnumbered(sending->transfer);
         if (answer && failure->text[0] == '\0')
@@ -583,6 +619,8 @@ static int restore_chosen(struct transfer *transfer, uint32_t source, int rc)
 /* Returns the exit code. */
 static int end_transfer(struct transfer *transfer, int rc)
 {
+    int code = EXIT_SUCCESS;
+
     for (struct str rest = lines_end(&transfer->warnings); rest.len > 0 && rc == 0;) {
         struct str line = lines_take(&rest);
 
@@ -592,7 +630,9 @@ static int end_transfer(struct transfer *transfer, int rc)
     restore_run_fini(&transfer->run);
     mem_free(transfer->queues);
     pattern_fini(&transfer->pattern);
-    return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &transfer->failure);
+    if (rc != 0)
+        code = backup_complain(rc, &transfer->failure);
+    return transfer->has_timed_out ? EXIT_TIMEOUT : code;
 }
 
 int restore_queues(struct invocation *invocation, const struct command *command,

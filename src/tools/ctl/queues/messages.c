@@ -267,13 +267,11 @@ static bool is_running(const json_t *job)
 static json_t *wait_for(const struct invocation *invocation, json_t *job)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
-    bool has_limit = invocation->has_timeout && invocation->timeout_s > 0;
     uint64_t began_ms = clock_mono_ms();
     char path[60];
 
     snprintf(path, sizeof path, "/api/jobs/%lld", number_of(job, "id"));
-    while (job && is_running(job) &&
-           (!has_limit || (clock_mono_ms() - began_ms) / 1000 < (uint64_t)invocation->timeout_s)) {
+    while (job && is_running(job) && !invocation_has_timed_out(invocation, began_ms)) {
         struct answer answer;
         (void)nanosleep(&pause, NULL);
         client_request(invocation, "GET", path, NULL, false, &answer);
