@@ -37,6 +37,9 @@ def waiting_nodes_name_the_one_that_stopped_last():
     b.start(wait=False)
     for node in a, b:
         node.await_log(f"waits_for='{c.name}'")
+    said = a.ctl("status", "--timeout", "1", code=75)
+    warning, error = said.split("Error:")
+    assert f"waits for {c.name};" in warning and f"waits for {c.name};" in error, said
 
 
 @check

@@ -43,13 +43,14 @@ enum cluster_task {
     CLUSTER_LAST_VOTERS, /* the same without waiting, a few seconds old */
     CLUSTER_OWN_VOTER,   /* is this node's own voter missing: true or false */
     CLUSTER_SOLE_COPIES, /* unreplicated_find_sole_copies, also after stop_app */
-    CLUSTER_DISCOVER,    /* the names that peer discovery finds */
-                         /* Other nodes ask for these. */
-    CLUSTER_SHOW,        /* who is in the cluster */
-    CLUSTER_ADMIT,       /* {"name", "host", "port", "type"}: it joins, or changes its type */
-    CLUSTER_DISMISS,     /* {"node"}: it leaves */
-    CLUSTER_SNAPSHOT,    /* the metadata that a stopped node has saved, for a forced start */
-    CLUSTER_FORCE,       /* {"forgotten"}: this waiting node starts in place of a forced one */
+    CLUSTER_AWAITED,  /* the nodes that this node's start waits for, as one text; it may be empty */
+    CLUSTER_DISCOVER, /* the names that peer discovery finds */
+                      /* Other nodes ask for these. */
+    CLUSTER_SHOW,     /* who is in the cluster */
+    CLUSTER_ADMIT,    /* {"name", "host", "port", "type"}: it joins, or changes its type */
+    CLUSTER_DISMISS,  /* {"node"}: it leaves */
+    CLUSTER_SNAPSHOT, /* the metadata that a stopped node has saved, for a forced start */
+    CLUSTER_FORCE,    /* {"forgotten"}: this waiting node starts in place of a forced one */
 };
 
 struct cluster_answer {

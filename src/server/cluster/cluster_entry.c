@@ -61,6 +61,13 @@ static void tell_failure(const struct waiting *waiting, const char *reason, stru
         lines_add(errors, "it has waited for %s", waiting->awaited);
 }
 
+static void show_awaited(struct cluster_life *life, const char *names)
+{
+    pthread_mutex_lock(&life->mutex);
+    (void)snprintf(life->awaited, sizeof life->awaited, "%s", names);
+    pthread_mutex_unlock(&life->mutex);
+}
+
 static bool hears_news(struct waiting *waiting, const char *reason)
 {
     struct hearing heard;
@@ -75,6 +82,7 @@ static bool hears_news(struct waiting *waiting, const char *reason)
     if (waiting->has_news || strcmp(heard.awaited, waiting->awaited) == 0)
         return waiting->has_news;
     memcpy(waiting->awaited, heard.awaited, sizeof heard.awaited);
+    show_awaited(waiting->life, heard.awaited);
     /* While another node runs, a majority is usually only seconds away. */
     if (heard.awaited[0] != '\0' && !heard.does_any_run && !waiting->defers)
         tell_waiting(waiting, reason);
@@ -385,6 +393,7 @@ static int enter(struct cluster_life *life, struct roll *roll, bool (*goes_on)(v
         if (!waiting.has_news)
             break;
     }
+    show_awaited(life, "");
     return rc;
 }
 

@@ -15,6 +15,8 @@
 
 #include <pthread.h>
 
+#define AWAITED_MAX 1000U
+
 /* Is it a blank node that looks for its cluster? Other nodes get these numbers. */
 enum seeking { SEEKING_NOT = 0, SEEKING_AS_NODE = 1, SEEKING_AS_WITNESS = 2 };
 
@@ -48,6 +50,8 @@ struct cluster_life {
     _Atomic uint64_t roll_place;
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
     json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
+    char awaited
+        [AWAITED_MAX]; /* The mutex guards these names of the nodes that the start waits for. */
 };
 
 /* Learns from the data directory whether it is in a cluster. Errors are told. */

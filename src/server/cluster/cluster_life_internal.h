@@ -11,7 +11,6 @@
 #define ROUND_MS 30000U
 /* Timeout of a simple question to another node. */
 #define ASK_MS 5000U
-#define AWAITED_MAX 1000U
 
 /* ---- cluster_life.c ---- */
 

@@ -132,6 +132,14 @@ int task_sole_copies(const struct errand *errand)
     return 0;
 }
 
+int task_awaited(const struct errand *errand)
+{
+    pthread_mutex_lock(&errand->life->mutex);
+    errand->answer->json = json_string(errand->life->awaited);
+    pthread_mutex_unlock(&errand->life->mutex);
+    return 0;
+}
+
 int task_discover(const struct errand *errand)
 {
     errand->answer->json = discovery_list(life_formation(errand->life), errand_own_name(errand),

@@ -68,6 +68,7 @@ int cluster_task_run(struct cluster_life *life, enum cluster_task task, struct n
         [CLUSTER_VOTERS] = task_voters,       [CLUSTER_LAST_VOTERS] = task_last_voters,
         [CLUSTER_OWN_VOTER] = task_own_voter, [CLUSTER_SNAPSHOT] = task_snapshot,
         [CLUSTER_FORCE] = task_force,         [CLUSTER_SOLE_COPIES] = task_sole_copies,
+        [CLUSTER_AWAITED] = task_awaited,
     };
     const struct errand errand = {life, node, order, erase, answer};
 

@@ -33,6 +33,7 @@ int task_show(const struct errand *errand);
 /* [{"name", "host", "port", "type", "status", "etcd_vote"}], without this node if it is alone; the status of who does not run is missing. */
 int task_status(const struct errand *errand);
 int task_sole_copies(const struct errand *errand);
+int task_awaited(const struct errand *errand);
 int task_discover(const struct errand *errand);
 
 /* ---- cluster_voters.c ---- */

@@ -28,6 +28,17 @@ static const char *state_name(const struct request *request)
     return request->node && node_is_paused(request->node) ? "paused" : names[request->state];
 }
 
+static void add_awaited_nodes(struct request *request)
+{
+    const struct program_access *program = request->program;
+    struct cluster_answer awaited = {0};
+
+    if (program->cluster(program->program, CLUSTER_AWAITED, NULL, NULL, &awaited) == 0 &&
+        json_string_length(awaited.json) > 0)
+        json_object_set(request->answer, "waits_for", awaited.json);
+    json_decref(awaited.json);
+}
+
 static void get_node(struct request *request)
 {
     const char *source = plugins_source(request->program->plugins_file.data);
@@ -39,6 +50,8 @@ static void get_node(struct request *request)
                              "enabled_plugin_file", json_of_text(request->program->plugins_file),
                              "enabled_plugin_source", json_of_text(str_from_c(source)),
                              "rabbitmq_version", request_compatibility(request)->version));
+    if (request->state == NODE_STARTS)
+        add_awaited_nodes(request);
 }
 
 static void get_node_settings(struct request *request)

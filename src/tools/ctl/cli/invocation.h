@@ -78,6 +78,7 @@ struct invocation {
     const char *reason;            /* for the clients whose connections are closed; or NULL */
     long long counted;             /* by the answer */
     char node_name[NODE_NAME_MAX]; /* of the node that answers, once it was asked */
+    bool is_node_starting;         /* when it was asked for its name */
     char *own_cookie;              /* heap: copies of what argv does not show any more */
     char *own_password;
     char **own_words; /* heap: argv with an alias replaced; or NULL */

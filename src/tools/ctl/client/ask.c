@@ -102,6 +102,7 @@ static char *ask_state(struct invocation *invocation, struct answer *answer)
     client_request(invocation, "GET", "/api/node", NULL, false, answer);
     name = json_string_value(json_object_get(answer->body, "node"));
     state = json_string_value(json_object_get(answer->body, "state"));
+    invocation->is_node_starting = state && strcmp(state, "starting") == 0;
     if (name)
         snprintf(invocation->node_name, sizeof invocation->node_name, "%s", name);
     else
@@ -133,6 +134,21 @@ json_t *node_description(const struct invocation *invocation)
 
     client_request(invocation, "GET", "/api/node", NULL, false, &answer);
     return answer.body;
+}
+
+bool node_describe_wait(const struct invocation *invocation, char text[NODE_WAIT_TEXT_MAX])
+{
+    json_t *node = invocation->is_node_starting ? node_description(invocation) : NULL;
+    const char *names = json_string_value(json_object_get(node, "waits_for"));
+    bool waits = names != NULL;
+
+    if (waits)
+        (void)snprintf(text, NODE_WAIT_TEXT_MAX,
+                       "the node is still starting, and waits for %s; start them, or use "
+                       "force_boot if they are lost",
+                       names);
+    json_decref(node);
+    return waits;
 }
 
 const char *node_rabbitmq_version(const struct invocation *invocation, bool may_ask)
@@ -252,10 +268,15 @@ int refuse_answer(const struct invocation *invocation, const struct command *com
 
     bool is_bare = word && strcmp(word, "no_such_vhost") == 0 && !command->is_grant;
     bool is_json = invocation->format == FORMAT_JSON && !command->columns;
-    char text[1000];
+    char wait[NODE_WAIT_TEXT_MAX];
+    char text[300 + NODE_WAIT_TEXT_MAX];
 
     if (!reason)
         reason = answer->error;
+    if ((answer->is_late || answer->status == 503) && node_describe_wait(invocation, wait)) {
+        (void)snprintf(text, sizeof text, "%.200s: %s", reason, wait);
+        reason = text;
+    }
     if (word && strncmp(word, "no_such", 7) == 0 && command->is_grant) {
         drop_quotes(reason, text, sizeof text);
         reason = text;

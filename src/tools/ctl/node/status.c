@@ -253,9 +253,16 @@ static void print_totals(const json_t *totals)
 int show_status(struct invocation *invocation, const struct command *command)
 {
     const struct unit *unit = unit_of(invocation);
+    int code = unit ? begin_command(invocation, command) : EXIT_USAGE;
+    char wait[NODE_WAIT_TEXT_MAX];
     json_t *status;
-    int code = unit ? ask_node(invocation, command, &status) : EXIT_USAGE;
 
+    if (code != EXIT_SUCCESS)
+        return code;
+    /* Scripts use this command to wait for a start, so it does not fail yet. */
+    if (is_for_people(invocation) && !invocation->is_silent && node_describe_wait(invocation, wait))
+        escape_print_line(stderr, "Warning: %s", wait);
+    code = ask_path(invocation, command, command->method, command->path, NULL, &status);
     if (code != EXIT_SUCCESS)
         return code;
     if (!print_as_data(invocation, status)) {
