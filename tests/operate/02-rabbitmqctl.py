@@ -2,6 +2,7 @@
 # rabbitmqctl: users, permissions, virtual hosts, limits and listings, with RabbitMQ's words, columns and exit codes.
 import json
 import subprocess
+from unittest import mock
 
 from broker import TokkiMQ
 from harness import *
@@ -237,6 +238,36 @@ def aliases_stand_for_commands():
     assert "hush" not in ctl("--aliases-file", path, "au", "ann", "hush", "too many", code=64)
     ctl("--aliases-file", path, "no alias", code=64)
     assert "cannot read the aliases" in ctl("lv", "--aliases-file", path + "-missing", code=64)
+
+
+@check
+def the_environment_names_an_aliases_file_of_any_editor():
+    path = os.path.join(broker.directory, "odd-aliases")
+    line, wanted = b"lv = list_vhosts -s name", ctl("list_vhosts", "-s", "name")
+
+    def run(content, *words, code=0):
+        with open(path, "wb") as file:
+            file.write(content)
+        with mock.patch.dict(os.environ, RABBITMQ_CLI_ALIASES_FILE=path):
+            return ctl("lv", *words, code=code)
+
+    for content in (
+        line,
+        b"# comment\r\n" + line + b"\r\n",
+        b"\xef\xbb\xbf" + line + b"\n",
+        (line.decode() + "\r\n").encode("utf-16"),
+        bytes(range(1, 256)) + b"\n" + line,
+        b"long = " + b"x" * 500_000 + b"\n" + line,
+        b"lv = list_vhosts -s" + b" " * 500_000 + b"'name",
+    ):
+        eq(run(content), wanted, content[:40])
+    for content in b"ab\0\0cd\n" + line, line + b"\n" * 2**20:
+        assert "cannot read the aliases" in run(content, code=64), content[:40]
+    for content in b"", b"lv =", b"lv = lv", b"lv = \xff\xfe\\", b"lv = " + b"x" * 500_000:
+        run(content, code=64)
+    run(b"lv = list_vhosts" + b" name" * 100_000, code=64)
+    # The option wins over the variable.
+    assert "cannot read the aliases" in run(line, "--aliases-file", path + "-missing", code=64)
 
 
 @check
