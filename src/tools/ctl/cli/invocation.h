@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define ARGUMENTS_MAX 64U
 
@@ -77,6 +78,7 @@ struct invocation {
     const char *reason;            /* for the clients whose connections are closed; or NULL */
     long long counted;             /* by the answer */
     char node_name[NODE_NAME_MAX]; /* of the node that answers, once it was asked */
+    bool is_node_starting;         /* when it was asked for its name */
     char *own_cookie;              /* heap: copies of what argv does not show any more */
     char *own_password;
     char **own_words; /* heap: argv with an alias replaced; or NULL */
@@ -91,5 +93,8 @@ const char *invocation_option(const struct invocation *invocation, const char *n
 MUST_CHECK bool invocation_read(int argc, char **argv, struct invocation *out);
 /* Nothing in it counts any more. */
 void invocation_fini(struct invocation *invocation);
+
+/* Has a --timeout that was given passed since `since_ms`? The default timeout ends no wait. */
+bool invocation_has_timed_out(const struct invocation *invocation, uint64_t since_ms);
 
 #endif

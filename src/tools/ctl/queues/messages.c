@@ -267,13 +267,11 @@ static bool is_running(const json_t *job)
 static json_t *wait_for(const struct invocation *invocation, json_t *job)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
-    bool has_limit = invocation->has_timeout && invocation->timeout_s > 0;
     uint64_t began_ms = clock_mono_ms();
     char path[60];
 
     snprintf(path, sizeof path, "/api/jobs/%lld", number_of(job, "id"));
-    while (job && is_running(job) &&
-           (!has_limit || (clock_mono_ms() - began_ms) / 1000 < (uint64_t)invocation->timeout_s)) {
+    while (job && is_running(job) && !invocation_has_timed_out(invocation, began_ms)) {
         struct answer answer;
         (void)nanosleep(&pause, NULL);
         client_request(invocation, "GET", path, NULL, false, &answer);
@@ -290,14 +288,18 @@ int run_job(struct invocation *invocation, const struct command *command)
     json_t *job;
     int code = ask_node(invocation, command, &job);
     const char *reason;
+    long long id;
 
     if (code != EXIT_SUCCESS)
         return code;
+    id = number_of(job, "id");
     job = wait_for(invocation, job);
     if (!job) {
-        fputs("Error:\nthe node has stopped responding; messages that were not moved are still in "
-              "the queue\n",
-              stderr);
+        /* The job runs on the queue's node, which may not be the one that was asked. */
+        print_errorf(
+            "a node has stopped responding, so the state of job %lld is unknown. It goes on if the "
+            "queue's node still runs; use 'list_jobs' or 'stop_job %lld' on a running node",
+            id, id);
         return EXIT_UNAVAILABLE;
     }
     reason = json_string_value(json_object_get(job, "reason"));
