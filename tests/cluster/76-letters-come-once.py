@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Neither an undo nor a target that is down makes a message arrive twice as a dead letter.
+# Neither an undo nor a target that is down doubles a dead letter, and an undo says when another replica may help.
 # timeout: 120
 import time
 
 from harness import check, eq, main, until
-from replicated import QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes
+from replicated import (QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes,
+                        tool)
 
 a, b, c = three_nodes()
 started = time.monotonic()
@@ -36,6 +37,23 @@ def an_undo_does_not_restore_what_the_deletion_has_dead_lettered():
         c.ctl("undelete_queue", queue)
         restored = bodies(empty(c, queue))
         eq((len(restored), restored[-1]), (1, b"kept"))
+
+
+@check
+def a_leader_that_has_missed_a_purge_points_to_the_other_replicas():
+    a.declare("purged", QUORUM)
+    await_all_in_sync(a, "purged")
+    fill(a, "purged", numbers(0, 10))
+    c.power_off()
+    a.ctl("purge_queue", "purged")
+    c.start()
+    await_all_in_sync(a, "purged")
+    tool(a, "queues", "transfer_leadership", "purged", c.name)
+    code, _, said = a.tool("undelete_queue", "purged")
+    assert code != 0 and "transfer_leadership" in said, said
+    tool(a, "queues", "transfer_leadership", "purged", a.name)
+    a.ctl("undelete_queue", "purged")
+    eq(bodies(empty(a, "purged")), numbers(0, 10))
 
 
 @check

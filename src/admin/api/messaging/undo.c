@@ -11,6 +11,9 @@
 #include <stdlib.h>
 
 #define ADDRESS_MAX 2000U
+#define MISSED_PURGE                                                                               \
+    ", as far as its leader knows. If that node was down during a purge, move the lead to "        \
+    "another replica with transfer_leadership, and try again"
 
 static const struct undo_row *row_at(const struct listing *listing, size_t i)
 {
@@ -339,8 +342,9 @@ static void undelete_queue(struct request *request)
     else
         request_refuse(request, REQUEST_NOT_FOUND,
                        "Nothing to undo: no durable classic or quorum queue '%.*s' was purged or "
-                       "deleted within the undo window",
-                       STR_ARG(request->names[1]));
+                       "deleted within the undo window%s",
+                       STR_ARG(request->names[1]),
+                       request->node->agreed && object_is_there(request, true) ? MISSED_PURGE : "");
 }
 
 /* ---- routes ---- */
