@@ -190,10 +190,13 @@ class Cable:
                 pair[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self.relay, args=pair, daemon=True).start()
 
+    def hold(self, data):
+        time.sleep(self.latency)
+
     def relay(self, source, sink):
         with contextlib.suppress(OSError):
             while (data := source.recv(65536)) and self.flows.wait():
-                time.sleep(self.latency)
+                self.hold(data)
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

@@ -6,6 +6,7 @@ import json
 import pathlib
 import time
 
+from fake_clock import HOUR, FakeClock
 from harness import TARGET, TOKKI, check, eq, main, until
 from links import Cable, Site, numbers, start_other, start_ours
 
@@ -17,8 +18,8 @@ DETECTED = [AMQP091] if TARGET == "rabbitmq3" else [AMQP091, AMQP10, {**AMQP10, 
 RESUMED = [AMQP091, AMQP10] if TARGET == "rabbitmq3" else DETECTED
 
 
-def shovel(queue_type, source):
-    here, there, cable = Site(ours), Site(other), Cable(other.port)
+def shovel(queue_type, source, broker=ours):
+    here, there, cable = Site(broker), Site(other), Cable(other.port)
     there.queue(source.get("src_queue", "in"), x_queue_type=queue_type)
     definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out", **source)
     here.shovel(**definition)
@@ -101,6 +102,38 @@ def a_remote_stream_skips_nothing_before_its_first_message():
 
 
 @check
+def a_shovel_whose_clock_is_ahead_skips_nothing():
+    with start_ours(starts=False) as ahead:
+        ahead.wrapper = ["env", *FakeClock(ahead, HOUR).variables]
+        ahead.start()
+        for source in AMQP091, AMQP10:
+            here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1}, ahead)
+            with cable.unplugged():
+                here.status(state="terminated")
+                there.fill("in", numbers(3))
+            eq(here.bodies("out", 3), numbers(3))
+            if not TOKKI:  # Only RabbitMQ stays silent at an offset behind the end.
+                with cable.unplugged():
+                    there.ch.rpc("queue.delete", queue="in")
+                    there.fill(there.queue("in", x_queue_type="stream"), ["a"])
+                until(lambda: here.ch.count("out"), "the new stream", 60)
+                eq(here.bodies("out", 1), ["a"])
+            here.delete_shovel()
+
+
+@check
+def a_request_to_resume_that_arrives_late_skips_nothing():
+    here, there, cable, _ = shovel("stream", AMQP091)
+    delays = [2.5]  # This is more than the shovel adds to the age by rounding.
+    with cable.unplugged():
+        here.status(state="terminated")
+        there.fill("in", ["a"])
+        cable.hold = lambda data: b"x-stream-offset" in data and delays and time.sleep(delays.pop())
+    eq(here.bodies("out", 1), ["a"])
+    here.delete_shovel()
+
+
+@check
 def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
     for source in DETECTED:
         here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
@@ -143,7 +176,6 @@ def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
         with cable.unplugged():
             there.ch.rpc("queue.delete", queue="in")
             there.fill(there.queue("in", x_queue_type="stream"), numbers(count, 100))
-            time.sleep(0 if TOKKI else 2)  # At RabbitMQ, the shovel resumes by a time in whole seconds.
             here.status(state="terminated")
         here.status(state="running")
         there.fill("in", ["new"])

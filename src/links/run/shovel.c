@@ -177,7 +177,7 @@ static void on_consume_reply(void *context, const struct end_reply *reply)
         consume(shovel_of(bridge));
     else if (reply->code != 0)
         end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
-    else
+    else if (!stream_offset_restart_if_late(&shovel_of(bridge)->offset, bridge))
         activate(bridge, reply);
 }
 
@@ -231,6 +231,12 @@ static void measure_and_consume(struct bridge *bridge)
         consume(self);
 }
 
+static void on_attached_idle(void *bridge, const struct end_reply *reply)
+{
+    (void)reply;
+    stream_offset_restart_if_late(&shovel_of(bridge)->offset, bridge);
+}
+
 /* An idle source of AMQP 1.0 attaches without credit, so that its queue neither expires nor is deleted. */
 static void on_source_ready(void *context, const struct end_reply *reply)
 {
@@ -242,7 +248,7 @@ static void on_source_ready(void *context, const struct end_reply *reply)
         end_ask(bridge->mover.source, AMQP_BASIC_CONSUME,
                 &(struct amqp_basic_consume){
                     .arguments = stream_offset_begin(&shovel_of(bridge)->offset, bridge)},
-                NULL);
+                on_attached_idle);
     redelivery_await_destination(
         bridge, can_declare ? str_from_c(shovel_of(bridge)->queue) : STR(""), measure_and_consume);
 }

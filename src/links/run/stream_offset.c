@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #define OFFSET STR("x-stream-offset")
-#define OFFSET_ENTRY_BYTES 32U
+#define OFFSET_ENTRY_BYTES 48U
 #define NAME_ROOM 256
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
@@ -108,8 +108,7 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         !is_owned_by_move(bridge))
         value = STR("");
     offset->next = offset->stored = definition_number(value, "offset", -1);
-    offset->stored_s = definition_number(value, "since", 0);
-    offset->since_s = offset->next < 0 ? offset->stored_s : 0;
+    offset->since_s = definition_number(value, "since", 0);
     offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
     offset->stream = definition_number(value, "stream", 0);
     offset->mark.offset = definition_number(value, "mark", -1);
@@ -168,8 +167,6 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("since"), offset->since_s);
     if (offset->detected_at != 0)
         table_put_i64(&w, STR(SHOVEL_OFFSET_DETECTED), offset->detected_at);
-    if (offset->is_presumed && offset->next >= 0)
-        table_put_i64(&w, STR("since"), offset->stored_s);
     if (offset->stream != 0)
         table_put_i64(&w, STR("stream"), offset->stream);
     if (offset->stream != 0 && may_add_new_keys)
@@ -270,10 +267,12 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
              is_other_message(first.fingerprint, offset->mark.fingerprint)));
 }
 
-static bool expects_imported_mark(const struct stream_offset *offset, const struct bridge *bridge)
+/* Returns true if only silence would show that the stream is shorter than the offset. A new filter may hide the mark, and
+ * then silence shows nothing. */
+static bool must_await_mark(const struct stream_offset *offset, const struct end *source)
 {
-    return offset->is_imported && bridge->mover.source->is_local && offset->mark.offset >= 0 &&
-           !offset->has_new_filter;
+    return offset->mark.offset >= 0 && !offset->has_new_filter &&
+           (source->is_local ? offset->is_imported : offset->is_presumed && !source->is_tokkimq);
 }
 
 /* A shovel resumes at a message that it has received before, and that therefore passes its x-stream-filter. If the first
@@ -299,24 +298,26 @@ static bool begins_at_end(struct str arguments)
            definition_says(arguments, "x-stream-offset", "last");
 }
 
-/* The time is rounded down at first, which may let older messages through. A consumer that has lasted for a while
- * without a delivery shows that the rest of that second had none. */
-static void follow_start_time(struct stream_offset *offset, struct bridge *bridge)
+/* The source's clock may differ from ours, so the consumer asks for an age instead of a time. The source subtracts the age
+ * from its clock when the request arrives. That reaches back far enough if the reply is here before `reply_by_s`. */
+static void put_age(struct stream_offset *offset, struct writer *arguments)
 {
-    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+    char text[24];
 
-    if (offset->since_s == 0) {
-        offset->since_s = (int64_t)bridge->since_s;
-        offset->settles_ms = now_ms + STORE_MS;
-        store(bridge, offset, on_stored);
-    } else if (offset->settles_ms != 0 && now_ms >= offset->settles_ms) {
-        offset->since_s +=
-            !bridge->mover.source->is_paused && bridge->mover.source->partial_bytes == 0;
-        offset->settles_ms = 0;
-        store(bridge, offset, on_stored);
-    }
-    if (offset->settles_ms != 0 && !timer_is_running(&bridge->timer))
-        bridge_tick_in(bridge, STORE_MS / 4);
+    offset->reply_by_s = MAX((int64_t)clock_wall_s(), offset->since_s) + 1 + offset->slack_s;
+    snprintf(text, sizeof text, "%llds", (long long)(offset->reply_by_s - offset->since_s));
+    table_put_longstr(arguments, OFFSET, str_from_c(text));
+}
+
+bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *bridge)
+{
+    int64_t late_s = (int64_t)clock_wall_s() - offset->reply_by_s;
+
+    if (offset->reply_by_s == 0 || late_s < 0)
+        return false;
+    offset->slack_s += late_s + 1;
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+    return true;
 }
 
 /* ---- a definition without x-stream-offset ---- */
@@ -374,20 +375,6 @@ static void forget(struct stream_offset *offset, struct bridge *bridge)
         store(bridge, offset, on_stored);
 }
 
-/* A missing mark proves too little to read the whole stream again, so the shovel goes on from the time at which it last
- * stored an offset. */
-static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
-{
-    log_warn(
-        "the source stream of a shovel delivers nothing at the shovel's offset; it goes on with "
-        "newer messages",
-        "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
-    offset->since_s = offset->stored_s;
-    offset->next = offset->mark.offset = -1;
-    offset->polls_left = 0;
-    bridge_stop(bridge, BRIDGE_RESTARTS);
-}
-
 /* A ping over AMQP 1.0 can leave a stream consumer of RabbitMQ 3.13 without credit for good. So only the last poll pings
  * there, and the consumer is replaced whatever the result is. */
 static bool is_ping_harmful(const struct end *source)
@@ -411,11 +398,9 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
     if (--offset->polls_left > 0) {
         if (offset->polls_left == 1 || !is_ping_harmful(source))
             end_ping(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
-    } else if (source->is_local) {
+    } else {
         begin_anew(offset, bridge);
         restart_consumer(bridge);
-    } else {
-        resume_by_time(offset, bridge);
     }
 }
 
@@ -431,7 +416,6 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
     bridge->mover.needs_delivery &= expects_stream;
     if (source->reports_streams)
         return;
-    offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
     offset->is_probing = !resumes && !expects_stream && !offset->skips_probe &&
                          stream_probe_put(arguments, source, given);
     offset->skips_probe = false;
@@ -525,13 +509,15 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
         follow_cluster(offset, bridge);
     follow_incarnation(offset, bridge);
     offset->delivered.offset = -1;
+    offset->reply_by_s = 0;
+    if (offset->asked_s == 0)
+        offset->asked_s = (int64_t)clock_wall_s();
     w = writer_of(mem_alloc(room), room);
     if (offset->next >= 0)
         table_put_i64(&w, OFFSET, first_wanted(offset));
     else if (offset->since_s != 0)
-        table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
-    offset->settles_ms = 0;
-    offset->polls_left = expects_imported_mark(offset, bridge) ? MARK_POLLS : 0;
+        put_age(offset, &w);
+    offset->polls_left = must_await_mark(offset, bridge->mover.source) ? MARK_POLLS : 0;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
         begin_presumed(offset, bridge, &w, given);
@@ -567,7 +553,6 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         restart_consumer(bridge);
         return false;
     }
-    offset->since_s = 0;
     if (bridge->mover.needs_delivery) {
         bridge->mover.needs_delivery = false;
         mover_update_flow(&bridge->mover);
@@ -622,8 +607,10 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
     advance(offset, bridge);
-    if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING)
-        follow_start_time(offset, bridge);
+    if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING && offset->since_s == 0) {
+        offset->since_s = offset->asked_s;
+        store(bridge, offset, on_stored);
+    }
     if (offset->polls_left > 0 && bridge->state == BRIDGE_RUNNING)
         await_mark(offset, bridge);
     if (offset->next == offset->stored)
@@ -631,9 +618,6 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     if (now_ms >= offset->next_store_ms) {
         offset->next_store_ms = now_ms + STORE_MS;
         offset->stored = offset->next;
-        /* The offset of an earlier connection keeps its time, because the stream may have been replaced since. */
-        if (offset->delivered.offset >= 0)
-            offset->stored_s = (int64_t)clock_wall_s();
         store(bridge, offset, on_stored);
     } else if (!timer_is_running(&bridge->timer)) {
         bridge_tick_in(bridge, STORE_MS);

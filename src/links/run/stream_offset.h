@@ -20,10 +20,13 @@ struct stream_offset {
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
-    /* A shovel that begins at the stream's end knows no offset before its first message. It resumes at the time when its
-     * first consumer started, in seconds since 1970. Otherwise this is 0. */
-    int64_t since_s;
-    uint64_t settles_ms; /* If this is not 0, `since_s` is rounded up then. */
+    /* A shovel that begins at the stream's end knows no offset before its first message, so it resumes by time. All these
+     * times are of our own clock, in seconds since 1970. The source is only told the difference between two of them. */
+    int64_t asked_s;    /* The bridge asked for its first consumer then. */
+    int64_t since_s;    /* The shovel must move all later messages. 0: not known */
+    int64_t reply_by_s; /* If this is not 0, the consumer that is starting has asked for an age. */
+    int64_t
+        slack_s; /* The age has this much in addition, because the source has been slow to reply. */
 
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
@@ -38,7 +41,6 @@ struct stream_offset {
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
-    int64_t stored_s; /* The stream was last seen to deliver at this time, in seconds since 1970. */
     uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
     uint64_t next_poll_ms;
 };
@@ -52,6 +54,8 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
  * refused only a probe, and the owner must begin another consumer. */
 MUST_CHECK bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridge,
                                          const struct end_reply *reply);
+/* Call this when a consumer has started. It returns true if the consumer may have begun too far on, and has restarted the bridge. */
+bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *bridge);
 /* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);
