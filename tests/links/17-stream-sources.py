@@ -5,21 +5,21 @@ import itertools
 import json
 import pathlib
 import time
+from urllib.parse import quote, unquote
 
 from fake_clock import HOUR, FakeClock
-from harness import TARGET, TOKKI, check, eq, main, until
+from harness import TOKKI, check, eq, main, unique, until
 from links import Cable, Site, numbers, start_other, start_ours
+from wire import connect
 
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
-# Over AMQP 1.0, a stream of RabbitMQ 3 shows only by its first delivery.
-DETECTED = [AMQP091] if TARGET == "rabbitmq3" else [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}]
-RESUMED = [AMQP091, AMQP10] if TARGET == "rabbitmq3" else DETECTED
+DETECTED = [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}]
 
 
-def shovel(queue_type, source, broker=ours):
-    here, there, cable = Site(broker), Site(other), Cable(other.port)
+def shovel(queue_type, source, broker=ours, site=Site):
+    here, there, cable = Site(broker), site(other), Cable(other.port)
     there.queue(source.get("src_queue", "in"), x_queue_type=queue_type)
     definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out", **source)
     here.shovel(**definition)
@@ -44,7 +44,7 @@ def move(here, there, bodies, offset):
 
 @check
 def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
-    for source in *RESUMED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
+    for source in *DETECTED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
         here, there, cable, definition = shovel("stream", source)
         move(here, there, numbers(3), 3)
         for first in 3, 6:
@@ -168,7 +168,7 @@ def a_shorter_stream_of_the_same_name_is_read():
 
 @check
 def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
-    for source, count in itertools.product(RESUMED, (2, 50)):
+    for source, count in itertools.product(DETECTED, (2, 50)):
         here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
         for bodies in numbers(20), ["last"]:
             there.fill("in", bodies)
@@ -254,6 +254,41 @@ def a_queue_whose_messages_have_offsets_loses_none():
             eq(here.bodies("out", 1), ["same"])
             until(lambda: not stored(here), "no offset")
             here.delete_shovel()
+
+
+class KoreanSite(Site):
+    def __init__(self, broker):
+        super().__init__(broker, quote(unique("주문")))
+
+    def channel(self):
+        return connect(port=self.broker.port, vhost=unquote(self.vhost)).channel()
+
+
+@check
+def a_stream_is_told_from_a_queue_over_amqp10_in_a_vhost_whose_name_is_not_ascii():
+    for queue_type in "stream", "classic":
+        here, there, cable, _ = shovel(queue_type, {**AMQP10, "reconnect_delay": 1}, site=KoreanSite)
+        there.fill("in", ["a"], headers={"x-stream-offset": 0})
+        eq(here.bodies("out", 1), ["a"])
+        here.status(pending=0)
+        with cable.unplugged():
+            here.status(state="terminated")
+            there.fill("in", ["b"])
+        here.expect_with_duplicates("out", ["b"])
+        here.delete_shovel()
+
+
+@check
+def an_idle_queue_is_read_after_a_reconnection():
+    for queue_type in "classic", "quorum":
+        here, there, cable, _ = shovel(queue_type, AMQP10)
+        with cable.unplugged():
+            here.status(state="terminated")
+        here.status(state="running")
+        there.fill("in", ["a"])
+        eq(here.bodies("out", 1), ["a"])
+        until(lambda: not stored(here), "no offset")
+        here.delete_shovel()
 
 
 @check

@@ -346,7 +346,7 @@ static void on_stopping(struct bridge *bridge)
 
 static bool expects_failure(struct bridge *bridge, const char *reason)
 {
-    return stream_offset_expects_failure(&shovel_of(bridge)->offset, reason);
+    return stream_offset_expects_failure(&shovel_of(bridge)->offset, bridge, reason);
 }
 
 static void on_failed(struct bridge *bridge)

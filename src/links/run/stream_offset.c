@@ -19,16 +19,22 @@
 #define HANDOVER_MS 2000U
 #define MARK_POLL_MS 900U
 #define MARK_POLLS 10U
+#define LOST_ATTACHES_MAX 3U
 
 /* ---- the parameter ---- */
+
+static struct str source_name(struct str definition)
+{
+    return definition_text(definition, "src-queue",
+                           definition_text(definition, "src-address", STR("")));
+}
 
 /* An offset holds for one stream and one starting point; passwords may change. It fits a number of JSON. */
 static int64_t source_hash(struct str definition)
 {
     struct table_value start = {0};
     char text[ADDRESS_SHOWN_MAX];
-    struct str address = definition_text(definition, "src-address", STR(""));
-    uint64_t hash = str_hash(definition_text(definition, "src-queue", address), 0);
+    uint64_t hash = str_hash(source_name(definition), 0);
 
     address_show(definition_uri(definition, "src-uri", 0), text);
     hash = str_hash(str_from_c(text), hash);
@@ -313,6 +319,7 @@ bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *
 {
     int64_t late_s = (int64_t)clock_wall_s() - offset->reply_by_s;
 
+    offset->lost_attaches = 0;
     if (offset->reply_by_s == 0 || late_s < 0)
         return false;
     offset->slack_s += late_s + 1;
@@ -321,6 +328,11 @@ bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *
 }
 
 /* ---- a definition without x-stream-offset ---- */
+
+static bool is_amqp10_of_rabbitmq3(const struct end *source)
+{
+    return source->is_amqp10 && source->refuses_queue_offsets;
+}
 
 /* An older node would run the shovel without updating the offset, and its messages would be moved again afterwards. */
 static bool may_be_stream(const struct bridge *bridge)
@@ -332,14 +344,12 @@ static bool may_be_stream(const struct bridge *bridge)
         return false;
     if (source->reports_streams || source->ignores_queue_offsets)
         return true;
-    if (bridge->mover.mode == ACK_NEVER)
+    /* Streams refuse a no-ack consumer of AMQP 0-9-1. */
+    if (bridge->mover.mode == ACK_NEVER && !source->is_amqp10)
         return false;
     if (source->is_local)
         return record && record->ref.type == QUEUE_STREAM;
-    /* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection. */
-    return source->refuses_queue_offsets &&
-           (!source->is_amqp10 ||
-            end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-address")));
+    return source->refuses_queue_offsets;
 }
 
 /* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
@@ -379,7 +389,7 @@ static void forget(struct stream_offset *offset, struct bridge *bridge)
  * there, and the consumer is replaced whatever the result is. */
 static bool is_ping_harmful(const struct end *source)
 {
-    return source->is_amqp10 && source->refuses_queue_offsets;
+    return is_amqp10_of_rabbitmq3(source);
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
@@ -409,7 +419,9 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
 {
     const struct end *source = bridge->mover.source;
     bool resumes = offset->next >= 0 || offset->since_s != 0;
-    bool expects_stream = offset->is_proven || (declares_stream(bridge) && !offset->is_refuted);
+    bool can_refuse = end_can_refuse(source, source_name(bridge->plan.definition));
+    bool is_assumed = declares_stream(bridge) || (is_amqp10_of_rabbitmq3(source) && can_refuse);
+    bool expects_stream = offset->is_proven || (is_assumed && !offset->is_refuted);
 
     if (!resumes && find_stored(bridge)) /* It is of another source. */
         store(bridge, offset, on_stored);
@@ -420,8 +432,7 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
                          stream_probe_put(arguments, source, given);
     offset->skips_probe = false;
     offset->may_crash_server =
-        (resumes || offset->is_probing) &&
-        !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
+        (resumes || offset->is_probing) && !can_refuse && !source->ignores_queue_offsets;
 }
 
 static void note_proof(struct stream_offset *offset)
@@ -454,11 +465,28 @@ bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridg
         forget(offset, bridge);
     else if (source->reports_streams)
         bridge->mover.needs_delivery = offset->next < 0;
+    /* No probe would show that a stream has replaced the queue, so the next connection presumes one again. */
+    offset->is_refuted &= !is_amqp10_of_rabbitmq3(source);
     return false;
 }
 
-bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason)
+static void note_refusal(struct stream_offset *offset, struct bridge *bridge)
 {
+    if (offset->is_probing) {
+        note_proof(offset);
+    } else {
+        offset->is_refuted = true;
+        forget(offset, bridge);
+    }
+}
+
+bool stream_offset_expects_failure(struct stream_offset *offset, struct bridge *bridge,
+                                   const char *reason)
+{
+    if (offset->is_presumed && strstr(reason, "invalid arg 'x-stream-offset'")) {
+        note_refusal(offset, bridge);
+        return true;
+    }
     if (!offset->is_probing)
         return false;
     if (stream_probe_has_ended_session(reason)) {
@@ -469,20 +497,18 @@ bool stream_offset_expects_failure(struct stream_offset *offset, const char *rea
     return false;
 }
 
+/* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection, but it happens at each attach. */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
 {
-    bool has_crashed = offset->may_crash_server && bridge_has_remote_crashed(bridge);
+    bool is_amqp10 = definition_says(bridge->plan.definition, "src-protocol", "amqp10");
+    bool has_crashed =
+        offset->may_crash_server && (is_amqp10 ? ++offset->lost_attaches >= LOST_ATTACHES_MAX
+                                               : bridge_has_remote_crashed(bridge));
 
     offset->may_crash_server = false;
-    if (!offset->is_presumed ||
-        !(has_crashed || strstr(bridge->error, "invalid arg 'x-stream-offset'")))
+    if (!offset->is_presumed || !has_crashed)
         return;
-    if (offset->is_probing) {
-        note_proof(offset);
-    } else {
-        offset->is_refuted = true;
-        forget(offset, bridge);
-    }
+    note_refusal(offset, bridge);
     bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 

@@ -31,7 +31,8 @@ struct stream_offset {
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
      * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset, that reports
-     * its streams, or that has refused a probe (stream_probe.h). Only the last two show a stream before its first delivery. */
+     * its streams, or that has refused a probe (stream_probe.h). Only the last two show a stream before its first delivery.
+     * RabbitMQ 3.13 takes no probe over AMQP 1.0, so a silent source there counts as a stream until it refuses to resume. */
     bool detects_streams; /* The owner may set this. */
     bool is_presumed;
     bool is_probing;       /* The consumer that is starting has the probe's argument. */
@@ -39,6 +40,8 @@ struct stream_offset {
     bool is_proven;        /* The server has refused a probe. */
     bool is_refuted;       /* The server has refused an offset. */
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
+    uint32_t
+        lost_attaches; /* So many consumers in a row have failed while `may_crash_server` was set. */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
     uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
@@ -65,8 +68,9 @@ MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
-/* Call this when the source fails. It returns true if a stream has only refused the probe. */
-bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason);
+/* Call this when the source fails. It returns true if a stream has only refused the probe, or a queue an offset. */
+bool stream_offset_expects_failure(struct stream_offset *offset, struct bridge *bridge,
+                                   const char *reason);
 /* bridge_kind.failed */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge);
 /* bridge_kind.stopping */
