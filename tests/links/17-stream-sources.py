@@ -152,6 +152,30 @@ def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
 
 
 @check
+def a_shovel_keeps_a_position_for_each_cluster_of_its_uris():
+    here, sources = Site(ours), [(Site(broker), Cable(broker.port)) for broker in (ours, other)]
+    definition = dict(src_uri=[site.uri_at(cable.port) for site, cable in sources], dest_uri=here.local,
+                      dest_queue="out", **AMQP091)
+    for site, cable in sources:
+        site.queue("in", x_queue_type="stream")
+    here.shovel(**definition)
+    for turn in range(4):
+        for site, cable in sources:
+            cable.is_plugged = False
+            cable.cut()
+        here.status(state="terminated")
+        site, cable = sources[turn % 2]
+        site.fill("in", [str(turn)])
+        if turn == 2:  # The shovel of a new definition knows only what is stored.
+            here.shovel(state="terminated", reconnect_delay=1, **definition)
+        cable.is_plugged = True
+        eq(here.bodies("out", 1), [str(turn)])
+        here.status(pending=0)
+    here.delete_shovel()
+    until(lambda: not stored(here))
+
+
+@check
 def a_shorter_stream_of_the_same_name_is_read():
     here, there, cable, definition = shovel("stream", AMQP091)
     move(here, there, numbers(30), 30)

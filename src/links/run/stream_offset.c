@@ -13,7 +13,12 @@
 
 #define OFFSET STR("x-stream-offset")
 #define OFFSET_ENTRY_BYTES 48U
+#define POSITION_BYTES_MAX (8 * OFFSET_ENTRY_BYTES)
+/* This has room for about 30 clusters. A shovel that meets more names forgets its positions, and repeats messages. */
+#define ELSEWHERE_BYTES_MAX 3000U
 #define NAME_ROOM 256
+/* A definition with one URI has this as `detected_at`, so that its cluster may be renamed. */
+#define ANY_CLUSTER 1
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
 #define HANDOVER_MS 2000U
@@ -104,18 +109,12 @@ static bool is_owned_by_move(const struct bridge *bridge)
            shovel_is_of_move(bridge->plan.name);
 }
 
-static void load(struct stream_offset *offset, const struct bridge *bridge)
+static void read_position(struct stream_offset *offset, const struct bridge *bridge,
+                          struct str value)
 {
-    const struct setting *setting = find_stored(bridge);
-    struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
     int64_t cluster = own_cluster_hash(bridge);
 
-    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
-        !is_owned_by_move(bridge))
-        value = STR("");
-    offset->next = offset->stored = definition_number(value, "offset", -1);
-    offset->since_s = definition_number(value, "since", 0);
-    offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
+    offset->next = definition_number(value, "offset", -1);
     offset->stream = definition_number(value, "stream", 0);
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
@@ -126,6 +125,51 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0);
     offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0 ||
                           definition_number(value, "cluster", cluster) != cluster;
+}
+
+static void put_position(struct writer *w, const struct stream_offset *offset,
+                         const struct bridge *bridge)
+{
+    bool may_add_new_keys = !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
+
+    if (offset->next >= 0)
+        table_put_i64(w, STR("offset"), offset->next);
+    if (offset->stream != 0)
+        table_put_i64(w, STR("stream"), offset->stream);
+    if (offset->stream != 0 && may_add_new_keys)
+        table_put_i64(w, STR("cluster"), own_cluster_hash(bridge));
+    if (offset->mark.offset >= 0) {
+        table_put_i64(w, STR("mark"), offset->mark.offset);
+        table_put_i64(w, STR("fingerprint"), offset->mark.fingerprint);
+    }
+    if (offset->is_imported)
+        table_put_i64(w, STR(SHOVEL_OFFSET_IMPORTED), 1);
+    if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
+        table_put_i64(w, STR("filter"), filter_hash(bridge));
+}
+
+static void set_elsewhere(struct stream_offset *offset, struct str positions)
+{
+    str_free(offset->elsewhere);
+    offset->elsewhere =
+        str_dup(positions.len > 0 && positions.len <= ELSEWHERE_BYTES_MAX ? positions : STR(""));
+}
+
+static void load(struct stream_offset *offset, const struct bridge *bridge)
+{
+    const struct setting *setting = find_stored(bridge);
+    struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
+    struct table_value elsewhere;
+
+    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
+        !is_owned_by_move(bridge))
+        value = STR("");
+    read_position(offset, bridge, value);
+    offset->stored = offset->next;
+    offset->since_s = definition_number(value, "since", 0);
+    offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
+    if (definition_find(value, "elsewhere", &elsewhere) && elsewhere.tag == 'F')
+        set_elsewhere(offset, elsewhere.bytes);
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -156,8 +200,7 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    bool may_add_new_keys = !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
-    uint8_t value[11 * OFFSET_ENTRY_BYTES];
+    uint8_t value[2 * POSITION_BYTES_MAX + ELSEWHERE_BYTES_MAX];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -167,24 +210,14 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         .is_deletion = offset->next < 0 && !may_store_time(offset, bridge),
     };
 
-    if (offset->next >= 0)
-        table_put_i64(&w, STR("offset"), offset->next);
-    else
+    put_position(&w, offset, bridge);
+    if (offset->next < 0 || (offset->detected_at != 0 && may_store_time(offset, bridge)))
         table_put_i64(&w, STR("since"), offset->since_s);
     if (offset->detected_at != 0)
         table_put_i64(&w, STR(SHOVEL_OFFSET_DETECTED), offset->detected_at);
-    if (offset->stream != 0)
-        table_put_i64(&w, STR("stream"), offset->stream);
-    if (offset->stream != 0 && may_add_new_keys)
-        table_put_i64(&w, STR("cluster"), own_cluster_hash(bridge));
-    if (offset->mark.offset >= 0) {
-        table_put_i64(&w, STR("mark"), offset->mark.offset);
-        table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
-    }
-    if (offset->is_imported)
-        table_put_i64(&w, STR(SHOVEL_OFFSET_IMPORTED), 1);
-    if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
-        table_put_i64(&w, STR("filter"), filter_hash(bridge));
+    if (offset->elsewhere.len > 0)
+        table_put(&w, STR("elsewhere"),
+                  &(struct table_value){.tag = 'F', .bytes = offset->elsewhere});
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
     table_end(&w, mark);
     if (!change.is_deletion)
@@ -352,7 +385,27 @@ static bool may_be_stream(const struct bridge *bridge)
     return source->refuses_queue_offsets;
 }
 
-/* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
+static void change_cluster(struct stream_offset *offset, const struct bridge *bridge,
+                           int64_t cluster)
+{
+    uint8_t positions[POSITION_BYTES_MAX + ELSEWHERE_BYTES_MAX];
+    struct writer w = writer_of(positions, sizeof positions);
+    char name[24];
+    size_t mark;
+
+    snprintf(name, sizeof name, "%lld", (long long)offset->detected_at);
+    mark = table_begin_nested(&w, str_from_c(name), 'F');
+    put_position(&w, offset, bridge);
+    table_end(&w, mark);
+    rewrite_keep_others(&w, offset->elsewhere);
+    set_elsewhere(offset, writer_text(&w));
+    snprintf(name, sizeof name, "%lld", (long long)cluster);
+    read_position(offset, bridge, definition_bytes(offset->elsewhere, name));
+}
+
+/* Several URIs may lead to unrelated streams of one name, so each cluster and vhost has a position of its own. Where the
+ * shovel has none yet, it goes back to its start time. When a definition changes between one URI and several, the position
+ * stays, and its mark shows whether the stream is the same. */
 static void follow_cluster(struct stream_offset *offset, const struct bridge *bridge)
 {
     struct str definition = bridge->plan.definition;
@@ -361,10 +414,11 @@ static void follow_cluster(struct stream_offset *offset, const struct bridge *br
     const struct end *source = bridge->mover.source;
     uint64_t hash =
         str_hash(str_from_c(source->cluster_name), str_hash(str_from_c(source->vhost), 0));
-    int64_t cluster = has_one_uri ? 1 : (int64_t)(hash >> 11 | 1);
+    int64_t cluster = has_one_uri ? ANY_CLUSTER : (int64_t)(hash >> 11 | 1);
 
-    if (cluster != offset->detected_at)
-        offset->next = offset->mark.offset = -1;
+    if (cluster != offset->detected_at && cluster != ANY_CLUSTER &&
+        offset->detected_at > ANY_CLUSTER)
+        change_cluster(offset, bridge, cluster);
     offset->detected_at = cluster;
 }
 
@@ -377,7 +431,7 @@ static bool declares_stream(const struct bridge *bridge)
 /* Call this when the source has turned out to be no stream. */
 static void forget(struct stream_offset *offset, struct bridge *bridge)
 {
-    str_free(offset->arguments);
+    stream_offset_fini(offset);
     *offset = (struct stream_offset){
         .next = -1, .stored = -1, .detects_streams = true, .is_refuted = offset->is_refuted};
     bridge->mover.needs_delivery = false;
@@ -675,4 +729,5 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
 void stream_offset_fini(struct stream_offset *offset)
 {
     str_free(offset->arguments);
+    str_free(offset->elsewhere);
 }

@@ -44,6 +44,8 @@ struct stream_offset {
         lost_attaches; /* So many consumers in a row have failed while `may_crash_server` was set. */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
+    struct str
+        elsewhere; /* heap: a table of the positions in the clusters that other URIs lead to, by `detected_at` */
     uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
     uint64_t next_poll_ms;
 };
