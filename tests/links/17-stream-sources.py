@@ -403,10 +403,11 @@ def an_offset_that_is_copied_from_another_cluster_skips_nothing():
     definition = dict(src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out",
                       src_consumer_args={"x-stream-offset": "first"})
     own = read_stream(here, backlog)
-    with start_ours() as broker:
-        copied = read_stream(Site(broker, here.vhost), numbers(3)) | {"stream": own["stream"]}
-    # The cluster's own offset is trusted without a look at the message.
-    for value, expected in (copied, backlog), (own | {"offset": 3, "mark": 2}, backlog[3:]):
+    with start_ours() as broker:  # Both streams have an equal message at the offset.
+        copied = read_stream(Site(broker, here.vhost), ["0", "1", backlog[2]]) | {"stream": own["stream"]}
+    before_restore = own | {"offset": 2, "mark": 1}  # The stream now has another message there.
+    unchanged = copied | {"cluster": own["cluster"]}
+    for value, expected in (copied, backlog), (before_restore, backlog), (unchanged, backlog[3:]):
         here.api.put(path, {"value": value})
         eq(here.api.get(path)["value"], value)
         here.shovel(**definition)

@@ -115,7 +115,9 @@ static void read_position(struct stream_offset *offset, const struct bridge *bri
     int64_t cluster = own_cluster_hash(bridge);
 
     offset->next = definition_number(value, "offset", -1);
-    offset->stream = definition_number(value, "stream", 0);
+    offset->stream = definition_number(value, "cluster", cluster) == cluster
+                         ? definition_number(value, "stream", 0)
+                         : -1;
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
     /* An operator may have changed the offset alone. */
@@ -123,8 +125,7 @@ static void read_position(struct stream_offset *offset, const struct bridge *bri
         offset->mark.offset = -1;
     offset->has_new_filter =
         filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0);
-    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0 ||
-                          definition_number(value, "cluster", cluster) != cluster;
+    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0;
 }
 
 static void put_position(struct writer *w, const struct stream_offset *offset,
@@ -275,10 +276,11 @@ static void follow_incarnation(struct stream_offset *offset, const struct bridge
     offset->stream = stream;
 }
 
-/* AMQP does not say which stream of a name it is. So a consumer of another broker begins with a message that it has seen. */
+/* A consumer begins with a message that it has seen. AMQP does not say which stream of a name it is, and a local stream
+ * keeps its incarnation when it is restored from a backup and gets other messages. */
 static int64_t first_wanted(const struct stream_offset *offset)
 {
-    return offset->is_same_stream || offset->mark.offset < 0 ? offset->next : offset->mark.offset;
+    return offset->mark.offset < 0 ? offset->next : offset->mark.offset;
 }
 
 /* It takes only what no broker changes on the way, not even after an upgrade. It fits a number of JSON. */
@@ -300,10 +302,11 @@ static bool is_other_message(int64_t fingerprint, int64_t other)
  * offset than was asked for, retention has removed the others, and nothing can be told. */
 static bool is_other_stream(const struct stream_offset *offset, struct stream_mark first)
 {
-    return !offset->is_same_stream && first.offset >= 0 &&
-           (first.offset < first_wanted(offset) ||
-            (first.offset == offset->mark.offset &&
-             is_other_message(first.fingerprint, offset->mark.fingerprint)));
+    if (first.offset < 0)
+        return false;
+    if (first.offset == offset->mark.offset)
+        return is_other_message(first.fingerprint, offset->mark.fingerprint);
+    return first.offset < first_wanted(offset) && !offset->is_same_stream;
 }
 
 /* Returns true if only silence would show that the stream is shorter than the offset. A new filter may hide the mark, and
@@ -662,8 +665,8 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     }
     parcel->mark = offset->delivered = mark;
     /* A consumer that begins within an unreadable batch gets that batch again. */
-    if (!is_first || (offset->is_same_stream && !parcel->is_raw_entry) || mark.offset < 0 ||
-        mark.offset >= offset->next)
+    if (!is_first || mark.offset < 0 || mark.offset >= offset->next ||
+        (mark.offset != offset->mark.offset && !parcel->is_raw_entry))
         return true;
     offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);

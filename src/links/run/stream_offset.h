@@ -13,10 +13,11 @@ struct stream_offset {
     int64_t next;                 /* all before it is confirmed; -1: not known */
     struct stream_mark mark;      /* the message at `next`, or the one before it */
     int64_t stored;
-    int64_t stream; /* the incarnation of the stream that `next` is of; 0: not known */
-    bool
-        is_same_stream; /* The offset is known to be of this stream, even if the stream has lost its end. */
-    /* An imported or copied offset may come from another cluster, where an equal incarnation means another stream. */
+    int64_t
+        stream; /* the incarnation of the stream that `next` is of; 0: not known; -1: it is of another cluster */
+    /* The stream has that incarnation. If it is shorter than the offset, its replica lags or it has lost its end. */
+    bool is_same_stream;
+    /* An imported offset may come from another cluster, where an equal incarnation means another stream. */
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
