@@ -5,20 +5,21 @@ import itertools
 import json
 import pathlib
 import time
+from urllib.parse import quote, unquote
 
-from harness import TARGET, TOKKI, check, eq, main, until
+from fake_clock import HOUR, FakeClock
+from harness import TOKKI, check, eq, main, unique, until
 from links import Cable, Site, numbers, start_other, start_ours
+from wire import connect
 
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
 AMQP10 = {"src_protocol": "amqp10", "src_address": "/amq/queue/in"}
-# Over AMQP 1.0, a stream of RabbitMQ 3 shows only by its first delivery.
-DETECTED = [AMQP091] if TARGET == "rabbitmq3" else [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}]
-RESUMED = [AMQP091, AMQP10] if TARGET == "rabbitmq3" else DETECTED
+DETECTED = [AMQP091, AMQP10, {**AMQP10, "ack_mode": "no-ack"}]
 
 
-def shovel(queue_type, source):
-    here, there, cable = Site(ours), Site(other), Cable(other.port)
+def shovel(queue_type, source, broker=ours, site=Site):
+    here, there, cable = Site(broker), site(other), Cable(other.port)
     there.queue(source.get("src_queue", "in"), x_queue_type=queue_type)
     definition = dict(src_uri=there.uri_at(cable.port), dest_uri=here.local, dest_queue="out", **source)
     here.shovel(**definition)
@@ -43,7 +44,7 @@ def move(here, there, bodies, offset):
 
 @check
 def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
-    for source in *RESUMED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
+    for source in *DETECTED, {**AMQP10, "src_consumer_args": {"x-stream-offset": "next"}}:
         here, there, cable, definition = shovel("stream", source)
         move(here, there, numbers(3), 3)
         for first in 3, 6:
@@ -101,6 +102,38 @@ def a_remote_stream_skips_nothing_before_its_first_message():
 
 
 @check
+def a_shovel_whose_clock_is_ahead_skips_nothing():
+    with start_ours(starts=False) as ahead:
+        ahead.wrapper = ["env", *FakeClock(ahead, HOUR).variables]
+        ahead.start()
+        for source in AMQP091, AMQP10:
+            here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1}, ahead)
+            with cable.unplugged():
+                here.status(state="terminated")
+                there.fill("in", numbers(3))
+            eq(here.bodies("out", 3), numbers(3))
+            if not TOKKI:  # Only RabbitMQ stays silent at an offset behind the end.
+                with cable.unplugged():
+                    there.ch.rpc("queue.delete", queue="in")
+                    there.fill(there.queue("in", x_queue_type="stream"), ["a"])
+                until(lambda: here.ch.count("out"), "the new stream", 60)
+                eq(here.bodies("out", 1), ["a"])
+            here.delete_shovel()
+
+
+@check
+def a_request_to_resume_that_arrives_late_skips_nothing():
+    here, there, cable, _ = shovel("stream", AMQP091)
+    delays = [2.5]  # This is more than the shovel adds to the age by rounding.
+    with cable.unplugged():
+        here.status(state="terminated")
+        there.fill("in", ["a"])
+        cable.hold = lambda data: b"x-stream-offset" in data and delays and time.sleep(delays.pop())
+    eq(here.bodies("out", 1), ["a"])
+    here.delete_shovel()
+
+
+@check
 def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
     for source in DETECTED:
         here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
@@ -116,6 +149,30 @@ def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
             here.status(pending=0)  # Otherwise the next cut repeats the message.
             until(lambda: stored(here) == ([1] if queue_type == "stream" else []))
         here.delete_shovel()
+
+
+@check
+def a_shovel_keeps_a_position_for_each_cluster_of_its_uris():
+    here, sources = Site(ours), [(Site(broker), Cable(broker.port)) for broker in (ours, other)]
+    definition = dict(src_uri=[site.uri_at(cable.port) for site, cable in sources], dest_uri=here.local,
+                      dest_queue="out", **AMQP091)
+    for site, cable in sources:
+        site.queue("in", x_queue_type="stream")
+    here.shovel(**definition)
+    for turn in range(4):
+        for site, cable in sources:
+            cable.is_plugged = False
+            cable.cut()
+        here.status(state="terminated")
+        site, cable = sources[turn % 2]
+        site.fill("in", [str(turn)])
+        if turn == 2:  # The shovel of a new definition knows only what is stored.
+            here.shovel(state="terminated", reconnect_delay=1, **definition)
+        cable.is_plugged = True
+        eq(here.bodies("out", 1), [str(turn)])
+        here.status(pending=0)
+    here.delete_shovel()
+    until(lambda: not stored(here))
 
 
 @check
@@ -135,7 +192,7 @@ def a_shorter_stream_of_the_same_name_is_read():
 
 @check
 def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
-    for source, count in itertools.product(RESUMED, (2, 50)):
+    for source, count in itertools.product(DETECTED, (2, 50)):
         here, there, cable, _ = shovel("stream", {**source, "reconnect_delay": 1})
         for bodies in numbers(20), ["last"]:
             there.fill("in", bodies)
@@ -143,7 +200,6 @@ def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
         with cable.unplugged():
             there.ch.rpc("queue.delete", queue="in")
             there.fill(there.queue("in", x_queue_type="stream"), numbers(count, 100))
-            time.sleep(0 if TOKKI else 2)  # At RabbitMQ, the shovel resumes by a time in whole seconds.
             here.status(state="terminated")
         here.status(state="running")
         there.fill("in", ["new"])
@@ -222,6 +278,41 @@ def a_queue_whose_messages_have_offsets_loses_none():
             eq(here.bodies("out", 1), ["same"])
             until(lambda: not stored(here), "no offset")
             here.delete_shovel()
+
+
+class KoreanSite(Site):
+    def __init__(self, broker):
+        super().__init__(broker, quote(unique("주문")))
+
+    def channel(self):
+        return connect(port=self.broker.port, vhost=unquote(self.vhost)).channel()
+
+
+@check
+def a_stream_is_told_from_a_queue_over_amqp10_in_a_vhost_whose_name_is_not_ascii():
+    for queue_type in "stream", "classic":
+        here, there, cable, _ = shovel(queue_type, {**AMQP10, "reconnect_delay": 1}, site=KoreanSite)
+        there.fill("in", ["a"], headers={"x-stream-offset": 0})
+        eq(here.bodies("out", 1), ["a"])
+        here.status(pending=0)
+        with cable.unplugged():
+            here.status(state="terminated")
+            there.fill("in", ["b"])
+        here.expect_with_duplicates("out", ["b"])
+        here.delete_shovel()
+
+
+@check
+def an_idle_queue_is_read_after_a_reconnection():
+    for queue_type in "classic", "quorum":
+        here, there, cable, _ = shovel(queue_type, AMQP10)
+        with cable.unplugged():
+            here.status(state="terminated")
+        here.status(state="running")
+        there.fill("in", ["a"])
+        eq(here.bodies("out", 1), ["a"])
+        until(lambda: not stored(here), "no offset")
+        here.delete_shovel()
 
 
 @check
@@ -312,10 +403,11 @@ def an_offset_that_is_copied_from_another_cluster_skips_nothing():
     definition = dict(src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out",
                       src_consumer_args={"x-stream-offset": "first"})
     own = read_stream(here, backlog)
-    with start_ours() as broker:
-        copied = read_stream(Site(broker, here.vhost), numbers(3)) | {"stream": own["stream"]}
-    # The cluster's own offset is trusted without a look at the message.
-    for value, expected in (copied, backlog), (own | {"offset": 3, "mark": 2}, backlog[3:]):
+    with start_ours() as broker:  # Both streams have an equal message at the offset.
+        copied = read_stream(Site(broker, here.vhost), ["0", "1", backlog[2]]) | {"stream": own["stream"]}
+    before_restore = own | {"offset": 2, "mark": 1}  # The stream now has another message there.
+    unchanged = copied | {"cluster": own["cluster"]}
+    for value, expected in (copied, backlog), (before_restore, backlog), (unchanged, backlog[3:]):
         here.api.put(path, {"value": value})
         eq(here.api.get(path)["value"], value)
         here.shovel(**definition)

@@ -12,23 +12,34 @@
 #include <stdio.h>
 
 #define OFFSET STR("x-stream-offset")
-#define OFFSET_ENTRY_BYTES 32U
+#define OFFSET_ENTRY_BYTES 48U
+#define POSITION_BYTES_MAX (8 * OFFSET_ENTRY_BYTES)
+/* This has room for about 30 clusters. A shovel that meets more names forgets its positions, and repeats messages. */
+#define ELSEWHERE_BYTES_MAX 3000U
 #define NAME_ROOM 256
+/* A definition with one URI has this as `detected_at`, so that its cluster may be renamed. */
+#define ANY_CLUSTER 1
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
 #define HANDOVER_MS 2000U
 #define MARK_POLL_MS 900U
 #define MARK_POLLS 10U
+#define LOST_ATTACHES_MAX 3U
 
 /* ---- the parameter ---- */
+
+static struct str source_name(struct str definition)
+{
+    return definition_text(definition, "src-queue",
+                           definition_text(definition, "src-address", STR("")));
+}
 
 /* An offset holds for one stream and one starting point; passwords may change. It fits a number of JSON. */
 static int64_t source_hash(struct str definition)
 {
     struct table_value start = {0};
     char text[ADDRESS_SHOWN_MAX];
-    struct str address = definition_text(definition, "src-address", STR(""));
-    uint64_t hash = str_hash(definition_text(definition, "src-queue", address), 0);
+    uint64_t hash = str_hash(source_name(definition), 0);
 
     address_show(definition_uri(definition, "src-uri", 0), text);
     hash = str_hash(str_from_c(text), hash);
@@ -98,20 +109,15 @@ static bool is_owned_by_move(const struct bridge *bridge)
            shovel_is_of_move(bridge->plan.name);
 }
 
-static void load(struct stream_offset *offset, const struct bridge *bridge)
+static void read_position(struct stream_offset *offset, const struct bridge *bridge,
+                          struct str value)
 {
-    const struct setting *setting = find_stored(bridge);
-    struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
     int64_t cluster = own_cluster_hash(bridge);
 
-    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
-        !is_owned_by_move(bridge))
-        value = STR("");
-    offset->next = offset->stored = definition_number(value, "offset", -1);
-    offset->stored_s = definition_number(value, "since", 0);
-    offset->since_s = offset->next < 0 ? offset->stored_s : 0;
-    offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
-    offset->stream = definition_number(value, "stream", 0);
+    offset->next = definition_number(value, "offset", -1);
+    offset->stream = definition_number(value, "cluster", cluster) == cluster
+                         ? definition_number(value, "stream", 0)
+                         : -1;
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
     /* An operator may have changed the offset alone. */
@@ -119,8 +125,52 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         offset->mark.offset = -1;
     offset->has_new_filter =
         filter_hash(bridge) != 0 && filter_hash(bridge) != definition_number(value, "filter", 0);
-    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0 ||
-                          definition_number(value, "cluster", cluster) != cluster;
+    offset->is_imported = definition_number(value, SHOVEL_OFFSET_IMPORTED, 0) != 0;
+}
+
+static void put_position(struct writer *w, const struct stream_offset *offset,
+                         const struct bridge *bridge)
+{
+    bool may_add_new_keys = !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
+
+    if (offset->next >= 0)
+        table_put_i64(w, STR("offset"), offset->next);
+    if (offset->stream != 0)
+        table_put_i64(w, STR("stream"), offset->stream);
+    if (offset->stream != 0 && may_add_new_keys)
+        table_put_i64(w, STR("cluster"), own_cluster_hash(bridge));
+    if (offset->mark.offset >= 0) {
+        table_put_i64(w, STR("mark"), offset->mark.offset);
+        table_put_i64(w, STR("fingerprint"), offset->mark.fingerprint);
+    }
+    if (offset->is_imported)
+        table_put_i64(w, STR(SHOVEL_OFFSET_IMPORTED), 1);
+    if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
+        table_put_i64(w, STR("filter"), filter_hash(bridge));
+}
+
+static void set_elsewhere(struct stream_offset *offset, struct str positions)
+{
+    str_free(offset->elsewhere);
+    offset->elsewhere =
+        str_dup(positions.len > 0 && positions.len <= ELSEWHERE_BYTES_MAX ? positions : STR(""));
+}
+
+static void load(struct stream_offset *offset, const struct bridge *bridge)
+{
+    const struct setting *setting = find_stored(bridge);
+    struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
+    struct table_value elsewhere;
+
+    if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
+        !is_owned_by_move(bridge))
+        value = STR("");
+    read_position(offset, bridge, value);
+    offset->stored = offset->next;
+    offset->since_s = definition_number(value, "since", 0);
+    offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
+    if (definition_find(value, "elsewhere", &elsewhere) && elsewhere.tag == 'F')
+        set_elsewhere(offset, elsewhere.bytes);
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -151,8 +201,7 @@ static bool may_store_time(const struct stream_offset *offset, const struct brid
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    bool may_add_new_keys = !peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_0_12);
-    uint8_t value[11 * OFFSET_ENTRY_BYTES];
+    uint8_t value[2 * POSITION_BYTES_MAX + ELSEWHERE_BYTES_MAX];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -162,26 +211,14 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         .is_deletion = offset->next < 0 && !may_store_time(offset, bridge),
     };
 
-    if (offset->next >= 0)
-        table_put_i64(&w, STR("offset"), offset->next);
-    else
+    put_position(&w, offset, bridge);
+    if (offset->next < 0 || (offset->detected_at != 0 && may_store_time(offset, bridge)))
         table_put_i64(&w, STR("since"), offset->since_s);
     if (offset->detected_at != 0)
         table_put_i64(&w, STR(SHOVEL_OFFSET_DETECTED), offset->detected_at);
-    if (offset->is_presumed && offset->next >= 0)
-        table_put_i64(&w, STR("since"), offset->stored_s);
-    if (offset->stream != 0)
-        table_put_i64(&w, STR("stream"), offset->stream);
-    if (offset->stream != 0 && may_add_new_keys)
-        table_put_i64(&w, STR("cluster"), own_cluster_hash(bridge));
-    if (offset->mark.offset >= 0) {
-        table_put_i64(&w, STR("mark"), offset->mark.offset);
-        table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
-    }
-    if (offset->is_imported)
-        table_put_i64(&w, STR(SHOVEL_OFFSET_IMPORTED), 1);
-    if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
-        table_put_i64(&w, STR("filter"), filter_hash(bridge));
+    if (offset->elsewhere.len > 0)
+        table_put(&w, STR("elsewhere"),
+                  &(struct table_value){.tag = 'F', .bytes = offset->elsewhere});
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
     table_end(&w, mark);
     if (!change.is_deletion)
@@ -239,10 +276,11 @@ static void follow_incarnation(struct stream_offset *offset, const struct bridge
     offset->stream = stream;
 }
 
-/* AMQP does not say which stream of a name it is. So a consumer of another broker begins with a message that it has seen. */
+/* A consumer begins with a message that it has seen. AMQP does not say which stream of a name it is, and a local stream
+ * keeps its incarnation when it is restored from a backup and gets other messages. */
 static int64_t first_wanted(const struct stream_offset *offset)
 {
-    return offset->is_same_stream || offset->mark.offset < 0 ? offset->next : offset->mark.offset;
+    return offset->mark.offset < 0 ? offset->next : offset->mark.offset;
 }
 
 /* It takes only what no broker changes on the way, not even after an upgrade. It fits a number of JSON. */
@@ -264,16 +302,19 @@ static bool is_other_message(int64_t fingerprint, int64_t other)
  * offset than was asked for, retention has removed the others, and nothing can be told. */
 static bool is_other_stream(const struct stream_offset *offset, struct stream_mark first)
 {
-    return !offset->is_same_stream && first.offset >= 0 &&
-           (first.offset < first_wanted(offset) ||
-            (first.offset == offset->mark.offset &&
-             is_other_message(first.fingerprint, offset->mark.fingerprint)));
+    if (first.offset < 0)
+        return false;
+    if (first.offset == offset->mark.offset)
+        return is_other_message(first.fingerprint, offset->mark.fingerprint);
+    return first.offset < first_wanted(offset) && !offset->is_same_stream;
 }
 
-static bool expects_imported_mark(const struct stream_offset *offset, const struct bridge *bridge)
+/* Returns true if only silence would show that the stream is shorter than the offset. A new filter may hide the mark, and
+ * then silence shows nothing. */
+static bool must_await_mark(const struct stream_offset *offset, const struct end *source)
 {
-    return offset->is_imported && bridge->mover.source->is_local && offset->mark.offset >= 0 &&
-           !offset->has_new_filter;
+    return offset->mark.offset >= 0 && !offset->has_new_filter &&
+           (source->is_local ? offset->is_imported : offset->is_presumed && !source->is_tokkimq);
 }
 
 /* A shovel resumes at a message that it has received before, and that therefore passes its x-stream-filter. If the first
@@ -299,27 +340,35 @@ static bool begins_at_end(struct str arguments)
            definition_says(arguments, "x-stream-offset", "last");
 }
 
-/* The time is rounded down at first, which may let older messages through. A consumer that has lasted for a while
- * without a delivery shows that the rest of that second had none. */
-static void follow_start_time(struct stream_offset *offset, struct bridge *bridge)
+/* The source's clock may differ from ours, so the consumer asks for an age instead of a time. The source subtracts the age
+ * from its clock when the request arrives. That reaches back far enough if the reply is here before `reply_by_s`. */
+static void put_age(struct stream_offset *offset, struct writer *arguments)
 {
-    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+    char text[24];
 
-    if (offset->since_s == 0) {
-        offset->since_s = (int64_t)bridge->since_s;
-        offset->settles_ms = now_ms + STORE_MS;
-        store(bridge, offset, on_stored);
-    } else if (offset->settles_ms != 0 && now_ms >= offset->settles_ms) {
-        offset->since_s +=
-            !bridge->mover.source->is_paused && bridge->mover.source->partial_bytes == 0;
-        offset->settles_ms = 0;
-        store(bridge, offset, on_stored);
-    }
-    if (offset->settles_ms != 0 && !timer_is_running(&bridge->timer))
-        bridge_tick_in(bridge, STORE_MS / 4);
+    offset->reply_by_s = MAX((int64_t)clock_wall_s(), offset->since_s) + 1 + offset->slack_s;
+    snprintf(text, sizeof text, "%llds", (long long)(offset->reply_by_s - offset->since_s));
+    table_put_longstr(arguments, OFFSET, str_from_c(text));
+}
+
+bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *bridge)
+{
+    int64_t late_s = (int64_t)clock_wall_s() - offset->reply_by_s;
+
+    offset->lost_attaches = 0;
+    if (offset->reply_by_s == 0 || late_s < 0)
+        return false;
+    offset->slack_s += late_s + 1;
+    bridge_stop(bridge, BRIDGE_RESTARTS);
+    return true;
 }
 
 /* ---- a definition without x-stream-offset ---- */
+
+static bool is_amqp10_of_rabbitmq3(const struct end *source)
+{
+    return source->is_amqp10 && source->refuses_queue_offsets;
+}
 
 /* An older node would run the shovel without updating the offset, and its messages would be moved again afterwards. */
 static bool may_be_stream(const struct bridge *bridge)
@@ -331,17 +380,35 @@ static bool may_be_stream(const struct bridge *bridge)
         return false;
     if (source->reports_streams || source->ignores_queue_offsets)
         return true;
-    if (bridge->mover.mode == ACK_NEVER)
+    /* Streams refuse a no-ack consumer of AMQP 0-9-1. */
+    if (bridge->mover.mode == ACK_NEVER && !source->is_amqp10)
         return false;
     if (source->is_local)
         return record && record->ref.type == QUEUE_STREAM;
-    /* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection. */
-    return source->refuses_queue_offsets &&
-           (!source->is_amqp10 ||
-            end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-address")));
+    return source->refuses_queue_offsets;
 }
 
-/* Several URIs may lead to unrelated streams of one name, so an offset then holds for one cluster and vhost only. */
+static void change_cluster(struct stream_offset *offset, const struct bridge *bridge,
+                           int64_t cluster)
+{
+    uint8_t positions[POSITION_BYTES_MAX + ELSEWHERE_BYTES_MAX];
+    struct writer w = writer_of(positions, sizeof positions);
+    char name[24];
+    size_t mark;
+
+    snprintf(name, sizeof name, "%lld", (long long)offset->detected_at);
+    mark = table_begin_nested(&w, str_from_c(name), 'F');
+    put_position(&w, offset, bridge);
+    table_end(&w, mark);
+    rewrite_keep_others(&w, offset->elsewhere);
+    set_elsewhere(offset, writer_text(&w));
+    snprintf(name, sizeof name, "%lld", (long long)cluster);
+    read_position(offset, bridge, definition_bytes(offset->elsewhere, name));
+}
+
+/* Several URIs may lead to unrelated streams of one name, so each cluster and vhost has a position of its own. Where the
+ * shovel has none yet, it goes back to its start time. When a definition changes between one URI and several, the position
+ * stays, and its mark shows whether the stream is the same. */
 static void follow_cluster(struct stream_offset *offset, const struct bridge *bridge)
 {
     struct str definition = bridge->plan.definition;
@@ -350,10 +417,11 @@ static void follow_cluster(struct stream_offset *offset, const struct bridge *br
     const struct end *source = bridge->mover.source;
     uint64_t hash =
         str_hash(str_from_c(source->cluster_name), str_hash(str_from_c(source->vhost), 0));
-    int64_t cluster = has_one_uri ? 1 : (int64_t)(hash >> 11 | 1);
+    int64_t cluster = has_one_uri ? ANY_CLUSTER : (int64_t)(hash >> 11 | 1);
 
-    if (cluster != offset->detected_at)
-        offset->next = offset->mark.offset = -1;
+    if (cluster != offset->detected_at && cluster != ANY_CLUSTER &&
+        offset->detected_at > ANY_CLUSTER)
+        change_cluster(offset, bridge, cluster);
     offset->detected_at = cluster;
 }
 
@@ -366,7 +434,7 @@ static bool declares_stream(const struct bridge *bridge)
 /* Call this when the source has turned out to be no stream. */
 static void forget(struct stream_offset *offset, struct bridge *bridge)
 {
-    str_free(offset->arguments);
+    stream_offset_fini(offset);
     *offset = (struct stream_offset){
         .next = -1, .stored = -1, .detects_streams = true, .is_refuted = offset->is_refuted};
     bridge->mover.needs_delivery = false;
@@ -374,25 +442,11 @@ static void forget(struct stream_offset *offset, struct bridge *bridge)
         store(bridge, offset, on_stored);
 }
 
-/* A missing mark proves too little to read the whole stream again, so the shovel goes on from the time at which it last
- * stored an offset. */
-static void resume_by_time(struct stream_offset *offset, struct bridge *bridge)
-{
-    log_warn(
-        "the source stream of a shovel delivers nothing at the shovel's offset; it goes on with "
-        "newer messages",
-        "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
-    offset->since_s = offset->stored_s;
-    offset->next = offset->mark.offset = -1;
-    offset->polls_left = 0;
-    bridge_stop(bridge, BRIDGE_RESTARTS);
-}
-
 /* A ping over AMQP 1.0 can leave a stream consumer of RabbitMQ 3.13 without credit for good. So only the last poll pings
  * there, and the consumer is replaced whatever the result is. */
 static bool is_ping_harmful(const struct end *source)
 {
-    return source->is_amqp10 && source->refuses_queue_offsets;
+    return is_amqp10_of_rabbitmq3(source);
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
@@ -411,11 +465,9 @@ static void await_mark(struct stream_offset *offset, struct bridge *bridge)
     if (--offset->polls_left > 0) {
         if (offset->polls_left == 1 || !is_ping_harmful(source))
             end_ping(source, definition_bytes(bridge->plan.definition, "src-queue"), NULL);
-    } else if (source->is_local) {
+    } else {
         begin_anew(offset, bridge);
         restart_consumer(bridge);
-    } else {
-        resume_by_time(offset, bridge);
     }
 }
 
@@ -424,20 +476,20 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
 {
     const struct end *source = bridge->mover.source;
     bool resumes = offset->next >= 0 || offset->since_s != 0;
-    bool expects_stream = offset->is_proven || (declares_stream(bridge) && !offset->is_refuted);
+    bool can_refuse = end_can_refuse(source, source_name(bridge->plan.definition));
+    bool is_assumed = declares_stream(bridge) || (is_amqp10_of_rabbitmq3(source) && can_refuse);
+    bool expects_stream = offset->is_proven || (is_assumed && !offset->is_refuted);
 
     if (!resumes && find_stored(bridge)) /* It is of another source. */
         store(bridge, offset, on_stored);
     bridge->mover.needs_delivery &= expects_stream;
     if (source->reports_streams)
         return;
-    offset->polls_left = offset->mark.offset >= 0 && !source->is_tokkimq ? MARK_POLLS : 0;
     offset->is_probing = !resumes && !expects_stream && !offset->skips_probe &&
                          stream_probe_put(arguments, source, given);
     offset->skips_probe = false;
     offset->may_crash_server =
-        (resumes || offset->is_probing) &&
-        !end_can_refuse(source, definition_bytes(bridge->plan.definition, "src-queue"));
+        (resumes || offset->is_probing) && !can_refuse && !source->ignores_queue_offsets;
 }
 
 static void note_proof(struct stream_offset *offset)
@@ -470,11 +522,28 @@ bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridg
         forget(offset, bridge);
     else if (source->reports_streams)
         bridge->mover.needs_delivery = offset->next < 0;
+    /* No probe would show that a stream has replaced the queue, so the next connection presumes one again. */
+    offset->is_refuted &= !is_amqp10_of_rabbitmq3(source);
     return false;
 }
 
-bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason)
+static void note_refusal(struct stream_offset *offset, struct bridge *bridge)
 {
+    if (offset->is_probing) {
+        note_proof(offset);
+    } else {
+        offset->is_refuted = true;
+        forget(offset, bridge);
+    }
+}
+
+bool stream_offset_expects_failure(struct stream_offset *offset, struct bridge *bridge,
+                                   const char *reason)
+{
+    if (offset->is_presumed && strstr(reason, "invalid arg 'x-stream-offset'")) {
+        note_refusal(offset, bridge);
+        return true;
+    }
     if (!offset->is_probing)
         return false;
     if (stream_probe_has_ended_session(reason)) {
@@ -485,20 +554,18 @@ bool stream_offset_expects_failure(struct stream_offset *offset, const char *rea
     return false;
 }
 
+/* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection, but it happens at each attach. */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
 {
-    bool has_crashed = offset->may_crash_server && bridge_has_remote_crashed(bridge);
+    bool is_amqp10 = definition_says(bridge->plan.definition, "src-protocol", "amqp10");
+    bool has_crashed =
+        offset->may_crash_server && (is_amqp10 ? ++offset->lost_attaches >= LOST_ATTACHES_MAX
+                                               : bridge_has_remote_crashed(bridge));
 
     offset->may_crash_server = false;
-    if (!offset->is_presumed ||
-        !(has_crashed || strstr(bridge->error, "invalid arg 'x-stream-offset'")))
+    if (!offset->is_presumed || !has_crashed)
         return;
-    if (offset->is_probing) {
-        note_proof(offset);
-    } else {
-        offset->is_refuted = true;
-        forget(offset, bridge);
-    }
+    note_refusal(offset, bridge);
     bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
@@ -525,13 +592,15 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
         follow_cluster(offset, bridge);
     follow_incarnation(offset, bridge);
     offset->delivered.offset = -1;
+    offset->reply_by_s = 0;
+    if (offset->asked_s == 0)
+        offset->asked_s = (int64_t)clock_wall_s();
     w = writer_of(mem_alloc(room), room);
     if (offset->next >= 0)
         table_put_i64(&w, OFFSET, first_wanted(offset));
     else if (offset->since_s != 0)
-        table_put_timestamp(&w, OFFSET, (uint64_t)offset->since_s);
-    offset->settles_ms = 0;
-    offset->polls_left = expects_imported_mark(offset, bridge) ? MARK_POLLS : 0;
+        put_age(offset, &w);
+    offset->polls_left = must_await_mark(offset, bridge->mover.source) ? MARK_POLLS : 0;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
         begin_presumed(offset, bridge, &w, given);
@@ -567,7 +636,6 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         restart_consumer(bridge);
         return false;
     }
-    offset->since_s = 0;
     if (bridge->mover.needs_delivery) {
         bridge->mover.needs_delivery = false;
         mover_update_flow(&bridge->mover);
@@ -597,8 +665,8 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     }
     parcel->mark = offset->delivered = mark;
     /* A consumer that begins within an unreadable batch gets that batch again. */
-    if (!is_first || (offset->is_same_stream && !parcel->is_raw_entry) || mark.offset < 0 ||
-        mark.offset >= offset->next)
+    if (!is_first || mark.offset < 0 || mark.offset >= offset->next ||
+        (mark.offset != offset->mark.offset && !parcel->is_raw_entry))
         return true;
     offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);
@@ -622,8 +690,10 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
     advance(offset, bridge);
-    if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING)
-        follow_start_time(offset, bridge);
+    if (bridge->mover.needs_delivery && bridge->state == BRIDGE_RUNNING && offset->since_s == 0) {
+        offset->since_s = offset->asked_s;
+        store(bridge, offset, on_stored);
+    }
     if (offset->polls_left > 0 && bridge->state == BRIDGE_RUNNING)
         await_mark(offset, bridge);
     if (offset->next == offset->stored)
@@ -631,9 +701,6 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     if (now_ms >= offset->next_store_ms) {
         offset->next_store_ms = now_ms + STORE_MS;
         offset->stored = offset->next;
-        /* The offset of an earlier connection keeps its time, because the stream may have been replaced since. */
-        if (offset->delivered.offset >= 0)
-            offset->stored_s = (int64_t)clock_wall_s();
         store(bridge, offset, on_stored);
     } else if (!timer_is_running(&bridge->timer)) {
         bridge_tick_in(bridge, STORE_MS);
@@ -665,4 +732,5 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
 void stream_offset_fini(struct stream_offset *offset)
 {
     str_free(offset->arguments);
+    str_free(offset->elsewhere);
 }

@@ -13,22 +13,27 @@ struct stream_offset {
     int64_t next;                 /* all before it is confirmed; -1: not known */
     struct stream_mark mark;      /* the message at `next`, or the one before it */
     int64_t stored;
-    int64_t stream; /* the incarnation of the stream that `next` is of; 0: not known */
-    bool
-        is_same_stream; /* The offset is known to be of this stream, even if the stream has lost its end. */
-    /* An imported or copied offset may come from another cluster, where an equal incarnation means another stream. */
+    int64_t
+        stream; /* the incarnation of the stream that `next` is of; 0: not known; -1: it is of another cluster */
+    /* The stream has that incarnation. If it is shorter than the offset, its replica lags or it has lost its end. */
+    bool is_same_stream;
+    /* An imported offset may come from another cluster, where an equal incarnation means another stream. */
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
-    /* A shovel that begins at the stream's end knows no offset before its first message. It resumes at the time when its
-     * first consumer started, in seconds since 1970. Otherwise this is 0. */
-    int64_t since_s;
-    uint64_t settles_ms; /* If this is not 0, `since_s` is rounded up then. */
+    /* A shovel that begins at the stream's end knows no offset before its first message, so it resumes by time. All these
+     * times are of our own clock, in seconds since 1970. The source is only told the difference between two of them. */
+    int64_t asked_s;    /* The bridge asked for its first consumer then. */
+    int64_t since_s;    /* The shovel must move all later messages. 0: not known */
+    int64_t reply_by_s; /* If this is not 0, the consumer that is starting has asked for an age. */
+    int64_t
+        slack_s; /* The age has this much in addition, because the source has been slow to reply. */
 
     /* A definition without x-stream-offset does not say whether its source is a stream, and neither does AMQP. So a remote
      * source is presumed to be one for as long as its deliveries have offsets. A queue that is filled from a stream has
      * them too, and therefore the presumption needs a server that refuses to resume a queue at an offset, that reports
-     * its streams, or that has refused a probe (stream_probe.h). Only the last two show a stream before its first delivery. */
+     * its streams, or that has refused a probe (stream_probe.h). Only the last two show a stream before its first delivery.
+     * RabbitMQ 3.13 takes no probe over AMQP 1.0, so a silent source there counts as a stream until it refuses to resume. */
     bool detects_streams; /* The owner may set this. */
     bool is_presumed;
     bool is_probing;       /* The consumer that is starting has the probe's argument. */
@@ -36,9 +41,12 @@ struct stream_offset {
     bool is_proven;        /* The server has refused a probe. */
     bool is_refuted;       /* The server has refused an offset. */
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
+    uint32_t
+        lost_attaches; /* So many consumers in a row have failed while `may_crash_server` was set. */
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
-    int64_t stored_s; /* The stream was last seen to deliver at this time, in seconds since 1970. */
+    struct str
+        elsewhere; /* heap: a table of the positions in the clusters that other URIs lead to, by `detected_at` */
     uint32_t polls_left; /* If this is not 0, the first delivery is due within so many polls. */
     uint64_t next_poll_ms;
 };
@@ -52,6 +60,8 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
  * refused only a probe, and the owner must begin another consumer. */
 MUST_CHECK bool stream_offset_note_reply(struct stream_offset *offset, struct bridge *bridge,
                                          const struct end_reply *reply);
+/* Call this when a consumer has started. It returns true if the consumer may have begun too far on, and has restarted the bridge. */
+bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *bridge);
 /* A consumer that begins within a batch gets all of it. Returns how many of its records were not asked for. */
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);
@@ -61,8 +71,9 @@ MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
-/* Call this when the source fails. It returns true if a stream has only refused the probe. */
-bool stream_offset_expects_failure(struct stream_offset *offset, const char *reason);
+/* Call this when the source fails. It returns true if a stream has only refused the probe, or a queue an offset. */
+bool stream_offset_expects_failure(struct stream_offset *offset, struct bridge *bridge,
+                                   const char *reason);
 /* bridge_kind.failed */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge);
 /* bridge_kind.stopping */
