@@ -282,7 +282,8 @@ def a_dead_letter_waits_and_its_exchange_goes():
         ch.queue(
             name, exclusive=False, durable=True, arguments={"x-queue-type": "quorum", "x-overflow": "reject-publish"}
         )
-        set_policy(name, f"^{name}$", letters)
+        # The first letter gets a last try at its former address, which must still lead nowhere then.
+        set_policy(name, f"^{name}$", letters | ({"dead-letter-routing-key": "never"} if name == names[0] else {}))
         put(ch, name, "x")
         ch.send("basic.reject", delivery_tag=ch.get(name, no_ack=False).delivery_tag, requeue=False)
         eq(ch.count(name), 0)
