@@ -24,7 +24,7 @@ static struct dead_address address_in(const struct queue_effective *effective)
 
 static bool is_same_name(struct str a, struct str b)
 {
-    return (a.data != NULL) == (b.data != NULL) && str_equals(a, b);
+    return a.data && b.data ? str_equals(a, b) : a.data == b.data;
 }
 
 bool dead_address_equals(struct dead_address a, struct dead_address b)
