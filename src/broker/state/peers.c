@@ -343,10 +343,9 @@ struct str peer_facts_write(const struct peer_facts *facts)
 
 bool peer_home_is_up(const struct node *node, uint32_t home)
 {
-    for (uint32_t peer = 0; peer < atomic_load(&node->peers.count); peer++)
-        if (peer_home(node, peer) == home)
-            return peer_is_up(node, peer);
-    return false;
+    uint32_t peer;
+
+    return find_number(node, home, &peer) && peer_is_up(node, peer);
 }
 
 bool peers_are_all_up(const struct node *node)
