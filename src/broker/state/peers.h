@@ -68,9 +68,9 @@ uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms);
 uint64_t peers_common_date_ms(const struct node *node);
 /* Do the readers of all nodes that are not away see the agreement up to `place`? Thread: any. */
 bool peers_have_seen(const struct node *node, uint64_t place);
-/* Returns whether this node has a link to the node with this home. Thread: any. */
+/* Returns whether this node is connected to the cluster node whose id is `home`. Thread: any. */
 bool peer_home_is_up(const struct node *node, uint32_t home);
-/* Returns whether it has one to every other node that can have queues. Thread: a shard. */
+/* Returns whether this node is connected to every other node that can have queues. Thread: a shard. */
 bool peers_are_all_up(const struct node *node);
 /* Give a number to each node that the settings name. Thread: the catalog's writer. */
 void peers_number(struct node *node);

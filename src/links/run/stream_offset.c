@@ -17,7 +17,7 @@
 /* This has room for about 30 clusters. A shovel that meets more names forgets its positions, and repeats messages. */
 #define ELSEWHERE_BYTES_MAX 3000U
 #define NAME_ROOM 256
-/* A definition with one URI has this as `detected_at`, so that its cluster may be renamed. */
+/* A shovel with one source URI stores this instead of a hash of the cluster's name, so its offset survives a rename. */
 #define ANY_CLUSTER 1
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U

@@ -263,7 +263,7 @@ static void try_again(struct peer_client *client)
         timer_start(&client->links->here->shard->timers, timer, client->dial_ms);
 }
 
-/* It reads the clock itself, because the stall may have begun within this turn. */
+/* Detects that this node was frozen. The event loop's cached time may be from before the freeze, so this reads the clock. */
 static void notice_stall(struct peer_client *client)
 {
     uint64_t now_ms = clock_mono_ms();

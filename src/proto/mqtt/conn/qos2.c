@@ -299,8 +299,8 @@ static void on_batch_passed(struct operation *operation, struct broker_shard *he
     conn->qos2->awaits_confirms = true;
 }
 
-/* The state follows its messages also when the connection ends. A client may begin the next one with new messages, and then
- * its repeats get other tokens. */
+/* Stores the packet ids of a confirmed batch, even if the connection is closing. Without them a resend is recognised only by
+ * its place in the order, and a client may send new messages first. */
 static void on_batch_confirmed(struct deferred *work, struct shard *shard)
 {
     struct mqtt_conn *conn = CONTAINER_OF(work, struct mqtt_qos2, confirmed)->conn;

@@ -10,7 +10,7 @@
 /* The queue may be back although a node stays away, as after an election. */
 #define WAIT_MAX_MS 30000U
 
-/* Owner: the connection. Freed by: mqtt_resend_end. */
+/* The wait before a publisher is disconnected. Owner: the connection. Freed by: mqtt_resend_end. */
 struct mqtt_resend {
     struct timer timer;
     struct mqtt_conn *conn;
