@@ -26,7 +26,8 @@ def an_undo_does_not_restore_what_the_deletion_has_dead_lettered():
     mirror(a, "mirrored", sync_mode="automatic")
     for queue, arguments in ("quorum", QUORUM), ("strict", AT_LEAST_ONCE), ("mirrored", {}):
         target = "dead-" + queue
-        b.declare(target)
+        with b.visit() as channel:  # A deletion does not wait long for a slow disk, so the target needs none.
+            channel.queue(target, durable=False, exclusive=False)
         a.declare(queue, {**arguments, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": target})
         await_all_in_sync(a, queue)
         fill(a, queue, [bytes(5000)] * COUNT + [b"kept"])

@@ -138,6 +138,7 @@ void leader_edited(struct leader *leader, struct lane *lane, const struct lane_e
         send_dropped(leader);
         leader->dropped_in = lane;
         leader->dropped = *edit;
+        leader->drop_round = leader->replica->round + 1;
         replica_mark_dirty(leader->replica);
     }
 }
@@ -199,7 +200,7 @@ static bool gathers_changes(struct leader *leader)
     return true;
 }
 
-static uint64_t acked_by_all(const struct leader *leader)
+uint64_t leader_acked_by_all(const struct leader *leader)
 {
     uint64_t round = leader->replica->round;
 
@@ -234,7 +235,7 @@ static void declare_whole(struct leader *leader)
 static uint64_t take_committed(struct leader *leader)
 {
     struct queue *queue = leader->replica->queue;
-    uint64_t acked = acked_by_all(leader);
+    uint64_t acked = leader_acked_by_all(leader);
     uint64_t last = 0;
 
     if (UNLIKELY(leader->replica->is_newcomer) && acked >= leader->first_round)

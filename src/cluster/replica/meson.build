@@ -6,7 +6,7 @@ sources += files('control.c', 'election.c', 'feed.c', 'follower.c', 'handover.c'
 sources += files('consumer_claims.c', 'undelivered.c')
 sources += files('cache_hints.c')
 sources += files('key_notes.c', 'numbered.c', 'receipt_notes.c', 'restores.c')
-sources += files('history.c', 'rescue.c', 'stall.c', 'survey.c')
+sources += files('ending.c', 'history.c', 'rescue.c', 'stall.c', 'survey.c')
 
 unit_tests += {
   'cluster-replica-stall': files('stall_test.c'),

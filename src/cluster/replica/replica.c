@@ -2,16 +2,10 @@
 /* The life of a replica: it learns of groups and epochs, and leads or follows as they say. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
-#include "core/queue/features/last_letters.h"
-#include "core/queue/lane/dead.h"
 #include "core/queue/lane/keys.h"
 
 /* A proposal whose outcome is open is sent again after this time. */
 #define PROPOSE_AGAIN_MS 5000U
-/* Rule 60. The client that deletes the queue must get its answer within REPLICA_PATIENCE_MS. */
-#define LAST_LETTERS_MS 10000U
-/* Rule 60. Other dead letters are awaited only while they move, since their target may be down or ending, too. */
-#define LETTER_PROGRESS_MS 1000U
 
 /* ---- what all roles use ---- */
 
@@ -207,61 +201,6 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
     replica_mark_dirty(replica);
 }
 
-/* Rule 60: while the queue exists, the next leader can go on with its dead letters. */
-static bool awaits_last_letters(const struct leader *leader)
-{
-    const struct replica *replica = leader->replica;
-
-    return last_letters_count(replica->queue) > 0 &&
-           (leader->last_letters_until_ms == 0 ||
-            (queue_count(replica->queue).dead > 0 &&
-             host_now(replica->host) < leader->last_letters_until_ms));
-}
-
-/* Rule 60: the replicas must learn which messages were dead-lettered, or an undo would bring these back. */
-static bool awaits_dead_letters(struct leader *leader)
-{
-    const struct queue *queue = leader->replica->queue;
-    const uint64_t now_ms = host_now(leader->replica->host);
-    const uint64_t dead = queue_count(queue).dead;
-    struct letters_at_end *letters = &leader->letters_at_end;
-
-    if (dead == 0 || queue->is_hidden || last_letters_are_wanted(queue))
-        return false;
-    if (letters->fewest == 0)
-        letters->until_ms = now_ms + LAST_LETTERS_MS;
-    if (letters->fewest == 0 || dead < letters->fewest) {
-        letters->fewest = dead;
-        letters->progress_ms = now_ms;
-    }
-    return (dead_letters_are_ready(queue) || dead_letters_are_in_flight(queue)) &&
-           now_ms < MIN(letters->until_ms, letters->progress_ms + LETTER_PROGRESS_MS);
-}
-
-static bool awaits_letters(struct leader *leader)
-{
-    return awaits_last_letters(leader) || awaits_dead_letters(leader);
-}
-
-static void look_at_end(struct leader *leader)
-{
-    struct replica *replica = leader->replica;
-
-    if (!awaits_letters(leader)) {
-        if (leader->letters_at_end.fewest > 0)
-            leader_look(leader); /* This sends the last settlements. */
-        replica->host->events->abandoned(replica);
-        return;
-    }
-    leader->wants_end = true;
-    if (leader->last_letters_until_ms == 0 && last_letters_are_wanted(replica->queue)) {
-        leader->last_letters_until_ms = host_now(replica->host) + LAST_LETTERS_MS;
-        last_letters_give_up_waiting(replica->queue);
-    }
-    replica_look_in(replica, LOOK_MS);
-    leader_look(leader);
-}
-
 void replica_look(struct replica *replica)
 {
     if (replica->host->is_stopped || replica->queue->state == QUEUE_DELETING)
@@ -271,7 +210,7 @@ void replica_look(struct replica *replica)
     if (UNLIKELY(rescue_is_under_way(replica)))
         rescue_look(replica);
     if (replica->leader && replica->group.is_ending)
-        look_at_end(replica->leader);
+        ending_look(replica->leader);
     else if (replica->leader)
         leader_look(replica->leader);
     else if (!group_find(&replica->group, replica->host->node))
@@ -356,21 +295,6 @@ bool replica_has_all(const struct replica *replica, uint64_t synced_copy)
 {
     return synced_copy != 0 && synced_copy == replica->queue->copy_id && !replica->is_newcomer &&
            !replica->may_be_old && !replica_was_damaged(replica);
-}
-
-bool replica_end(struct replica *replica)
-{
-    if (!replica->leader || (replica->group.is_ending && !awaits_letters(replica->leader)))
-        return false;
-    replica->leader->wants_end = true;
-    replica->leader->must_plan = true;
-    replica_mark_dirty(replica);
-    return true;
-}
-
-bool replica_is_ending(const struct replica *replica)
-{
-    return replica->leader && replica->leader->wants_end;
 }
 
 void replica_free(struct replica *replica)

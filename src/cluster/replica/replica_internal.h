@@ -129,11 +129,13 @@ struct leader_claims {
     uint64_t end_round; /* its seal tells the members that no more claims are taken */
 };
 
-/* Rule 60: the wait of an ending queue for its ordinary dead letters. */
-struct letters_at_end {
-    uint64_t fewest; /* No look has found fewer. It is 0 before the wait. */
-    uint64_t progress_ms;
-    uint64_t until_ms;
+/* ending.c. Each field is 0 before its wait has begun. */
+struct leader_ending {
+    uint64_t last_letters_until_ms;
+    uint64_t fewest_letters; /* No look has found fewer ordinary dead letters. */
+    uint64_t progress_ms;    /* Their number fell at this time. */
+    uint64_t letters_until_ms;
+    uint64_t replicas_until_ms;
 };
 
 /* handover.c draws them. */
@@ -149,7 +151,8 @@ struct leader {
     struct leader_history history;
     struct leader_stall stall;
     struct leader_claims claims;
-    struct letters_at_end letters_at_end;
+    struct leader_ending ending;
+    uint64_t drop_round;  /* A replica that has this round knows of all drops. */
     uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
     uint64_t purge_round; /* the queue does not serve before this round commits (rule 44) */
     uint64_t committed;
@@ -164,8 +167,7 @@ struct leader {
     bool was_refused; /* the queue has asked whether it serves, and it did not */
     bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */
     bool wants_end;   /* replica_end */
-    uint64_t last_letters_until_ms; /* rule 60; 0: it has not given up its messages */
-    bool has_replaced_inherited;    /* rule 63 */
+    bool has_replaced_inherited; /* rule 63 */
     bool must_plan;
     bool keeps_unchecked; /* the policy would remove a member that is unchecked */
     uint64_t published_ms;
@@ -270,6 +272,8 @@ void leader_begin(struct replica *replica);
 void leader_end(struct leader *leader);
 void leader_free(struct leader *leader);
 void leader_look(struct leader *leader);
+/* Returns the last round that all replicas in sync have acknowledged. */
+uint64_t leader_acked_by_all(const struct leader *leader);
 /* As queue_copy_events.lanes_added. */
 void leader_add_lanes(struct leader *leader, uint32_t first);
 /* Rule 20: can no earlier leader deliver any more? */
@@ -380,6 +384,11 @@ void history_begin_empty(struct replica *replica);
 void history_obey(struct replica *replica, const struct replica_note *note);
 /* A new leader repeats what NOTE_UNWITNESSED has said. */
 void history_forget_announced_gap(struct replica *replica);
+
+/* ---- ending.c ---- */
+
+/* Replaces leader_look once the group has agreed on the end. */
+void ending_look(struct leader *leader);
 
 /* ---- survey.c, rescue.c, stall.c ---- */
 
