@@ -249,10 +249,13 @@ static const char *expected(const struct setting_key *key, char *text, size_t ca
                  (unsigned long long)key->most);
         return text;
     case SETTING_SIZE:
-        if (key->most > 1ULL << 60)
+        if (key->most <= 1ULL << 60)
+            snprintf(text, cap, "a size from %lluMiB to %lluMiB",
+                     (unsigned long long)key->least >> 20, (unsigned long long)key->most >> 20);
+        else if (key->least > 0)
+            snprintf(text, cap, "a size of at least %lluMiB", (unsigned long long)key->least >> 20);
+        else
             return "a size, such as 512MiB or 2GB";
-        snprintf(text, cap, "a size from %lluMiB to %lluMiB", (unsigned long long)key->least >> 20,
-                 (unsigned long long)key->most >> 20);
         return text;
     case SETTING_PART:
         return "a fraction of the memory, such as 0.4";

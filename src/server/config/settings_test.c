@@ -219,6 +219,8 @@ static void what_is_wrong_is_named(void **state)
     refuses("heartbeat= 1", "'heartbeat' must be a number from 0 to 65535, not ' 1'");
     refuses("tokkimq.log_segment_size=1k",
             "'tokkimq.log_segment_size' must be a size from 1MiB to 1024MiB, not '1k'");
+    refuses("tokkimq.queue_memory=100kB",
+            "'tokkimq.queue_memory' must be a size of at least 1MiB, not '100kB'");
     refuses("listeners.tcp.a=99999",
             "'listeners.tcp.a' must be a port from 0 to 65535, or ADDRESS:PORT; eight at most, "
             "not '99999'");
