@@ -223,13 +223,15 @@ bool wins_by_claim(const struct replica_group *group, const struct replica_group
            group_copy_of(group, next->leader) == 0;
 }
 
-/* Only `always` may give up a copy in sync, and only one that is out of reach. */
+/* Only `always` may give up a copy in sync, and only one that is out of reach. A quorum queue may give up its founder before
+ * it can have committed anything (rule 48). */
 void check_proposal(const struct sim_copy *copy, const struct replica_group *next)
 {
     const struct replica_group *group = &copy->of->group;
     const struct sim *sim = copy->node->sim;
 
-    if (next->revision != group->revision + 1 || !wins_by_claim(group, next))
+    if (next->revision != group->revision + 1 || !wins_by_claim(group, next) ||
+        (copy->of->mode == MODE_QUORUM && group->revision == 1 && !copy->of->had_majority))
         return;
     for (uint32_t i = 0; i < sim->node_count; i++)
         CHECK(

@@ -16,12 +16,13 @@ static void plan(struct replica *replica, struct replica_group *next)
 {
     const struct sim_queue *queue = copy_of(replica->queue)->of;
     bool only_grows = queue->mode == MODE_QUORUM && next->revision > 0;
+    bool is_old_quorum = queue->mode == MODE_QUORUM && !replica_is_new(replica);
 
     if (only_grows && !queue->is_planned)
         return;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         if ((queue->wanted >> i & 1) && has_node(replica->host, i))
-            (void)group_add(next, i, only_grows);
+            (void)group_add(next, i, only_grows || is_old_quorum);
         else if (i != replica->host->node && !only_grows)
             group_remove(next, i);
     }

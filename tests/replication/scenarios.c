@@ -353,6 +353,14 @@ static const struct scenario scenarios[] = {
      .script =
          "synced 012; mute 12, block 0 12; transient 0; wait 5000; mute 0, free 0 2; wait 500; "
          "free 0 1; wait 500; pause 1, convert, heal 0; wait 300; unplug 1, heal 12; wait 1000"},
+    /* The founder dies before another member is in sync, and after a publish that it could not confirm. */
+    {"lost-founder",
+     .script = "stall 12, quorum 012; publish 0; kill 0, heal 12; serves; heal 0; serves"},
+    {"lost-stream-founder",
+     .script = "stall 12, quorum 012 stream; publish 0; kill 0, heal 12; serves; heal 0; serves"},
+    /* Members that have lost their disks must not take the queue for a new one. */
+    {"lost-members", .script = "quorum 012; publish 0; wipe 12, heal 12, mute 0; wait 500; kill 0; "
+                               "wait 8000; heal 0; serves"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

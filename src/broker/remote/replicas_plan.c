@@ -553,7 +553,8 @@ static void plan_mirrors(struct plan *plan, struct str definition)
         plan_exactly(plan, number_or(definition, STR("ha-params"), 1));
 }
 
-/* The first members count for the majority at once, also those that are down. */
+/* The first members count for the majority at once, also those that are down. Those of a queue that may have messages must
+ * be joining instead, or they could replace their founder (rule 48 of cluster/replica). */
 static void plan_quorum(struct plan *plan, struct str arguments, struct str definition)
 {
     if (plan->next->revision == 0 && replica_is_new(plan->replica))

@@ -57,19 +57,11 @@ static bool has_proof(struct replica *replica)
            (!replica->group.claim.is_made || !OBEYS(replica, RULE_KEYTOO));
 }
 
-/* Rule 24. Fewer are in sync when the queue is new, or copies were lost. */
-static bool lacks_majority(const struct replica *replica)
-{
-    return replica_is_quorum(replica) &&
-           group_in_sync_count(&replica->group) < replica_majority(replica, &replica->group) &&
-           OBEYS(replica, RULE_QMAJ);
-}
-
 static bool may_commit(struct leader *leader)
 {
     struct replica *replica = leader->replica;
 
-    return !leader->is_new && !replica->may_be_old && !lacks_majority(replica) &&
+    return !leader->is_new && !replica->may_be_old && !replica_lacks_majority(replica) &&
            (leader_is_alone(leader) || !OBEYS(replica, RULE_WAITOLD)) &&
            (!needs_proof(leader) || has_proof(replica));
 }

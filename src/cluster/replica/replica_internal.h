@@ -207,6 +207,14 @@ static inline uint32_t replica_majority(const struct replica *replica,
     return group_majority_with(group, replica->policy.witnesses);
 }
 
+/* Rule 24. Fewer are in sync when the queue is new, or copies were lost. */
+static inline bool replica_lacks_majority(const struct replica *replica)
+{
+    return replica_is_quorum(replica) &&
+           group_in_sync_count(&replica->group) < replica_majority(replica, &replica->group) &&
+           OBEYS(replica, RULE_QMAJ);
+}
+
 static inline uint32_t replica_lane_count(const struct replica *replica)
 {
     if (stream_of(replica->queue))
