@@ -136,6 +136,7 @@ sources += files(
   'ops/publish_branches.c',
   'ops/remote_changes.c',
   'ops/session_close.c',
+  'ops/settle_check.c',
   'ops/streams.c',
   'ops/transaction.c',
   'ops/undo.c',

@@ -41,4 +41,10 @@ struct refusal {
 PRINTF_LIKE(3, 4)
 COLD int refuse(struct refusal *refusal, enum refusal_code code, const char *fmt, ...);
 
+/* Clients know RabbitMQ's one text for a commit that has failed, however much of it was applied. */
+static inline int refuse_commit(struct refusal *refusal)
+{
+    return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "partial tx completion");
+}
+
 #endif

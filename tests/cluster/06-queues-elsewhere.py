@@ -9,6 +9,7 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 PSEUDO = "amq.rabbitmq.reply-to"
+FAILED_COMMIT = "PRECONDITION_FAILED - partial tx completion"
 a, b = Node("a"), Node("b")
 b.join(a)
 
@@ -188,6 +189,30 @@ def dead_letters_and_fanouts_go_there():
     until(lambda: there.count(target) == 2 and there.count(source) == 1)
 
 
+def begin_work(jobs, results):
+    """Returns a worker on b that has taken a job, and has published its result and acknowledged it in a transaction."""
+    a.publish(jobs, b"job")
+    worker = channel(b)
+    worker.consume(jobs)
+    worker.rpc("tx.select")
+    worker.publish("", results, "result")
+    worker.ack(worker.delivery().delivery_tag)
+    worker.quiet()
+    return worker
+
+
+@check
+def the_deletion_of_its_queue_fails_no_commit():
+    b.declare(results := unique("results"))
+    for kind in "classic", "quorum":
+        a.declare(jobs := unique(kind), {"x-queue-type": kind})
+        worker = begin_work(jobs, results)
+        channel(a).rpc("queue.delete", queue=jobs)
+        worker.wait("basic.cancel")
+        worker.rpc("tx.commit")
+        eq(worker.drain(results), ["result"])
+
+
 @check
 def its_node_dies():
     name = queue()
@@ -207,9 +232,13 @@ def its_node_dies():
     worker.rpc("tx.select")
     worker.ack(worker.get(source, no_ack=False).delivery_tag)
     worker.publish("", name, "result")
+    b.declare(results := unique("results"))
+    early, late = (begin_work(queue(), results) for _ in range(2))
     a.kill()
+    early.wait("basic.cancel")
+    early.refused(406, FAILED_COMMIT, "tx.commit")
     # A failed commit must not acknowledge the order.
-    worker.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+    worker.refused(406, FAILED_COMMIT, "tx.commit")
     eq(until(lambda: worker.get(source)).body, b"order")
     eq(consumer.wait("basic.cancel").consumer_tag, "tag")
     ch.publish("", name, "late")
@@ -222,6 +251,9 @@ def its_node_dies():
     a.start()
     until(lambda: is_known(name, "is down or inaccessible"))
     eq(sorted(map(int, consumer.drain(name))), list(range(20)))
+    # The jobs of these commits come again, so their results must not be published.
+    late.refused(406, FAILED_COMMIT, "tx.commit")
+    eq(consumer.drain(results), [])
     consumer.c.end()
     ch.c.end()
 
@@ -240,14 +272,33 @@ def consumers_outlast_a_freeze_of_their_own_node():
     late = local.queue(unique("late"), exclusive=False)
     ended.consume(gone := local.queue(unique("gone"), exclusive=False, auto_delete=True))
     local.publish("", late, "late")
+    b.declare(results := unique("results"))
+    jobs = {unique("jobs"): arguments for arguments in queues.values()}
+    workers = []
+    for name, arguments in jobs.items():
+        a.declare(name, arguments)
+        a.publish(name, b"job")
+        workers.append(getter := channel(b))
+        getter.rpc("tx.select")
+        getter.publish("", results, "result")
+        getter.ack(getter.get(name, no_ack=False).delivery_tag)
+        getter.quiet()
+        workers.append(begin_work(name, results))
     b.freeze()
     try:
         for name in queues:
             until(lambda: local.count(name) == 1, "the end of the link", 60)
             a.publish(name, b"meanwhile")
         latecomer.send("basic.consume", queue=late, consumer_tag="late", no_ack=True)
+        for name in jobs:
+            until(lambda: local.count(name) == 2, "the return of the jobs")
+        for worker in workers:
+            worker.send("tx.commit")
     finally:
         b.thaw()
+    for worker in workers:
+        worker.closed(406, FAILED_COMMIT, "tx.commit")
+    eq(latecomer.drain(results), [])
     for name, consumer in consumers.items():
         got = consumer.deliveries(2)
         eq([(each.body, each.redelivered) for each in got], [(b"before", True), (b"meanwhile", False)])

@@ -143,12 +143,23 @@ def a_late_claim_is_refused():
     transacted = consumer(c, other := declare("late.tx", 1), 1)
     transacted.delivery()
     transacted.rpc("tx.select")
+    fill(a, other, [b"1"])
+    getter = c.connect().channel()
+    getter.rpc("tx.select")
+    getter.ack(getter.get(other, no_ack=False).delivery_tag)
+    c.declare("results")
+    for worker in transacted, getter:
+        worker.publish("", "results", "doubled")
+        worker.quiet()
     c.freeze()
     try:
         eq([(d.body, d.redelivered) for d in waiting.deliveries(2)], [(b"0", True), (b"1", True)])
         move(queue, b)
+        move(other, b)
+        getter.send("tx.commit")
     finally:
         c.thaw()
+    getter.closed(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
     until(lambda: Api(b.http_port()).get(f"/queues/%2F/{queue}")["consumers"] == 2, "the return of the consumer")
     reject(rejecting, 1, False)
     rejecting.quiet(queue)
@@ -157,7 +168,8 @@ def a_late_claim_is_refused():
     waiting.c.end()
     eq(bodies(rejecting.deliveries(2)), [b"0", b"1"])
     rejecting.c.end()
-    eq(bodies(empty(b, other)), [b"0"])
+    eq(sorted(bodies(empty(b, other))), [b"0", b"1"])
+    eq(empty(c, "results"), [])
 
 
 @check
@@ -181,6 +193,14 @@ def a_crash_redelivers_only_what_the_dead_node_held():
     stomp = stomp_client.Client(stomp_client.dial(STOMP_PORT)).login()
     stomp.subscribe("/amq/queue/" + declare("stomp", 2), ack="client-individual", **{"prefetch-count": "1"})
     held = stomp.message()
+    a.declare("plain")
+    fill(a, "plain", [b"job"])
+    b.declare("plain.results")
+    loser = stomp_client.Client(stomp_client.dial(STOMP_PORT)).login()
+    loser.subscribe("/amq/queue/plain", ack="client").send("BEGIN", transaction="t")
+    loser.send("SEND", b"doubled", destination="/amq/queue/plain.results", transaction="t")
+    loser.call("ACK", id=loser.message()["ack"], transaction="t")
+    loser.call("UNSUBSCRIBE", id="1")
     session = amqp10_client.session_at(b)
     link = session.receiver("/queues/" + declare("amqp10", 2), 1)
     transfer = link.get()
@@ -212,6 +232,10 @@ def a_crash_redelivers_only_what_the_dead_node_held():
     eq(consumer(b, "ha.told", 1).delivery().redelivered, True)
     told.ack(1)
     told.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+
+    loser.send("COMMIT", transaction="t")
+    loser.error("precondition_failed", "partial tx completion")
+    eq(empty(b, "plain.results"), [])
 
     stomp.send("ACK", id=held["ack"])
     eq(stomp.message().body, b"1")

@@ -4,6 +4,7 @@
 #include "broker/remote/holdings_internal.h"
 #include "broker/remote/replicas.h"
 #include "broker/session/deliver.h"
+#include "broker/session/far.h"
 #include "broker/session/places.h"
 #include "broker/state/peers.h"
 
@@ -406,14 +407,58 @@ bool holdings_locate(const struct session *session, struct ledger_run *delivery)
     return true;
 }
 
+static const struct replicated_queue *find_replicated(const struct session *session, uint64_t queue)
+{
+    return view_find_replicated(broker_view(session->broker, session->vhost), queue);
+}
+
+/* A delivery outlasts its link and its leader if the next leader grants the claim, so only a refusal makes it lost. */
+static enum delivery_fate fate_of(const struct session *session, const struct held_delivery *held)
+{
+    struct holding *holding = held->holding;
+    const struct replicated_queue *queue;
+    struct ledger_run run;
+    enum delivery_fate on_link;
+
+    if (!holding)
+        return held->is_refused ? DELIVERY_LOST : DELIVERY_HELD;
+    queue = find_replicated(session, holding->queue.incarnation);
+    if (!queue) /* The settle of a deleted queue's message does nothing, and fails no commit. */
+        return DELIVERY_HELD;
+    if (held->position == NO_POSITION)
+        return DELIVERY_IN_DOUBT;
+    run = run_of(held);
+    on_link = far_fate(session->broker, &run);
+    if (on_link != DELIVERY_LOST && queue->group.epoch <= holding->epoch)
+        return on_link;
+    /* A holding with a subscription leaves its leader when the consumer is lost. Nothing tells the other holdings. */
+    if (!holding->subscription)
+        holding_leave(holding);
+    return DELIVERY_IN_DOUBT;
+}
+
+enum delivery_fate holdings_fate(const struct session *session, const struct ledger_run *run)
+{
+    enum delivery_fate worst = DELIVERY_HELD;
+    struct ledger_run one = *run;
+
+    if (!session->holdings)
+        return far_fate(session->broker, run);
+    for (one.count = 1; one.tag < run->tag + run->count; one.tag++, one.position++) {
+        const struct held_delivery *held = id_map_find(&session->holdings->by_tag, one.tag);
+        enum delivery_fate fate = held ? fate_of(session, held) : far_fate(session->broker, &one);
+        worst = MAX(worst, fate);
+    }
+    return worst;
+}
+
 /* ---- settles ---- */
 
 /* A transaction's settles commit by themselves, as they do on any follower. Only where the leader's log has the one copy
  * can a crash undo them together with the transaction's publishes, and so it must. */
 static bool has_one_replica(const struct session *session, uint64_t queue)
 {
-    const struct replicated_queue *replicated =
-        view_find_replicated(broker_view(session->broker, session->vhost), queue);
+    const struct replicated_queue *replicated = find_replicated(session, queue);
 
     return replicated && replicated->group.count == 1;
 }

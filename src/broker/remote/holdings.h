@@ -36,6 +36,8 @@ void holdings_note_get(struct session *session, const struct ledger_run *deliver
                        struct message_name name, uint32_t epoch, bool is_redelivered);
 /* Points one delivery of the ledger at the leader that knows it now. False: none does. */
 bool holdings_locate(const struct session *session, struct ledger_run *delivery);
+/* Returns the fate of the run's deliveries, from any kind of queue. A doubt starts the claim that will end it. */
+enum delivery_fate holdings_fate(const struct session *session, const struct ledger_run *run);
 void holdings_session_end(struct session *session);
 
 /* ---- the service (holdings_turn.c) ---- */

@@ -133,7 +133,7 @@ bool replicas_hold_barrier(struct broker_shard *here, struct operation *barrier,
         return true;
     }
     if (part->has_failed)
-        refuse(&barrier->refusal, REFUSAL_PRECONDITION_FAILED, "partial tx completion");
+        refuse_commit(&barrier->refusal);
     list_remove(&part->link);
     mem_free(part);
     return false;

@@ -67,3 +67,18 @@ bool far_is_unlinked(const struct node *node, struct queue_ref queue)
     return queue.shard == node_link_shard(node) && queue.slot < PEERS_MAX &&
            !peer_is_up(node, queue.slot);
 }
+
+enum delivery_fate far_fate(const struct broker_shard *here, const struct ledger_run *run)
+{
+    const struct peers *peers = &here->node->peers;
+    uint32_t peer = run->queue.slot;
+    bool is_steady;
+
+    if (run->queue.shard != node_link_shard(here->node) || peer >= PEERS_MAX)
+        return DELIVERY_HELD;
+    /* The link shard stores a loss before it calls the peer steady again, so the loads have the opposite order. */
+    is_steady = here->shard->now_ms < atomic_load(&peers->steady_until_ms[peer]);
+    if ((run->position & LANE_REST) <= atomic_load(&peers->lost_position[peer]))
+        return DELIVERY_LOST;
+    return is_steady ? DELIVERY_HELD : DELIVERY_IN_DOUBT;
+}

@@ -24,6 +24,8 @@ static inline bool far_is_here(const struct broker_shard *here)
 
 /* Is the queue on another node, to which this one has no link? Thread: any. */
 bool far_is_unlinked(const struct node *node, struct queue_ref queue);
+/* Returns what the link of the run's deliveries says of them. Those of this node's queues are held. Thread: any shard. */
+enum delivery_fate far_fate(const struct broker_shard *here, const struct ledger_run *run);
 
 enum far_kind {
     FAR_COUNT,         /* how many messages and consumers it has */

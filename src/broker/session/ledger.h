@@ -15,6 +15,13 @@ struct ledger_run {
     uint32_t count;
 };
 
+/* Says whether a queue still counts a delivery as its session's. Of several deliveries, the highest value counts. */
+enum delivery_fate {
+    DELIVERY_HELD,     /* This node knows of nothing that would make a settle fail. */
+    DELIVERY_IN_DOUBT, /* A link or a new leader will soon tell. */
+    DELIVERY_LOST,     /* The queue has taken the message back, so a settle would fail. */
+};
+
 #define LEDGER_BLOCK_TAGS 64U
 
 /* Where deliveries come from. */

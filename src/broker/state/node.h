@@ -60,6 +60,8 @@ struct peers {
     _Atomic uint64_t changed_s;    /* by the steady clock: when one of these changed last */
     _Atomic bool has_disk_alarm[PEERS_MAX];       /* the link shard says so */
     _Atomic uint64_t awaited_until_ms[PEERS_MAX]; /* see peer_is_awaited */
+    _Atomic uint64_t steady_until_ms[PEERS_MAX];  /* see peer_set_steady */
+    _Atomic uint64_t lost_position[PEERS_MAX];    /* see peer_set_lost_position */
     struct peer_clock clocks[PEERS_MAX];
     _Atomic uint64_t seen
         [PEERS_MAX]; /* the newest place of the agreement that its clients see; UINT64_MAX: it is away */

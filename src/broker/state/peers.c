@@ -95,6 +95,22 @@ void peer_set_awaited(struct node *node, uint32_t home, uint64_t until_ms)
         atomic_store(&node->peers.awaited_until_ms[number], until_ms);
 }
 
+void peer_set_steady(struct node *node, uint32_t home, uint64_t until_ms)
+{
+    uint32_t number;
+
+    if (find_number(node, home, &number))
+        atomic_store(&node->peers.steady_until_ms[number], until_ms);
+}
+
+void peer_set_lost_position(struct node *node, uint32_t home, uint64_t position)
+{
+    uint32_t number;
+
+    if (find_number(node, home, &number))
+        atomic_store(&node->peers.lost_position[number], position);
+}
+
 bool peer_is_awaited(const struct node *node, uint32_t home)
 {
     uint32_t number;

@@ -50,6 +50,10 @@ uint32_t peer_of(struct node *node, uint32_t home);
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
 void peer_set_awaited(struct node *node, uint32_t home, uint64_t until_ms);
+/* Until `until_ms`, the other node cannot have closed the link because of a stall of this node. */
+void peer_set_steady(struct node *node, uint32_t home, uint64_t until_ms);
+/* The deliveries up to `position` came over a link that has ended, so the other node has taken them back. */
+void peer_set_lost_position(struct node *node, uint32_t home, uint64_t position);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
 struct peer_time {
     uint64_t run;

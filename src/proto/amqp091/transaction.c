@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/limits/disk_budget.h"
 #include "broker/limits/share_growth.h"
+#include "broker/ops/settle_check.h"
 #include "broker/ops/transaction.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/publish.h"
@@ -29,6 +30,7 @@ struct transaction {
     struct kept_settle *settles; /* taken out of the ledger already */
     size_t settle_count;
     size_t settle_capacity;
+    struct settle_check check;
     struct share_claim claim;  /* of the publishes */
     uint64_t claimed_version;  /* of the vhost's view, at the first publish */
     struct disk_need need;     /* likewise */
@@ -266,6 +268,23 @@ static bool claim_new_routes(struct amqp_channel *channel)
 }
 
 /* False: the commit is refused, or is repeated later. */
+static bool check_settles(struct amqp_channel *channel)
+{
+    struct transaction *tx = channel->transaction;
+    struct refusal refusal;
+    int rc;
+
+    for (size_t i = 0; i < tx->settle_count; i++)
+        settle_check_add(&tx->check, &channel->session, &tx->settles[i].run);
+    rc = settle_check_verdict(&tx->check, &channel->session, &refusal);
+    if (rc == ERR_AGAIN)
+        repeat_commit_later(channel);
+    else if (rc != 0)
+        channel_refuse(channel, &refusal, AMQP_TX_COMMIT);
+    return rc == 0;
+}
+
+/* False: the commit is refused, or is repeated later. */
 static bool take_room(struct amqp_channel *channel)
 {
     struct refusal refusal;
@@ -290,7 +309,8 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
     size_t count;
 
     (void)args;
-    if (!is_in_tx(channel, id) || !claim_new_routes(channel) || !take_room(channel))
+    if (!is_in_tx(channel, id) || !check_settles(channel) || !claim_new_routes(channel) ||
+        !take_room(channel))
         return;
     /* A refusal in between ends the channel, which must not drop them twice. */
     count = take_publishes(channel);

@@ -267,9 +267,12 @@ static void try_again(struct peer_client *client)
 static void notice_stall(struct peer_client *client)
 {
     uint64_t now_ms = clock_mono_ms();
+    bool has_stalled = client->is_up && now_ms > client->looked_ms + STALL_MS;
 
-    if (client->is_up && now_ms > client->looked_ms + STALL_MS)
+    if (has_stalled)
         peer_set_awaited(client->links->node, client->home, now_ms + AWAITED_MS);
+    else /* After a stall the end of the link may be unread, so only the next look trusts the link again. */
+        peer_set_steady(client->links->node, client->home, now_ms + STALL_MS);
     client->looked_ms = now_ms;
 }
 
@@ -285,6 +288,7 @@ static void on_lost(struct peer_link *link)
 {
     struct peer_client *client = CONTAINER_OF(link, struct peer_client, wire);
 
+    peer_set_lost_position(client->links->node, client->home, client->last);
     notice_stall(client);
     /* The host of a node that stops or crashes closes the connection. Only silence may be a partition. */
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);

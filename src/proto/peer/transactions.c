@@ -51,7 +51,7 @@ static void end_if_answered(struct peer_links *links, struct far_transaction *tr
         return;
     forget(transaction);
     if (ended.has_failed)
-        refuse(&ended.barrier->refusal, REFUSAL_PRECONDITION_FAILED, "partial tx completion");
+        refuse_commit(&ended.barrier->refusal);
     if (ended.barrier)
         ended.answered(ended.barrier, links->here, &(struct far_answer){0});
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/ops/delivery_headers.h"
+#include "broker/ops/settle_check.h"
 #include "broker/session/client_ack.h"
 #include "core/table.h"
 #include "proto/stomp/mapping.h"
@@ -62,6 +63,27 @@ void stomp_settle(struct stomp_conn *conn, const struct stomp_settlement *settle
     settle_tag(session, settlement->tag, settlement->how);
     if (settlement->how == QUEUE_SETTLE_ACK)
         session->counts.acked += before - session->ledger.total;
+}
+
+/* Queues take back all older deliveries of a consumer together, so its oldest stands for those that a cumulative ACK covers.
+ * A walk over all of them for each ACK of a transaction would take quadratic time. */
+void stomp_check_settlement(struct stomp_conn *conn, const struct stomp_settlement *settlement,
+                            struct settle_check *check)
+{
+    const struct session *session = &conn->session;
+    struct stomp_consumer *consumer = find_consumer(session, settlement->subscription);
+    struct ledger_run run;
+
+    if (ledger_find(&session->ledger, settlement->tag, &run))
+        settle_check_add(check, session, &run);
+    for (; consumer && consumer->first < consumer->end &&
+           consumer->tags[consumer->first] < settlement->tag;
+         consumer->first++) {
+        if (ledger_find(&session->ledger, consumer->tags[consumer->first], &run)) {
+            settle_check_add(check, session, &run);
+            return;
+        }
+    }
 }
 
 /* Take "@@part" off the end of `*rest`; the consumer tag at its start may hold any bytes. */

@@ -198,6 +198,10 @@ void stomp_on_cancelled(struct subscription *subscription);
 void stomp_note_delivery(struct subscription *subscription, uint64_t tag);
 /* What is settled already is passed over. */
 void stomp_settle(struct stomp_conn *conn, const struct stomp_settlement *settlement);
+/* Adds the deliveries that stomp_settle would settle to the check. */
+struct settle_check;
+void stomp_check_settlement(struct stomp_conn *conn, const struct stomp_settlement *settlement,
+                            struct settle_check *check);
 
 /* ---- transaction.c ---- */
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/limits/disk_budget.h"
 #include "broker/limits/share_growth.h"
+#include "broker/ops/settle_check.h"
 #include "broker/ops/transaction.h"
 
 /* They are searched one by one. */
@@ -28,6 +29,7 @@ struct stomp_transaction {
     struct list link;
     struct str id; /* heap */
     struct ring actions;
+    struct settle_check settle_check;
     struct share_claim claim; /* of its messages */
     struct disk_need need;    /* of those that are checked */
     uint32_t checked;         /* so many actions were found possible by COMMIT */
@@ -203,6 +205,13 @@ static int check_send(struct stomp_conn *conn, struct stomp_transaction *transac
                                       refusal);
 }
 
+static int repeat_later(struct stomp_conn *conn)
+{
+    conn->client.flow.has_published = true;
+    conn->client.awaits_resume = true;
+    return ERR_AGAIN;
+}
+
 static int take_room(struct stomp_conn *conn, struct disk_need need, struct refusal *refusal)
 {
     enum disk_verdict verdict =
@@ -210,26 +219,37 @@ static int take_room(struct stomp_conn *conn, struct disk_need need, struct refu
 
     if (verdict == DISK_GRANTED)
         return 0;
-    if (verdict == DISK_REFUSED)
-        return ERR_REFUSED;
-    conn->client.flow.has_published = true;
-    conn->client.awaits_resume = true;
-    return ERR_AGAIN;
+    return verdict == DISK_REFUSED ? ERR_REFUSED : repeat_later(conn);
 }
 
-/* Before anything is applied: may every message be published? Errors as of client_check. */
+static int check_settlements(struct stomp_conn *conn, struct stomp_transaction *transaction,
+                             struct refusal *refusal)
+{
+    int rc;
+
+    for (uint32_t i = 0; i < transaction->actions.count; i++)
+        if (action_at(transaction, i)->kind == ACTION_SETTLE)
+            stomp_check_settlement(conn, &action_at(transaction, i)->settlement,
+                                   &transaction->settle_check);
+    rc = settle_check_verdict(&transaction->settle_check, &conn->session, refusal);
+    return rc == ERR_AGAIN ? repeat_later(conn) : rc;
+}
+
+/* Before anything is applied: may every message be published, and every delivery be settled? Errors as of client_check. */
 static int check(struct stomp_conn *conn, struct stomp_transaction *transaction,
                  struct refusal *refusal)
 {
+    int rc;
+
     for (; transaction->checked < transaction->actions.count; transaction->checked++) {
         struct action *action = action_at(transaction, transaction->checked);
-        int rc = action->kind == ACTION_SEND
-                     ? check_send(conn, transaction, &action->message, refusal)
-                     : 0;
+        rc = action->kind == ACTION_SEND ? check_send(conn, transaction, &action->message, refusal)
+                                         : 0;
         if (rc != 0)
             return rc;
     }
-    return take_room(conn, transaction->need, refusal);
+    rc = check_settlements(conn, transaction, refusal);
+    return rc != 0 ? rc : take_room(conn, transaction->need, refusal);
 }
 
 /* It fails only when an exchange or a permission has gone since the check. */
