@@ -233,6 +233,66 @@ def qos_2_is_exactly_once_when_a_client_resumes_with_a_new_message():
 
 
 @check
+def qos_2_is_exactly_once_when_new_messages_overtake_a_resend_that_no_state_covers():
+    """While the sleeper's queue is down, the live subscriber gets each attempt, and the publisher's state gets none."""
+    if "classic" not in SETTINGS:
+        skip("a quorum queue outlives its node")
+    topic, other, sleeper = unique(), unique(), unique("sleeper")
+    c.lasting(sleeper).subscribe(topic, 2).disconnect()
+    live = a.lasting().subscribe(topic, 2).subscribe(other, 2)
+    late, unflagged = unique("late"), unique("unflagged")
+
+    def send(client, *messages, dup=False):
+        client.write(b"".join(client.publish_packet(to, payload, 2, id, dup=dup) for id, to, payload in messages))
+        return client
+
+    for id in late, unflagged:
+        a.lasting(id).publish("unheard", "so that the session has its queue", 2)
+    c.halt()
+    try:
+        for id in late, unflagged:
+            send(a.lasting(id), (100, topic, id)).ends()
+            live.gets(id)
+            # The new message is stored, and then the resend fails once more.
+            send(publisher := b.lasting(id), (101, other, "new")).wait(PUBREC)
+            live.gets("new")
+            send(publisher, (100, topic, id), dup=True).ends()
+    finally:
+        c.start()
+    until(lambda: all(node.client().publish(topic, "probe") == 0 for node in (a, b)), "the return of the queue")
+    # The one publisher completes a new message before its resend. The other sends both together, and sets no DUP flag.
+    eq((publisher := a.lasting(late)).publish(other, "new", 2), 0)
+    eq(send(publisher, (100, topic, late), dup=True).wait(PUBREC).reason, 0)
+    publisher = send(b.lasting(unflagged), (102, other, "new"), (100, topic, unflagged))
+    eq([publisher.wait(PUBREC).reason for _ in range(2)], [0, 0])
+    publisher.publish(other, "end", 2)
+    got = iter(lambda: live.receive().payload, b"end")
+    eq([payload for payload in got if payload != b"probe"], [b"new"] * 2)
+    resumed = c.lasting(sleeper)
+    got = (payload for payload in iter(lambda: resumed.receive().payload, None) if payload != b"probe")
+    eq({next(got), next(got)}, {late.encode(), unflagged.encode()})
+
+
+@check
+def equal_messages_with_one_packet_id_are_no_duplicates():
+    topic, id = unique(), unique("p")
+    subscriber = a.lasting().subscribe(topic, 2)
+    for node, dup in itertools.product([a, b], [False, True]):
+        publisher = node.lasting(id)
+        publisher.ids = itertools.repeat(7)
+        for _ in range(2):
+            publisher.publish(topic, "same", 2, dup=dup)
+        # The next connection releases this message, so it meets a generation that has used the id.
+        publisher.disconnect()
+        (publisher := node.lasting(id)).write(publisher.publish_packet(topic, "same", 2, 7, dup=dup))
+        publisher.wait(PUBREC)
+        (publisher := node.lasting(id)).ack(PUBREL, 7)
+        publisher.wait(PUBCOMP)
+        subscriber.gets(*["same"] * 3)
+    subscriber.quiet()
+
+
+@check
 def an_mqtt_3_publisher_resends_only_when_the_absent_queue_is_back():
     if "classic" not in SETTINGS:
         skip("a quorum queue outlives its node")

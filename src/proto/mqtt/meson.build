@@ -35,6 +35,7 @@ sources += files(
   'store/message.c',
   'store/quota.c',
   'store/repeats.c',
+  'store/tokens.c',
   'store/retained.c',
   'store/retained_index.c',
   'store/session_key.c',

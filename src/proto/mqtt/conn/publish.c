@@ -102,7 +102,7 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
         (rc = prepare(conn, message, key, refusal)) != 0)
         return rc;
     if (UNLIKELY(message->qos == 2) &&
-        mqtt_qos2_begin_publish(conn, publish->id, &marks.qos2_token) != 0)
+        mqtt_qos2_begin_publish(conn, publish, &marks.qos2_token) != 0)
         return ERR_AGAIN;
     if (conn->filters.with_no_local > 0)
         marks.publisher = conn->session_key;

@@ -4,15 +4,20 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "broker/state/names.h"
+#include "broker/state/peers.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/transaction.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/image.h"
+#include "core/table.h"
 #include "proto/mqtt/conn/queues.h"
 
-/* The body of a state: this version u8 | last token u64 | repeats | received ids (id_set.h) | flights.
- * Version 1 has no token and no repeats. */
+/* The body of a state: this version u8 | last token by order u64 | repeats | received ids (id_set.h) | flights.
+ * Version 1 has no token and no repeats. The generation of tokens by id is a header, so older programs can still read the
+ * state. They find no last token in it, and go on as a new publisher. */
+#define GENERATION_HEADER STR("x-generation")
+/* The flags, the lengths and tag around that header, and the delivery mode take at most so many bytes. */
+#define PROPERTIES_OVERHEAD 16U
 #define STATE_VERSION 2
 #define STATE_MAX (128U * 1024U)
 
@@ -34,6 +39,7 @@ void mqtt_qos2_free(struct mqtt_qos2 *qos2)
     id_set_fini(&qos2->received);
     id_set_fini(&qos2->refused);
     mem_free(qos2->repeats.all);
+    tokens_fini(&qos2->tokens);
     mem_free(qos2);
 }
 
@@ -73,6 +79,22 @@ static bool end_request(const struct operation *operation)
 
 /* ---- reading and trimming ---- */
 
+/* Returns false if the header is damaged. */
+static bool read_generation(struct tokens *tokens, const struct message *state)
+{
+    struct content_props props;
+    struct str header;
+    struct cursor in;
+
+    if (content_props_parse(message_properties(state), &props) != 0)
+        return false;
+    if (!table_find_longstr(props.headers, GENERATION_HEADER, &header))
+        return true;
+    in = cursor_of_str(header);
+    tokens_read_generation(tokens, &in);
+    return cursor_is_done(&in);
+}
+
 static void read_state(struct mqtt_conn *conn, struct message *message)
 {
     size_t size = MIN(message->body_bytes, STATE_MAX);
@@ -88,12 +110,12 @@ static void read_state(struct mqtt_conn *conn, struct message *message)
     version = cursor_u8(&in);
     in.failed |= version == 0 || version > STATE_VERSION;
     if (version > 1) {
-        conn->qos2->last_token = cursor_u64(&in);
+        conn->qos2->tokens.last_by_order = cursor_u64(&in);
         repeats_read(&conn->qos2->repeats, &in);
     }
     id_set_read(&conn->qos2->received, &in);
     flights_read(&mqtt_outbox_open(conn)->flights, &in);
-    if (!cursor_is_done(&in))
+    if (!cursor_is_done(&in) || !read_generation(&conn->qos2->tokens, message))
         mqtt_fail(conn, MQTT_UNAVAILABLE,
                   "the state of QoS 2 is unreadable; start a clean session");
     mem_free(w.start);
@@ -186,32 +208,43 @@ void mqtt_qos2_begin(struct mqtt_conn *conn)
     transaction_begin(&conn->channel);
 }
 
+static void renew_tokens(struct mqtt_conn *conn)
+{
+    tokens_renew(&conn->qos2->tokens,
+                 !peers_have_older(conn->client.broker->node, PEER_VERSION_0_12));
+}
+
 /* ERR_AGAIN without a request ends the parse, and its commit follows. */
-int mqtt_qos2_begin_publish(struct mqtt_conn *conn, uint16_t id, uint64_t *token)
+int mqtt_qos2_begin_publish(struct mqtt_conn *conn, const struct mqtt_publish *publish,
+                            uint64_t *token)
 {
     struct mqtt_qos2 *qos2 = mqtt_qos2_open(conn);
 
     if (declare_queue(conn) != 0 || qos2->is_batch_closed || qos2->batch == REPEATS_BATCH_MAX)
         return ERR_AGAIN;
     mqtt_qos2_begin(conn);
-    if (qos2->last_token == 0 && is_lasting(conn) && mqtt_is_in_cluster(conn->shard)) {
-        qos2->last_token = token_generate() >> 2 | UINT64_C(1) << 62;
+    if (!tokens_are_started(&qos2->tokens) && is_lasting(conn) && mqtt_is_in_cluster(conn->shard)) {
+        renew_tokens(conn);
         return ERR_AGAIN;
     }
-    if (qos2->last_token != 0 && qos2->has_transaction)
-        *token = token_after(qos2->last_token, id) | (qos2->batch == 0 ? TOKEN_BEGINS_BATCH : 0);
-    return 0;
+    if (!tokens_are_started(&qos2->tokens) || !qos2->has_transaction)
+        return 0;
+    *token = tokens_next(&qos2->tokens, publish->id, publish->is_duplicate, qos2->batch == 0);
+    qos2->renews_tokens |= *token == 0;
+    return *token == 0 ? ERR_AGAIN : 0;
 }
 
 void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
 {
     struct mqtt_qos2 *qos2 = mqtt_qos2_open(conn);
 
+    if (!id_set_has(&qos2->received, qos2->first_id)) /* A refused message gets no PUBREL. */
+        qos2->first_id = id;
     id_set_add(&qos2->received, id);
     qos2->has_messages = qos2->has_transaction;
-    if (qos2->last_token == 0 || !qos2->has_transaction)
+    if (!tokens_are_started(&qos2->tokens) || !qos2->has_transaction)
         return;
-    qos2->last_token = token_after(qos2->last_token, id);
+    tokens_note_use(&qos2->tokens, id);
     qos2->batch++;
 }
 
@@ -227,11 +260,36 @@ static void capture_flights(struct mqtt_conn *conn)
     conn->qos2->flights = writer_text(&w);
 }
 
+static void put_generation(struct writer *w, const struct tokens *tokens)
+{
+    size_t size = tokens_generation_size(tokens);
+    struct writer value = writer_of(mem_alloc(size), size);
+    size_t headers = table_begin(w);
+
+    tokens_write_generation(tokens, &value);
+    table_put_longstr(w, GENERATION_HEADER, writer_text(&value));
+    table_end(w, headers);
+    mem_free(value.start);
+}
+
+/* Returns the flags and values of a state's properties, on the heap. */
+static struct str state_properties(const struct tokens *tokens)
+{
+    bool has_generation = tokens->current.base != 0;
+    size_t room = PROPERTIES_OVERHEAD + GENERATION_HEADER.len + tokens_generation_size(tokens);
+    struct writer w = writer_of(mem_alloc(room), room);
+
+    writer_u16(&w, CONTENT_HAS_DELIVERY_MODE | (has_generation ? CONTENT_HAS_HEADERS : 0));
+    if (has_generation)
+        put_generation(&w, tokens);
+    writer_u8(&w, CONTENT_PERSISTENT);
+    return writer_text(&w);
+}
+
 static void publish_state(struct mqtt_conn *conn, const struct queue_record *queue)
 {
-    static const uint8_t persistent[] = {CONTENT_HAS_DELIVERY_MODE >> 8, 0, CONTENT_PERSISTENT};
     struct message_draft draft = {.routing_key = queue->name,
-                                  .properties = str_of(persistent, sizeof persistent)};
+                                  .properties = state_properties(&conn->qos2->tokens)};
     struct broker_shard *here = conn->client.broker;
     size_t room = 9 + repeats_size(&conn->qos2->repeats) + id_set_size(&conn->qos2->received) +
                   conn->qos2->flights.len;
@@ -239,7 +297,7 @@ static void publish_state(struct mqtt_conn *conn, const struct queue_record *que
     struct message image;
 
     writer_u8(&w, STATE_VERSION);
-    writer_u64(&w, conn->qos2->last_token);
+    writer_u64(&w, conn->qos2->tokens.last_by_order);
     repeats_write(&conn->qos2->repeats, &w);
     id_set_write(&conn->qos2->received, &w);
     writer_str(&w, conn->qos2->flights);
@@ -248,6 +306,7 @@ static void publish_state(struct mqtt_conn *conn, const struct queue_record *que
     image.flags |= MESSAGE_PERSISTENT;
     conn->channel.is_confirming = false;
     session_publish_to(&conn->channel, &queue->ref, 1, &image);
+    str_free(draft.properties);
     mem_free(w.start);
 }
 
@@ -299,8 +358,8 @@ static void on_batch_passed(struct operation *operation, struct broker_shard *he
     conn->qos2->awaits_confirms = true;
 }
 
-/* Stores the packet ids of a confirmed batch, even if the connection is closing. Without them a resend is recognised only by
- * its place in the order, and a client may send new messages first. */
+/* Stores the packet ids of a confirmed batch, even if the connection is closing. Without them a resend is published again,
+ * and only subscribers of QoS 2 recognise it. */
 static void on_batch_confirmed(struct deferred *work, struct shard *shard)
 {
     struct mqtt_conn *conn = CONTAINER_OF(work, struct mqtt_qos2, confirmed)->conn;
@@ -359,6 +418,8 @@ void mqtt_qos2_commit(struct mqtt_conn *conn)
         return;
     mqtt_qos2_begin(conn);
     capture_flights(conn);
+    if (qos2->renews_tokens && tokens_are_started(&qos2->tokens))
+        renew_tokens(conn);
     if (!qos2->has_messages)
         store_state(conn);
     qos2->written++;
@@ -373,6 +434,8 @@ void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)
 
     if (is_known)
         mqtt_qos2_note_change(conn);
+    /* A client resends when it reads CONNACK, so before it answers a PUBREC of this connection. */
+    conn->qos2->renews_tokens |= is_known && id == conn->qos2->first_id;
     id_set_remove(&conn->qos2->received, id);
     mqtt_acks_add(conn, MQTT_PUBCOMP, id, is_known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND);
 }

@@ -6,6 +6,7 @@
 #include "io/shard.h"
 #include "proto/mqtt/codec/id_set.h"
 #include "proto/mqtt/store/repeats.h"
+#include "proto/mqtt/store/tokens.h"
 
 /* A lasting session keeps the ids of both directions as one message, the state, in a queue of its own. A transaction
  * publishes the new state together with what it speaks of, and the client is told after the commit:
@@ -26,6 +27,7 @@
  * session drops (repeats.h). */
 
 struct mqtt_conn;
+struct mqtt_publish;
 
 /* Owner: the connection. Thread: its shard. Freed by: mqtt_qos2_free. */
 struct mqtt_qos2 {
@@ -39,12 +41,14 @@ struct mqtt_qos2 {
     uint64_t committed;
     struct str
         flights; /* heap: as they were when the transaction ended, until its state is published */
-    struct repeats repeats; /* in a cluster, like the next two */
-    uint64_t last_token;    /* that the client's messages got; 0: none */
-    uint32_t batch;         /* its messages since the last state */
-    bool is_batch_closed;   /* the state that covers it comes next */
-    bool awaits_confirms;   /* of that batch; the connection waits */
-    bool has_failed;        /* nothing more is stored */
+    struct repeats repeats; /* in a cluster, like the next four */
+    struct tokens tokens;
+    uint32_t batch;       /* the client's messages since the last state */
+    uint16_t first_id;    /* of the first message that this connection has taken */
+    bool renews_tokens;   /* Each state starts a generation, because no resend is expected. */
+    bool is_batch_closed; /* the state that covers it comes next */
+    bool awaits_confirms; /* of that batch; the connection waits */
+    bool has_failed;      /* nothing more is stored */
     bool is_loaded;
     bool is_changed;      /* since the last state */
     bool is_busy;         /* a request is under way */
@@ -79,7 +83,8 @@ void mqtt_qos2_note_change(struct mqtt_conn *conn);
 /* The same, and what this parse publishes and settles from now on is atomic with the change. */
 void mqtt_qos2_begin(struct mqtt_conn *conn);
 /* A step: the same before a message is published. Fills its token; 0: any will do. */
-MUST_CHECK int mqtt_qos2_begin_publish(struct mqtt_conn *conn, uint16_t id, uint64_t *token);
+MUST_CHECK int mqtt_qos2_begin_publish(struct mqtt_conn *conn, const struct mqtt_publish *publish,
+                                       uint64_t *token);
 void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id);
 /* Store the state if it has changed. */
 void mqtt_qos2_commit(struct mqtt_conn *conn);

@@ -3,7 +3,7 @@
 #include "proto/mqtt/store/flights.h"
 
 #include "proto/mqtt/codec/id_set.h"
-#include "proto/mqtt/store/repeats.h"
+#include "proto/mqtt/store/tokens.h"
 
 /* How many ids in a row are free behind `last_id`. */
 static uint16_t count_free_ids(const struct flights *flights)

@@ -7,7 +7,7 @@
 #include "broker/state/peers.h"
 #include "broker/state/hidden_headers.h"
 #include "core/image.h"
-#include "proto/mqtt/store/repeats.h"
+#include "proto/mqtt/store/tokens.h"
 
 /* Enough for most messages, which then need no allocation. */
 #define STACK_BYTES 4096U

@@ -4,15 +4,18 @@
 
 #include "base/mem.h"
 #include "core/image.h"
+#include "proto/mqtt/store/tokens.h"
 
 #include <isa-l/crc64.h>
 
-/* In place of a publisher that has begun a later batch. */
+/* In place of a publisher that has begun a later generation or batch. */
 #define COMMITTED UINT32_MAX
+#define PUBLISHER_BITS (64 - TOKEN_PUBLISHER_SHIFT)
 
 struct received_message {
     uint64_t fingerprint;
-    uint32_t publisher;
+    uint32_t
+        publisher; /* For a token by id, the low byte of its generation stands above these bits. */
 };
 
 /* A CRC does not depend on how the body is cut into parts. */
@@ -43,20 +46,36 @@ static void append(struct repeats *repeats, uint64_t fingerprint, uint32_t publi
     repeats->all[repeats->count++] = (struct received_message){fingerprint, publisher};
 }
 
+static uint32_t publisher_of(uint64_t token)
+{
+    uint8_t generation = token & TOKEN_BY_ID ? (uint8_t)(token >> TOKEN_GENERATION_SHIFT) : 0;
+
+    return (uint32_t)generation << PUBLISHER_BITS | (uint32_t)(token >> TOKEN_PUBLISHER_SHIFT);
+}
+
+/* Does `token` show that the publisher of an earlier message will not repeat that message? */
+static bool supersedes(uint64_t token, uint32_t earlier)
+{
+    uint32_t difference = publisher_of(token) ^ earlier;
+
+    if (difference % (1U << PUBLISHER_BITS) != 0)
+        return false;
+    return difference != 0 || (token & TOKEN_BEGINS_BATCH);
+}
+
 void repeats_add(struct repeats *repeats, uint64_t fingerprint, uint64_t token, uint32_t recent)
 {
-    uint32_t publisher = (uint32_t)(token >> 41);
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < repeats->count; i++) {
         struct received_message one = repeats->all[i];
-        if (one.publisher == publisher && (token & TOKEN_BEGINS_BATCH))
+        if (supersedes(token, one.publisher))
             one.publisher = COMMITTED;
         if (one.publisher != COMMITTED || i + recent >= repeats->count)
             repeats->all[kept++] = one;
     }
     repeats->count = kept;
-    append(repeats, fingerprint, publisher);
+    append(repeats, fingerprint, publisher_of(token));
 }
 
 size_t repeats_size(const struct repeats *repeats)

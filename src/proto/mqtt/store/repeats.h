@@ -6,27 +6,10 @@
 #include "base/cursor.h"
 #include "core/message.h"
 
-/* A token (mqtt_marks.qos2_token) is, from its highest bit:
- *
- *     publisher 23 bits | TOKEN_BEGINS_BATCH | packet id 8 bits | sequence number 32 bits
- *
- * After a crash a client repeats its packets in their order, so they get the same tokens again. A batch is what one commit
- * covers. When the next one begins, the publisher repeats nothing of the earlier ones, so a subscriber mostly has to
- * remember one message of each publisher. */
-#define TOKEN_BEGINS_BATCH (UINT64_C(1) << 40)
+/* A resend has the token of its original (tokens.h). When a publisher's next generation or batch begins, it repeats nothing
+ * of the earlier ones, so a subscriber mostly has to remember one message of each publisher. */
 #define REPEATS_BATCH_MAX 256U
 #define REPEATS_MAX 2048U
-
-static inline uint64_t token_after(uint64_t last, uint16_t packet_id)
-{
-    return last >> 41 << 41 | (uint64_t)(packet_id & 0xFF) << 32 | (uint32_t)(last + 1);
-}
-
-/* Repeats may be cut into other batches. */
-static inline bool tokens_equal(uint64_t a, uint64_t b)
-{
-    return (a | TOKEN_BEGINS_BATCH) == (b | TOKEN_BEGINS_BATCH);
-}
 
 /* Messages that the client has received, oldest first. All 0: empty. Owner: who embeds it. Freed by: mem_free(all). */
 struct repeats {
