@@ -351,6 +351,23 @@ static int enter_new_folder(const char *folder)
     return rc == 0 ? directory_check_empty(WORK) : rc;
 }
 
+/* The work folder alone proves nothing: it stays behind if a restore is interrupted after its last move. */
+bool backup_restore_is_unfinished(const char *path)
+{
+    struct arena arena = {0};
+    char text[sizeof UNFINISHED] = "";
+    int fd =
+        open(arena_print(&arena, "%s/" FORMAT_FILE, path).data, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    bool lacks_format = fd < 0 && errno == ENOENT;
+
+    arena_fini(&arena);
+    if (fd < 0)
+        return lacks_format && directory_has(path, WORK_FOLDER);
+    (void)!read(fd, text, sizeof text - 1);
+    close(fd);
+    return strcmp(text, UNFINISHED) == 0;
+}
+
 /* The folder is made first, so that of two restores at once only one goes on. */
 static int prepare(struct restoring *restoring, bool *is_new)
 {
@@ -367,6 +384,11 @@ static int prepare(struct restoring *restoring, bool *is_new)
         rc = file_sync_parent(path);
     if (rc == 0)
         rc = enter_new_folder(path_in(restoring, path, WORK_FOLDER));
+    if (rc == ERR_NOT_EMPTY && backup_restore_is_unfinished(path))
+        return backup_fail(restoring->failure, rc,
+                           "the data directory '%s' is not empty, because another restore into it "
+                           "has not finished. If that one was interrupted, empty the directory",
+                           path);
     if (rc == ERR_NOT_EMPTY)
         return backup_fail(restoring->failure, rc,
                            "the data directory '%s' is not empty. Move it away, or name a new one "

@@ -15,4 +15,7 @@ MUST_CHECK int backup_restore(const struct backup *backup, const struct backup_p
                               const char *path, bool *needs_recovery,
                               struct backup_failure *failure);
 
+/* Returns whether a restore into `path` is running, or was interrupted. No broker may start there, not even with --recover. */
+bool backup_restore_is_unfinished(const char *path);
+
 #endif

@@ -210,6 +210,44 @@ def root_follows_no_link_that_the_directory_s_owner_makes_during_a_restore():
 
 
 @check
+def no_broker_starts_on_an_unfinished_restore():
+    with Node(SMALL_FILES) as node:
+        path = Path(node.broker.directory) / "backup"
+        fill(node, 10)
+        streams.append(node.channel(), streams.declare(node.channel(), "log", segment=100_000), streams.entries(0, 300))
+        await_stored(node, "log", 2)
+        back_up(node.broker, path)
+        new = broker.TokkiMQ(options=SMALL_FILES, starts=False)
+        with holding_up(min(path.glob("stream-*"))) as is_waiting:
+            tool = begin(new.data, "restore", path)
+            until(is_waiting, "the middle of the restore")
+            tool.kill()
+            tool.communicate()
+        assert "another restore into it has not finished" in ctl(new.data, "restore", path, code=69)
+
+        def is_refused():
+            before = fingerprint(Path(new.data))
+            for options in SMALL_FILES, [*SMALL_FILES, "--recover"]:
+                new.options = list(options)
+                assert "has not finished; nothing was changed" in new.refused()
+            eq(fingerprint(Path(new.data)), before)
+
+        is_refused()
+        # A restore that is killed at its very beginning has only made its folder.
+        shutil.rmtree(new.data)
+        os.makedirs(f"{new.data}/restoring")
+        is_refused()
+        shutil.rmtree(new.data)
+        ctl(new.data, "restore", path)
+        # One that is killed at its very end has only left that folder behind.
+        os.mkdir(f"{new.data}/restoring")
+        new.options = list(SMALL_FILES)
+        new.start()
+        with Node(own=new) as restored:
+            eq(restored.channel().count("q"), 10)
+
+
+@check
 def a_full_disk():
     with Mount("tmpfs", "size=8m") as small:
         with Node(own=broker.TokkiMQ(options=SMALL_FILES, wrapper=small.wrapper)) as node:

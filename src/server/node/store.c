@@ -3,6 +3,7 @@
 #include "server/node/store.h"
 
 #include "backup/directory.h"
+#include "backup/restore.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/file_replace.h"
@@ -293,13 +294,26 @@ static int check_is_no_backup(const struct settings *settings, struct lines *err
     return ERR_REFUSED;
 }
 
+/* To the log, an unfinished restore looks like damage, and --recover would start without the files that are still missing. */
+static int check_directory(const struct settings *settings, struct lines *errors)
+{
+    if (!backup_restore_is_unfinished(settings->data_dir))
+        return check_is_no_backup(settings, errors);
+    lines_add(errors,
+              "a restore into the data directory '%s' has not finished; nothing was changed",
+              settings->data_dir);
+    lines_add(errors, "wait for 'tokkictl restore' to end. If it was interrupted, empty the "
+                      "directory and run it again");
+    return ERR_REFUSED;
+}
+
 int store_open(const struct settings *settings, uint16_t streams, struct log **out,
                struct log **spill, struct lines *errors)
 {
     struct log_settings log_settings;
     struct log_error error = {0};
     struct disk *disk = NULL;
-    int rc = check_is_no_backup(settings, errors);
+    int rc = check_directory(settings, errors);
 
     if (rc == 0 && settings->recovers && complain_of_links(settings, errors))
         rc = ERR_REFUSED;
@@ -324,7 +338,7 @@ int store_open(const struct settings *settings, uint16_t streams, struct log **o
 int store_prepare(const struct settings *settings, uint64_t *segment_size, struct lines *errors)
 {
     struct disk *disk = NULL;
-    int rc = check_is_no_backup(settings, errors);
+    int rc = check_directory(settings, errors);
 
     if (rc == 0)
         rc = open_disk(settings, &disk, errors);
