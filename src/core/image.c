@@ -100,11 +100,17 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
                 CONTENT_HIDDEN_OVERHEAD);
 }
 
+bool image_has_original(const struct message *message)
+{
+    return message_image(message)[message->names_len + 1] == DEAD_LETTER_MARK ||
+           image_is_moved(message);
+}
+
 uint32_t image_own_deaths(const struct message *message)
 {
     const uint8_t *tail = message_image(message) + message->names_len;
 
-    if (tail[1] != DEAD_LETTER_MARK && !image_is_moved(message))
+    if (!image_has_original(message))
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
 }

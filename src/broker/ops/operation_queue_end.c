@@ -21,6 +21,7 @@
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/owed_letters.h"
+#include "broker/state/closed_queues.h"
 #include "broker/state/hidden_queue.h"
 #include "broker/state/moved_queue.h"
 #include "broker/state/peers.h"
@@ -342,6 +343,8 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         return;
     }
     note_count(delete, queue_count(queue).ready);
+    if (delete->if_empty)
+        closed_queues_add(here->node, queue->ref.incarnation, CLOSED_TO_ALL);
     if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
         replica_of(queue)->had_consumer)
         audit_unused_queue(here, queue); /* its last consumer left while the leader changed */

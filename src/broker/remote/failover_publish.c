@@ -6,6 +6,7 @@
 #include "broker/remote/senders.h"
 #include "broker/session/publish_part.h"
 #include "broker/state/closed_queues.h"
+#include "core/image.h"
 #include "core/queue/paging/load.h"
 
 /* When a shard holds more, it stops reading from clients that publish to a leaderless queue. */
@@ -39,6 +40,14 @@ static void drop(struct broker_shard *here, const struct held_publish *publish, 
     publish_part_drop(here, &publish->part, &publish->message, is_refused);
 }
 
+/* A node without a replica has no note of the deletion, but knows that every replicated queue is durable. */
+static void drop_late(struct broker_shard *here, const struct held_publish *publish)
+{
+    drop(here, publish,
+         image_has_original(&publish->message) ||
+             closed_queues_refuse(here->node, publish->queue, &publish->message));
+}
+
 static void send_to(struct broker_shard *here, const struct vhost *vhost,
                     struct held_publish *publish, struct queue_ref leader)
 {
@@ -55,7 +64,7 @@ static bool let_go(struct broker_shard *here, const struct vhost *vhost,
     const struct replicated_queue *queue = view_find_replicated(view, publish->queue);
 
     if (!queue)
-        drop(here, publish, closed_queues_have(here->node, publish->queue));
+        drop_late(here, publish);
     else if (queue->placement.leader.slot != LEADERLESS_SLOT)
         send_to(here, vhost, publish, queue->placement.leader);
     else if (here->shard->stopping ||
@@ -152,7 +161,7 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
     struct held_vhost *held = find_held(here, queue);
 
     if (!held) {
-        drop(here, &publish, closed_queues_have(here->node, queue));
+        drop_late(here, &publish);
         return;
     }
     if (here->stage.transaction == 0 && goes_at_once(here, held, &publish))

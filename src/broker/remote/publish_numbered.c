@@ -8,8 +8,18 @@
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
+#include "broker/state/closed_queues.h"
 #include "cluster/replica/numbered.h"
 #include "core/queue/classic/classic.h"
+
+/* A leader takes messages while its replicas agree on the queue's deletion, unless that was allowed only for an empty
+ * queue. The sender then tries again until the queue is gone, which ends in a nack. */
+static inline bool must_stay_empty(const struct broker_shard *here, struct queue *queue,
+                                   const struct message *message)
+{
+    return UNLIKELY(replica_is_ending(replica_of(queue))) &&
+           closed_queues_refuse(here->node, queue->ref.incarnation, message);
+}
 
 static HOT void enqueue(struct broker_shard *here, struct numbered_publish *publish)
 {
@@ -26,7 +36,7 @@ static HOT void enqueue(struct broker_shard *here, struct numbered_publish *publ
     /* The sender may have seen the group before this shard has. */
     if (UNLIKELY(!queue->copy || replica_of(queue)->group.epoch < publish->tag.epoch))
         replicas_update(here, queue);
-    if (LIKELY(queue->copy != NULL))
+    if (LIKELY(queue->copy != NULL && !must_stay_empty(here, queue, &publish->message)))
         outcome = replica_enqueue(replica_of(queue), &publish->message, &publish->tag, &round);
     else
         message_unref(here->shard, &here->queues.descriptors, &publish->message);

@@ -423,7 +423,7 @@ static COLD bool send_in_transaction(struct broker_shard *here, const struct vho
     publish->commit_seq = replicas_await_publish(here, &publish->commit);
     here->stage.transaction = 0;
     if (!keep_and_send(here, vhost, queue, publish)) { /* it was deleted this instant */
-        bool is_refused = closed_queues_have(here->node, queue);
+        bool is_refused = closed_queues_refuse(here->node, queue, &publish->message);
 
         message_unref(here->shard, &here->queues.descriptors, &publish->message);
         tell(here, publish->session, publish->seq, is_refused);

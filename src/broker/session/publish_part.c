@@ -103,7 +103,7 @@ static void arrive_without_live_queue(struct broker_shard *here, const struct pu
     else if (!queue && far_is_here(here))
         here->far->ops->publish(here, target, message, &part->session, part->seq);
     else if ((!queue || queue->state == QUEUE_DELETING) &&
-             closed_queues_have(here->node, target->incarnation))
+             closed_queues_refuse(here->node, target->incarnation, message))
         refuse_late(here, part, message);
     else
         publish_part_enqueued(here, part, queue, enqueue_not_live(here, queue, message));

@@ -4,18 +4,28 @@
 #define TOKKI_BROKER_STATE_CLOSED_QUEUES_H
 
 #include "broker/state/node.h"
+#include "core/message.h"
 
-/* A publish that meets the deletion of its queue is confirmed and dropped, as if it had come just before. But a queue with
- * x-dead-letter-on-delete would have dead-lettered it then, so such a queue must refuse it. The publish may arrive when
+/* As in RabbitMQ, a publish that meets the deletion of its queue is confirmed and dropped, as if it had come just before.
+ * Where it would not have been dropped had it come just before, it must be refused instead. The publish may arrive when
  * nothing else is left of the queue, so the node remembers the incarnations of its most recent ones.
  * Thread: any. */
+enum closure {
+    /* The queue has x-dead-letter-on-delete, or was deleted only because it was empty. */
+    CLOSED_TO_ALL,
+    /* The queue is durable, so its deletion counts its messages, and can be undone. It refuses only messages whose originals
+     * the broker still has (image_has_original), because clients do not expect a nack when a subscriber leaves. */
+    CLOSED_TO_COPIES,
+    CLOSURES,
+};
 
 void closed_queues_init(struct node *node);
 void closed_queues_free(struct node *node);
 
 /* Call this before the queue takes no more messages. */
-void closed_queues_add(const struct node *node, uint64_t incarnation);
-/* Returns whether a publish that finds this queue deleted gets a nack. */
-COLD bool closed_queues_have(const struct node *node, uint64_t incarnation);
+void closed_queues_add(const struct node *node, uint64_t incarnation, enum closure closure);
+/* Returns whether `message`, which has found this queue deleted, gets a nack. */
+COLD bool closed_queues_refuse(const struct node *node, uint64_t incarnation,
+                               const struct message *message);
 
 #endif

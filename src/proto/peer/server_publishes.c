@@ -41,7 +41,8 @@ static void pass_numbered(struct session *session, struct queue_ref queue,
 static inline void pass_on(struct peer_server *server, uint64_t incarnation,
                            const struct queue_ref *queue, struct message *message)
 {
-    if (UNLIKELY(queue->incarnation == 0) && closed_queues_have(server->node, incarnation))
+    if (UNLIKELY(queue->incarnation == 0) &&
+        closed_queues_refuse(server->node, incarnation, message))
         session_publish_refused(&server->session, message);
     else
         session_publish_to(&server->session, queue, queue->incarnation != 0, message);
