@@ -52,6 +52,7 @@ struct manifest {
     uint64_t generation; /* in its file's name; the highest in a directory was written last */
     /* An object:
      *     node directory run     texts: the node's name, its data directory's id, and which start of it
+     *     cluster_name           what the node called its cluster; it is missing before 0.12.0
      *     time_ms end            when the state was pinned, and the log's sequence then
      *     lengths                queues with messages: by incarnation, what people call them and how many they have
      *     lineage                in a repository: a text that stays the same while each log continues the one before

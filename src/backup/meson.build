@@ -3,6 +3,7 @@
 
 sources += files(
   'backup.c',
+  'cluster_name.c',
   'contents.c',
   'copy.c',
   'damage.c',

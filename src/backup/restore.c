@@ -6,6 +6,7 @@
  * working directory meanwhile, and is never looked up by its name again. */
 #include "backup/restore.h"
 
+#include "backup/cluster_name.h"
 #include "backup/owner.h"
 #include "backup/plan.h"
 #include "backup/view.h"
@@ -184,7 +185,10 @@ static void stage_renewal(const struct restoring *restoring, const struct recove
             MAX(recovery->last_incarnation, catalog_last_incarnation(recovery->catalog)),
     };
     const struct catalog_command removal = owner_removal();
+    struct kept_cluster_name name;
 
+    if (cluster_name_must_be_kept(recovery->catalog, restoring->part->manifest, &name))
+        (void)stage_catalog(&renewal.stage, &name.put);
     if (owner_is_in(recovery->catalog))
         (void)stage_catalog(&renewal.stage, &removal);
     if (is_of_cluster(restoring))
@@ -194,7 +198,11 @@ static void stage_renewal(const struct restoring *restoring, const struct recove
 
 static bool needs_renewal(const struct restoring *restoring, const struct contents *contents)
 {
-    return is_of_cluster(restoring) || owner_is_in(contents->recovery.catalog);
+    const struct catalog *catalog = contents->recovery.catalog;
+    struct kept_cluster_name name;
+
+    return is_of_cluster(restoring) || owner_is_in(catalog) ||
+           cluster_name_must_be_kept(catalog, restoring->part->manifest, &name);
 }
 
 /* After damage, a start of the log writes the format file anew, and puts the checkpoint's copy in its place.

@@ -3,6 +3,7 @@
  * which says what is needed, and lets go of the rest. */
 #include "backup/snapshot.h"
 
+#include "backup/cluster_name.h"
 #include "backup/leaders.h"
 #include "backup/letters.h"
 #include "backup/plan.h"
@@ -162,11 +163,11 @@ int snapshot_take(struct snapshot *snapshot, uint64_t generation)
     if (rc == 0)
         rc = note_duties(snapshot, duties);
     snapshot->manifest.generation = generation;
-    snapshot->manifest.about =
-        json_pack("{s:s, s:s, s:o, s:I, s:I, s:s*, s:O*, s:o*}", "node", order->node_name,
-                  "program", TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
-                  (json_int_t)clock_wall_ms(), "end", (json_int_t)end, "set", order->set, "nodes",
-                  order->nodes, "duties", duties);
+    snapshot->manifest.about = json_pack(
+        "{s:s, s:s, s:o, s:I, s:I, s:s*, s:O*, s:o*, s:o*}", "node", order->node_name, "program",
+        TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
+        (json_int_t)clock_wall_ms(), "end", (json_int_t)end, "set", order->set, "nodes",
+        order->nodes, "duties", duties, "cluster_name", cluster_name_describe(snapshot->node));
     if (rc == 0)
         rc = measure_whole_files(snapshot, &pinned);
     if (rc == 0)

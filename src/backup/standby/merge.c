@@ -3,6 +3,7 @@
  * new messages are copied. One node's backup takes the same way. */
 #include "backup/standby/merge.h"
 
+#include "backup/cluster_name.h"
 #include "backup/letters.h"
 #include "backup/owner.h"
 #include "backup/standby/lanes.h"
@@ -179,11 +180,15 @@ static void declare_if_held(void *context, const struct catalog_command *command
 static void write_catalog(struct merge_round *round)
 {
     struct log_gather *state = &round->merge->target.state;
+    struct kept_cluster_name name;
     struct recovery scratch;
 
     recovery_init(&scratch);
     catalog_emit(find_newest_catalog(round)->recovery.catalog, apply_growing, scratch.catalog);
     owner_set(scratch.catalog, round->merge->owner);
+    if (cluster_name_must_be_kept(scratch.catalog, round->download->backup.parts[0].manifest,
+                                  &name))
+        apply_growing(scratch.catalog, &name.put);
     for (size_t i = 0; i < round->download->backup.count; i++) {
         const struct recovery *part = &round->contents[i]->recovery;
         const struct backup *backup = &round->download->backup;

@@ -81,6 +81,18 @@ static int update_own_node(struct cluster_life *life, struct node *node, const s
     return rc;
 }
 
+/* A single node needs the parameter only where an earlier one would hide the configured name. */
+static bool has_cluster_name(const struct node *node, struct str name)
+{
+    struct reclaim_pin pin;
+    bool is_equal;
+
+    reclaim_pin(node->reclaim, &pin);
+    is_equal = str_equals(node_cluster_name(node), name);
+    reclaim_unpin(node->reclaim, &pin);
+    return is_equal;
+}
+
 void cluster_life_announce(struct cluster_life *life, struct node *node)
 {
     const struct settings *settings = &life->configuration->settings;
@@ -90,7 +102,8 @@ void cluster_life_announce(struct cluster_life *life, struct node *node)
     roll_from_node(node, &listed);
     rc = update_own_node(life, node, &listed);
     roll_fini(&listed);
-    if (rc == 0 && life->takes_part && settings->node.cluster_name.len > 0)
+    if (rc == 0 && settings->node.cluster_name.len > 0 &&
+        (life->takes_part || !has_cluster_name(node, settings->node.cluster_name)))
         rc = put_parameter(node, "cluster_name", 'S', settings->node.cluster_name);
     if (rc == 0 && settings->cluster_tags.len > 0)
         rc = put_parameter(node, "cluster_tags", 'F', settings->cluster_tags);

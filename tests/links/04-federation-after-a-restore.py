@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+# A node that replaces another from its backup gets the backlog of its federated exchanges, whatever its own name is.
+# timeout: 120
+import os
+import tempfile
+import time
+
+import links
+from backups import back_up, ctl
+from cluster import Node
+from harness import TOKKI, check, eq, main, skip
+from management import Api
+from standby import Site, Standby
+
+if not TOKKI:
+    skip("RabbitMQ has no such backup")
+
+upstream = links.start_ours()
+
+
+def cluster_name(node):
+    return Api(node.http_port()).get("/cluster-name")["name"]
+
+
+def enable_federation(node):
+    with open(node.plugins, "w") as file:
+        file.write("[rabbitmq_management,rabbitmq_federation,rabbitmq_federation_management].")
+    return node
+
+
+def federate(node):
+    """Returns the sites of the upstream and of `node`."""
+    up, down = links.Site(upstream), links.Site(node)
+    down.ch.bind(down.queue("out"), down.ch.exchange("x", "fanout", durable=True))
+    down.set("federation-upstream", "up", uri=up.uri)
+    down.federate("^x$")
+    up.await_bindings("x", [""])
+    return up, down
+
+
+def check_backlog_arrives(up, down, successor):
+    eq(links.Site(successor, down.vhost).bodies("out", 2), ["first", "second"])
+    eq(len(up.names("queues")), 1)
+
+
+@check
+def a_restore_under_another_node_name():
+    with Node("old") as old, Node("new", starts=False) as new, Node("plain", starts=False) as plain:
+        path = os.path.join(old.directory, "backup")
+        back_up(old, path)
+        ctl(plain.data, "restore", path)
+        plain.start()
+        eq(cluster_name(plain), plain.name)
+
+        up, down = federate(old)
+        back_up(old, path)
+        old.halt()
+        up.fill("", ["first", "second"], "x")
+        ctl(new.data, "restore", path)
+        new.start()
+        check_backlog_arrives(up, down, new)
+
+        new.halt()
+        new.configure("cluster_name = chosen")
+        new.start()
+        eq(cluster_name(new), "chosen")
+
+
+@check
+def a_promoted_standby():
+    with tempfile.TemporaryDirectory() as place:
+        old = enable_federation(Site(place=place, starts=False))
+        old.start()
+        with old, enable_federation(Standby(place, starts=False)) as standby:
+            up, down = federate(old)
+            moment = time.time()
+            back_up(old, place)
+            old.halt()
+            up.fill("", ["first", "second"], "x")
+            standby.start()
+            standby.await_newer(moment)
+            standby.ctl("promote")
+            check_backlog_arrives(up, down, standby)
+
+
+main()
