@@ -2,6 +2,7 @@
 # Neither an undo nor a target that is down doubles a dead letter, and an undo says when another replica may help.
 # timeout: 120
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import check, eq, main, until
 from replicated import (QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes,
@@ -38,6 +39,20 @@ def an_undo_does_not_restore_what_the_deletion_has_dead_lettered():
         c.ctl("undelete_queue", queue)
         restored = bodies(empty(c, queue))
         eq((len(restored), restored[-1]), (1, b"kept"))
+
+
+@check
+def two_undos_at_once_lose_nothing():
+    for turn in range(3):
+        queue = f"twice-{turn}"
+        a.declare(queue, QUORUM)
+        await_all_in_sync(a, queue)
+        fill(a, queue, numbers(0, COUNT))
+        a.ctl("delete_queue", queue)
+        with ThreadPoolExecutor() as pool:
+            codes = [code for code, _, _ in pool.map(lambda node: node.tool("undelete_queue", queue), (a, b, c))]
+        assert 0 in codes, codes
+        eq(set(bodies(empty(a, queue))), set(numbers(0, COUNT)))
 
 
 @check

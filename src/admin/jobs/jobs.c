@@ -574,14 +574,22 @@ static struct job *make_job(struct jobs *jobs, struct node *node, const struct c
 }
 
 /* Two undos of the same messages would bring each back twice. Under the mutex. */
-static bool is_running_already(const struct jobs *jobs, const struct job *wanted)
+static bool is_undoing(const struct jobs *jobs, uint64_t queue_id)
 {
-    uint64_t id = json_count(wanted->order, "queue_id");
-
-    for (const struct job *job = jobs->newest; job && id != 0; job = job->next)
-        if (job->state == JOB_RUNS && json_count(job->order, "queue_id") == id)
+    for (const struct job *job = jobs->newest; job && queue_id != 0; job = job->next)
+        if (job->state == JOB_RUNS && json_count(job->order, "queue_id") == queue_id)
             return true;
     return false;
+}
+
+bool jobs_are_undoing(struct jobs *jobs, uint64_t queue_id)
+{
+    bool is_running;
+
+    pthread_mutex_lock(&jobs->mutex);
+    is_running = is_undoing(jobs, queue_id);
+    pthread_mutex_unlock(&jobs->mutex);
+    return is_running;
 }
 
 /* Under the mutex. */
@@ -619,7 +627,8 @@ uint64_t jobs_start(const struct request *request, enum job_action action, const
     job->share = (struct job_share){.is_of_tenant = !caller_is_administrator(caller),
                                     .user_hash = str_hash(identity_name(&caller->identity), 0)};
     pthread_mutex_lock(&jobs->mutex);
-    if (!jobs->is_closed && has_room(jobs, job) && !is_running_already(jobs, job) &&
+    if (!jobs->is_closed && has_room(jobs, job) &&
+        !is_undoing(jobs, json_count(order, "queue_id")) &&
         thread_start_detached("job", job_main, job) == 0) {
         /* Another one than on all other nodes of a cluster, which may be asked for it. */
         id = job->id = job->node->home % 100000U * 100000ULL + ++jobs->last_id;

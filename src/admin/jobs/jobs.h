@@ -76,6 +76,8 @@ void jobs_open(struct jobs *jobs);
  *     rate                      messages in a second
  * Its values were checked. Returns the job's number; 0: there are too many, or the node stops. */
 uint64_t jobs_start(const struct request *request, enum job_action action, const json_t *order);
+/* Returns whether a job of this node is restoring the row of undo_list with this id. */
+bool jobs_are_undoing(struct jobs *jobs, uint64_t queue_id);
 /* An array of all, or of the one with this number, except those of deleted vhosts. One whose user was deleted has
  * "user_deleted". The caller's. */
 json_t *jobs_describe(struct jobs *jobs, uint64_t id);

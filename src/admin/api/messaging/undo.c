@@ -113,7 +113,8 @@ static void forget_deleted_queue(struct request *request)
     if (!listing)
         return;
     for (size_t i = 0; rc == 0 && i < listing->count; i++)
-        if (is_meant(request, row_at(listing, i), id ? strtoull(id, NULL, 10) : 0))
+        if (is_meant(request, row_at(listing, i), id ? strtoull(id, NULL, 10) : 0) &&
+            !(request->if_unused && jobs_are_undoing(request->jobs, row_at(listing, i)->id)))
             rc = undo_forget(request->node, row_at(listing, i)->queue,
                              id ? FORGET_KEPT : FORGET_DEAD_LETTERS_TOO);
     listing_free(listing);
@@ -222,13 +223,14 @@ static bool declare_again(struct request *request, const struct undo_row *row, j
     return goes_on;
 }
 
-/* Only this node's copy knows from now on which messages are back. */
+/* Only this node's copy knows from now on which messages are back. A copy that is being restored is spared, because two
+ * undos that begin at once on different nodes would otherwise discard each other's messages. */
 static void forget_other_copies(const struct request *request, uint64_t id)
 {
     char address[ADDRESS_MAX];
 
-    snprintf(address, sizeof address, "%.*s?id=%llu", (int)strcspn(request->address, "?"),
-             request->address, (unsigned long long)id);
+    snprintf(address, sizeof address, "%.*s?id=%llu&if-unused=true",
+             (int)strcspn(request->address, "?"), request->address, (unsigned long long)id);
     reach_delete(request, address);
 }
 
@@ -268,7 +270,7 @@ static void undo_here(struct request *request, const struct undo_row *row, const
     json_decref(order);
 }
 
-/* The newest queue of the name, or the one with this id. Of its copies the one with the most messages. */
+/* The newest queue of the name, or the one with this id. Every node chooses the same one of its copies. */
 static const json_t *choose(const json_t *rows, uint64_t wanted)
 {
     const json_t *best = NULL;
@@ -278,8 +280,7 @@ static const json_t *choose(const json_t *rows, uint64_t wanted)
         uint64_t id = json_count(row, "id");
         if (id != 0 && (wanted == 0 || id == wanted) &&
             (id > json_count(best, "id") ||
-             (id == json_count(best, "id") &&
-              json_count(row, "messages") > json_count(best, "messages"))))
+             (id == json_count(best, "id") && is_better_copy(row, best))))
             best = row;
     }
     return best;
