@@ -102,15 +102,14 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
 
 bool image_has_original(const struct message *message)
 {
-    return message_image(message)[message->names_len + 1] == DEAD_LETTER_MARK ||
-           image_is_moved(message);
+    return image_own_deaths(message) > 0 || image_is_moved(message) || image_is_forwarded(message);
 }
 
 uint32_t image_own_deaths(const struct message *message)
 {
     const uint8_t *tail = message_image(message) + message->names_len;
 
-    if (!image_has_original(message))
+    if (tail[1] != DEAD_LETTER_MARK && !image_is_moved(message))
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
 }

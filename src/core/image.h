@@ -30,8 +30,8 @@ void image_set_own_deaths(struct message *message, uint32_t count);
  * cannot set the mark. Nobody else may use the image yet, and image_set_own_deaths must not follow. */
 void image_mark_moved(struct message *message);
 bool image_is_moved(const struct message *message);
-/* Returns whether the broker itself has made the message from one in another queue, which it keeps until the confirm.
- * These are dead letters, due messages of delayed exchanges, and moved messages. */
+/* Returns whether the message was made from one in another queue, which is kept until the confirm. These are dead letters,
+ * moved messages, and those that are marked as forwarded. */
 bool image_has_original(const struct message *message);
 /* A message with this mark counts as moved. Its queue has accepted it at another broker, so it also passes
  * x-message-deduplication. */

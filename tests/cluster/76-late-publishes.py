@@ -3,7 +3,7 @@
 # timeout: 120
 from harness import check, eq, main, unique, until
 from management import Api
-from replicated import PERSISTENT, QUORUM, await_all_in_sync, fill, mirror, numbers, shows, three_nodes
+from replicated import PERSISTENT, QUORUM, await_all_in_sync, bodies, empty, fill, mirror, numbers, shows, three_nodes
 
 a, b, c = three_nodes()
 COUNT = 3000
@@ -43,6 +43,39 @@ def an_at_least_once_letter_is_in_the_deleted_queue_or_is_sent_again():
         with node.visit() as channel:
             until(lambda: max(deleted, kept_for_undo(node, target)) + channel.count(target) >= COUNT,
                   f"all dead letters for {node.name} {arguments}")
+
+
+@check
+def a_shovel_leaves_at_its_source_what_the_deleted_queue_has_not_got():
+    for node in a, b:
+        source, target = unique("source"), unique("target")
+        a.declare(source)
+        node.declare(target)
+        fill(a, source, numbers(0, 10 * COUNT))
+        shovel = {"src-uri": "amqp://", "src-queue": source, "dest-uri": "amqp://", "dest-queue": target}
+        with node.visit() as operator:
+            Api(a.http_port()).put(f"/parameters/shovel/%2F/{source}", {"value": {**shovel, "reconnect-delay": 1}})
+            while operator.count(target) == 0:
+                pass
+            deleted = operator.rpc("queue.delete", queue=target).message_count
+            node.declare(target)
+            until(lambda: deleted + operator.count(target) >= 10 * COUNT, f"all messages for {node.name}")
+
+
+@check
+def the_other_queues_get_a_due_message_once():
+    for name in "leaves", "stays":
+        b.declare(name)
+    with a.visit() as channel:
+        channel.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+        for name in "leaves", "stays":
+            channel.bind(name, "later")
+        for number, body in enumerate(numbers(0, COUNT)):
+            channel.publish("later", "", body, {**PERSISTENT, "headers": {"x-delay": 1000 + number // 2}})
+        until(lambda: channel.count("leaves") > 0, "the first due message")
+        channel.rpc("queue.delete", queue="leaves")
+        until(lambda: channel.count("stays") >= COUNT, "the last due message")
+    eq(sorted(bodies(empty(a, "stays"))), sorted(numbers(0, COUNT)))
 
 
 def confirmed_beside_if_empty(node, prefix):

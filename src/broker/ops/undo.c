@@ -268,7 +268,7 @@ void undo_prepare(struct queue *queue, struct str description, struct deletion_r
 
     if (last_letters_are_wanted(queue))
         closed_queues_add(node_of(queue), queue->ref.incarnation, CLOSED_TO_ALL);
-    else if (queue->ref.is_durable)
+    else if (queue->ref.is_durable && !queue->settings.auto_delete)
         closed_queues_add(node_of(queue), queue->ref.incarnation, CLOSED_TO_COPIES);
     if (deleted_letters_begin(queue, keeps ? description : STR(""), role))
         return;

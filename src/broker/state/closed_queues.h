@@ -13,8 +13,8 @@
 enum closure {
     /* The queue has x-dead-letter-on-delete, or was deleted only because it was empty. */
     CLOSED_TO_ALL,
-    /* The queue is durable, so its deletion counts its messages, and can be undone. It refuses only messages whose originals
-     * the broker still has (image_has_original), because clients do not expect a nack when a subscriber leaves. */
+    /* The queue is durable and not auto-delete, so its deletion can be undone. It refuses only messages whose originals are
+     * still in a queue (image_has_original), because clients do not expect a nack when a subscriber leaves. */
     CLOSED_TO_COPIES,
     CLOSURES,
 };

@@ -279,6 +279,13 @@ static bool check_size(struct local_end *self, const struct message_draft *messa
     return !self->end.is_closed;
 }
 
+/* With the mark, a queue that is being deleted refuses the message, which then stays at the source (closed_queues.h).
+ * If the message had further queues, those would get it twice. */
+static bool forwards_to_one_queue(const struct session *session)
+{
+    return session->connection->is_forwarder && session->route && session->route->count == 1;
+}
+
 static void local_publish(struct end *end, const struct parcel *parcel)
 {
     struct local_end *self = local_end_of(end);
@@ -303,6 +310,8 @@ static void local_publish(struct end *end, const struct parcel *parcel)
             image_mark_migrated(&message);
         else if (parcel->is_moved)
             image_mark_moved(&message);
+        else if (forwards_to_one_queue(session))
+            image_mark_forwarded(&message);
         (void)intake_publish(session, &intake, &message);
     }
     connection_note_traffic(session->broker, self->connection);
