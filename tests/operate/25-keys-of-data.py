@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Keys about what a node keeps: the guard against a reset, the directory of streams, and relaxed redeclarations.
 # timeout: 120
+import os
 import re
 import shutil
 from pathlib import Path
 
+import backups
 from configured import Configured
 from harness import TOKKI, check, eq, main, skip, until
 from streams import append, declare, entries, entry, read
@@ -69,7 +71,8 @@ def streams_have_a_directory_of_their_own():
         eq(stream_files(broker.data), [])
         broker.kill()
         with Configured(conf, starts=False) as other:
-            assert "the streams of another node" in other.refused()
+            for _ in range(2):
+                assert "Check that the data directory is mounted" in other.refused()
         for wrong in "", f"stream.data_dir = {streams}-not-mounted\n":
             broker.write("rabbitmq.conf", wrong)
             assert "has its streams in another directory" in broker.refused()
@@ -79,6 +82,25 @@ def streams_have_a_directory_of_their_own():
         assert_stream_is_whole(broker)
         reset(broker)
         eq(stream_files(streams), [])
+
+
+@check
+def restored_streams_take_the_place_of_the_old_ones():
+    with Configured(starts=False) as broker:
+        streams, path = Path(broker.directory, "streams"), f"{broker.directory}/backup"
+        broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
+        broker.start()
+        fill_stream(broker, streams)
+        backups.back_up(broker, path)
+        eq(broker.halt(), [])
+        shutil.rmtree(broker.data)
+        backups.ctl(broker.data, "restore", path)
+        for file in stream_files(broker.data):
+            os.replace(file, streams / Path(file).name)
+        assert "delete the file stream-directory beside them" in broker.refused()
+        (streams / "stream-directory").unlink()
+        broker.start()
+        assert_stream_is_whole(broker)
 
 
 @check

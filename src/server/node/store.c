@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/recovery/marks.h"
+#include "server/node/stream_directory.h"
 #include "storage/disk/disk_unsynced.h"
 #include "storage/log/erase.h"
 #include "storage/log/room.h"
@@ -315,6 +316,9 @@ int store_open(const struct settings *settings, uint16_t streams, struct log **o
     struct disk *disk = NULL;
     int rc = check_directory(settings, errors);
 
+    if (rc ==
+        0) /* A data directory that is not mounted must stay empty, so that it is recognised again. */
+        rc = stream_directory_check(settings, errors);
     if (rc == 0 && settings->recovers && complain_of_links(settings, errors))
         rc = ERR_REFUSED;
     if (rc == 0)

@@ -3,10 +3,12 @@
  * directories must be known to belong together: each has a file with the same random number, and either may be moved. */
 #include "server/node/stream_directory.h"
 
+#include "backup/directory.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "base/shortage.h"
 #include "storage/log/erase.h"
+#include "storage/log/log.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -118,11 +120,20 @@ static const char *find_mismatch(const struct settings *settings, const char *ow
     if (has_streams(settings->data_dir))
         return "this node has streams in its data directory: move the files stream-* from there to "
                "stream.data_dir, or remove that key";
-    if (has_files(settings->stream_dir, "segment-*") ||
-        (number[0] != '\0' && has_streams(settings->stream_dir)))
-        return "it holds the streams of another node: give each node a stream.data_dir of its own, "
-               "or empty this one";
-    return NULL;
+    if (has_files(settings->stream_dir, "segment-*"))
+        return "it is a data directory, with the streams of another node: give each node a "
+               "stream.data_dir of its own";
+    if (number[0] == '\0' || !has_streams(settings->stream_dir))
+        return NULL;
+    /* The streams may well be this node's, so neither advice may be to delete them. */
+    if (!directory_has(settings->data_dir, FORMAT_FILE))
+        return "it holds streams, but the data directory is empty. Check that the data directory "
+               "is "
+               "mounted. If these are the streams of another node, give each node a "
+               "stream.data_dir of its own";
+    return "it holds streams, but belongs to another data directory. If you have restored or moved "
+           "this node's files stream-* there, delete the file " PAIR_FILE " beside them. If they "
+           "are the streams of another node, give each node a stream.data_dir of its own";
 }
 
 int stream_directory_check(const struct settings *settings, struct lines *errors)
