@@ -180,6 +180,21 @@ def a_queue_within_its_limit_of_bytes_loses_nothing():
 
 
 @check
+def a_promotion_that_cannot_fetch_leaves_the_place_to_the_old_site():
+    place = store.place()
+    with Site() as node, Standby(place) as standby:
+        node.declare("q")
+        pass_on(node, place, standby)
+        node.publish("q", b"late")
+        with proxy.faulty(lambda request: s3.error(403, "AccessDenied") if request.is_for("GET", "data-") else None):
+            back_up(node, place)
+            assert "the old site keeps the place" in standby.ctl("promote", code=69)
+        pass_on(node, place, standby)
+        standby.ctl("promote")
+        eq(bodies(empty(standby, "q")), [b"late"])
+
+
+@check
 def purged_messages_do_not_count_for_a_limit_of_bytes():
     large = [bytes(100_000)] * 10
     with tempfile.TemporaryDirectory() as place, Site(place=place) as node, Standby(place) as standby:

@@ -150,6 +150,19 @@ static void stop_following(struct standby *standby)
 
 /* ---- promotion ---- */
 
+/* A standby that cannot follow must find that out before it ends the old site's backups, since the switch may be called off. */
+static int catch_up_first(struct standby *standby, struct backup_failure *failure)
+{
+    struct backup_index index = {0};
+    int rc = read_index(standby, &index, failure) == 0 ? catch_up(standby, &index, failure) : 0;
+
+    index_fini(&index);
+    if (rc == 0 || rc == ERR_AGAIN) /* take_over reads the index anew, and reports its errors. */
+        return 0;
+    return backup_fail_within(failure, rc,
+                              "the last backup was not fetched, so the old site keeps the place");
+}
+
 /* The old site is shut out first, so that the backup which is fetched then is its last one. */
 static int take_over(struct standby *standby, bool is_forced, struct backup_failure *failure)
 {
@@ -183,7 +196,9 @@ static int prepare(struct standby *standby, enum promotion kind, struct patience
         return has_backup ? 0
                           : backup_fail(failure, ERR_NOT_FOUND, "the standby has no backup yet");
     standby->repository.patience = may_do_without ? patience_until(&until_ms) : patience;
-    rc = take_over(standby, kind == PROMOTION_FORCED, failure);
+    rc = kind == PROMOTION_FORCED ? 0 : catch_up_first(standby, failure);
+    if (rc == 0)
+        rc = take_over(standby, kind == PROMOTION_FORCED, failure);
     standby->repository.patience = patience;
     if (rc != 0 && may_do_without) {
         lines_add(warnings, "%s", failure->text);
