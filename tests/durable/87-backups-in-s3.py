@@ -10,7 +10,7 @@ from pathlib import Path
 
 import s3
 import streams
-from backups import back_up, begin, counts, ctl, finish, largest, restored
+from backups import back_up, backs_up, begin, counts, ctl, finish, largest, restored
 from broker import TokkiMQ
 from certificates import Authority
 from damage import flip
@@ -204,6 +204,29 @@ def a_stalled_backup_gives_up_before_the_disk_alarm():
             mount.fill(100_000_000)
             assert "nearly full" in finish(tool, 69)
         assert not node.api.get("/nodes")[0]["disk_free_alarm"]
+
+
+@check
+def keeping_fewer_backups_makes_room_in_a_full_place():
+    def renew():
+        node.ctl("purge_queue", "q")
+        fill(node, "q", [os.urandom(100_000) for _ in range(30)])
+
+    with Mount("tmpfs", "size=72m") as mount:  # A backup leaves about 64 MiB free.
+        place = f"{mount.path}/place"
+        with Site(options=["--undo-window=0"], starts=False, place=place, keep=3) as node:
+            node.wrapper += mount.wrapper
+            node.start()
+            node.declare("q")
+            for _ in range(2):
+                renew()
+                back_up(node, place)
+            renew()
+            assert "not enough space" in ctl(node.data, "backup", place, code=69)
+            node.halt()
+            node.configure(f"tokkimq.backup.place = {place}\ntokkimq.backup.keep = 1")
+            node.start()
+            until(lambda: backs_up(node, place), "a backup that fits")
 
 
 @check

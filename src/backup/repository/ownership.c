@@ -57,6 +57,24 @@ static int apply(struct claim *claim, index_change_fn *function, struct change c
     return rc;
 }
 
+/* The newest backup is never too old, since ages count from it. */
+static void drop_old_backups(struct backup_index *index, const struct backup_settings *settings)
+{
+    uint64_t now_ms = index_newest(index)->time_ms;
+    size_t count = 1;
+
+    for (size_t i = index->count - 1; i-- > 0;) {
+        const struct kept_backup *kept = &index->kept[i];
+
+        if (kept->spared_until_ms > now_ms)
+            continue;
+        count++;
+        if (count > settings->keep ||
+            (settings->max_age_s != 0 && kept->time_ms + settings->max_age_s * 1000ULL < now_ms))
+            index_drop(index, i);
+    }
+}
+
 /* ---- a backup begins ---- */
 
 /* Some stores ignore conditions. The marker is empty, so writing it does no harm there. */
@@ -104,6 +122,9 @@ static int begin(void *context, struct backup_index *index, struct backup_failur
         return rc;
     if (index->id == 0)
         index->id = backup_random_id();
+    /* In a full store no backup is committed, so a lowered limit must make room before that. */
+    if (index->count > 0)
+        drop_old_backups(index, repository->settings);
     index->number++;
     sign(index, claim);
     return check_conditional_writes(repository, failure);
@@ -118,24 +139,6 @@ int claim_begin_backup(struct claim *claim, struct backup_failure *failure)
 }
 
 /* ---- a backup is committed ---- */
-
-/* The newest backup is never too old, since ages count from it. */
-static void drop_old_backups(struct backup_index *index, const struct backup_settings *settings)
-{
-    uint64_t now_ms = index_newest(index)->time_ms;
-    size_t count = 1;
-
-    for (size_t i = index->count - 1; i-- > 0;) {
-        const struct kept_backup *kept = &index->kept[i];
-
-        if (kept->spared_until_ms > now_ms)
-            continue;
-        count++;
-        if (count > settings->keep ||
-            (settings->max_age_s != 0 && kept->time_ms + settings->max_age_s * 1000ULL < now_ms))
-            index_drop(index, i);
-    }
-}
 
 static int commit(void *context, struct backup_index *index, struct backup_failure *failure)
 {
