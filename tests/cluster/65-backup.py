@@ -7,7 +7,7 @@ from pathlib import Path
 
 import durable
 import streams
-from backups import back_up, counts, ctl, interrupt_restore, listing, restored
+from backups import back_up, begin, counts, ctl, interrupt_restore, listing, restored
 from damage import flip
 from harness import check, eq, main
 from management import Api
@@ -44,6 +44,20 @@ def each_queue_once_from_its_leader():
     assert back_up(a, PATH)["bytes_copied"] < 0.4 * payload
     eq(holders()["quorum-b"], c.name)
     eq(len(list(Path(PATH).glob("*/manifest.*"))), 3)
+
+
+@check
+def one_part_says_that_others_have_messages():
+    def warnings(data, *words):
+        done = begin(data, *words)
+        said = done.communicate()[1]
+        eq(done.returncode, 0, said)
+        return said
+
+    part = f"{PATH}/{a.name}"
+    eq(warnings("nowhere", "verify-backup", PATH), "")
+    assert f"only the part of node {a.name}" in warnings("nowhere", "verify-backup", part)
+    assert f"only the part of node {a.name}" in warnings(f"{a.directory}/part", "restore", part)
 
 
 @check

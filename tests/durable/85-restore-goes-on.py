@@ -200,6 +200,18 @@ def an_interrupted_restore_adds_each_message_once():
 
 
 @check
+def another_command_warns_that_it_does_not_go_on():
+    with Node(SMALL_FILES) as node:
+        path = backup_of(node, "classic")
+        interrupt_restore(node.broker.data, 2, path, "--queue=classic")
+        (parameter,) = parameters(node)
+        warnings = restore(node, path)
+        assert "come twice" in warnings and parameter in warnings, warnings
+        ctl(node.broker.data, "clear_global_parameter", parameter)
+        eq(restore(node, path), "")
+
+
+@check
 def a_purge_makes_the_restore_of_that_queue_begin_anew():
     with Node(SMALL_FILES) as node:
         path = backup_of(node, "classic")

@@ -56,7 +56,9 @@ static void start(struct request *request, enum backup_scope scope, json_t *orde
     if (description)
         request_answer(request, description);
     else
-        request_refuse(request, REQUEST_UNAVAILABLE, "Another backup is still running");
+        request_refuse(
+            request, REQUEST_UNAVAILABLE,
+            "Another backup is still running; wait for it, or stop it with DELETE /api/backup");
     json_decref(order);
 }
 

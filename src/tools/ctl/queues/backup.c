@@ -274,6 +274,20 @@ static void print_part(const struct backup_part *part)
         escape_print_line(stdout, "Definitions: %s/%s", part->directory->path, definitions->file);
 }
 
+/* One part of a cluster's backup has the definitions of all queues, so nothing else shows that messages are missing. */
+static void warn_of_other_parts(const struct backup_part *part)
+{
+    json_t *others = json_object_get(part->manifest->about, "left_out");
+    const char *example = json_string_value(json_object_iter_value(json_object_iter(others)));
+
+    if (example)
+        escape_print_line(stderr,
+                          "Warning: this is only the part of node %s. The other parts of the "
+                          "cluster's backup have the messages of %zu of its queues, such as %s; "
+                          "'restore --queue' adds them",
+                          manifest_text(part->manifest, "node"), json_object_size(others), example);
+}
+
 /* Reads all of a part. `rows` may be NULL. */
 static int read_part(const struct backup *backup, const struct backup_part *part,
                      struct examined_part *examined, struct findings *findings, json_t *rows,
@@ -371,6 +385,8 @@ int verify_backup(struct invocation *invocation, const struct command *command)
     if (rc == 0)
         rc = judge(&findings, &failure);
     findings_print(&findings);
+    if (rc == 0 && !backup->is_of_cluster)
+        warn_of_other_parts(&backup->parts[0]);
     if (rc == 0) {
         columns_read(backup->is_of_cluster ? "vhost name type messages node"
                                            : "vhost name type messages",
@@ -442,6 +458,7 @@ static int restore_directory(const struct invocation *invocation, struct backup 
         rc = restore_damaged(invocation, backup, part, place.data_dir, &failure);
     if (rc != 0)
         return backup_complain(rc, &failure);
+    warn_of_other_parts(part);
     if (invocation->format == FORMAT_JSON) {
         json_t *result = json_pack("{s:s, s:o}", "result", "ok", "data_dir",
                                    json_of_text(str_from_c(place.data_dir)));
@@ -485,6 +502,8 @@ static int restore_open(struct invocation *invocation, const struct command *com
 
     if (node && !part)
         return refuse_choice(backup, "the backup has no such node");
+    if (invocation_option(invocation, "queue") && !backup->is_of_cluster)
+        warn_of_other_parts(&backup->parts[0]);
     if (invocation_option(invocation, "queue"))
         return restore_queues(invocation, command, backup, part);
     if (!part && backup->count > 1)

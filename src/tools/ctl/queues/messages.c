@@ -309,7 +309,8 @@ int run_job(struct invocation *invocation, const struct command *command)
         escape_print_line(stderr, "Warning: %s", json_string_in(job, "warning"));
     if (is_running(job)) {
         fprintf(stderr,
-                "Error:\nthe timeout is over, but the job goes on; 'stop_job %lld' cancels it\n",
+                "Error:\nthe timeout is over, but the job goes on; 'stop_job %lld' cancels it. "
+                "The messages that it has not reached yet are not counted as left\n",
                 number_of(job, "id"));
         code = EXIT_TIMEOUT;
     } else if (reason && *reason) {

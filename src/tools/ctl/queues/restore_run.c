@@ -4,12 +4,15 @@
 
 #include "admin/json/json.h"
 #include "base/err.h"
+#include "base/escape.h"
 #include "base/mem.h"
 #include "tools/ctl/client/client.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
+
+#define PREFIX "internal_restore_"
 
 /* Returns the status, or 0. `out` may be NULL; else it gets the body, which is the caller's. */
 static long ask(const struct restore_run *run, const char *method, const json_t *body, json_t **out,
@@ -74,6 +77,28 @@ static uint32_t key_of(const struct invocation *invocation, uint32_t source)
     return add_text(key, invocation->has_vhost ? invocation->vhost : NULL);
 }
 
+/* Only the same command with the same backup knows which messages have arrived. */
+static void warn_of_other_runs(const struct invocation *invocation)
+{
+    struct answer answer;
+
+    client_request(invocation, "GET", "/api/global-parameters", NULL, false, &answer);
+    for (size_t i = 0; i < json_array_size(answer.body); i++) {
+        const char *name = json_string_in(json_array_get(answer.body, i), "name");
+
+        if (str_starts_with(str_from_c(name), STR(PREFIX)))
+            escape_print_line(
+                stderr,
+                "Warning: a restore of another backup, or with other options, has not "
+                "finished. This one does not go on with it, so messages that both "
+                "restore come twice. To forget it, run 'rabbitmqctl "
+                "clear_global_parameter %s'",
+                name);
+    }
+    mem_free(answer.rows);
+    json_decref(answer.body);
+}
+
 int restore_run_begin(struct restore_run *run, const struct invocation *invocation, uint32_t source,
                       struct backup_failure *failure)
 {
@@ -82,7 +107,7 @@ int restore_run_begin(struct restore_run *run, const struct invocation *invocati
     long status;
 
     *run = (struct restore_run){.invocation = invocation, .key = key_of(invocation, source)};
-    (void)snprintf(run->name, sizeof run->name, "internal_restore_%08x", run->key);
+    (void)snprintf(run->name, sizeof run->name, PREFIX "%08x", run->key);
     status = ask(run, "GET", NULL, &found, failure);
     if (status == 200 && json_count(json_object_get(found, "value"), "token") != 0)
         run->value = json_incref(json_object_get(found, "value"));
@@ -99,6 +124,7 @@ int restore_run_begin(struct restore_run *run, const struct invocation *invocati
     }
     if (status != 200 && status != 404)
         return ERR_STOPPED;
+    warn_of_other_runs(invocation);
     if (getrandom(&token, sizeof token, 0) < 0)
         return backup_fail(failure, ERR_STOPPED, "no random number: %s", err_text(-errno));
     /* It has 52 bits, so that it survives an export of the definitions through any JSON library. */
