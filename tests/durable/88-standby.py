@@ -195,6 +195,27 @@ def a_promotion_that_cannot_fetch_leaves_the_place_to_the_old_site():
 
 
 @check
+def a_standby_without_its_volumes_is_unhealthy_and_takes_no_place():
+    place = store.place()
+    with Site() as node, Standby(place, starts=False) as standby:
+        volume = f"{standby.directory}/streams"
+        with open(f"{standby.directory}/rabbitmq.conf", "a") as conf:
+            conf.write(f"stream.data_dir = {volume}\n")
+        standby.start()
+        node.declare("q")
+        node.publish("q", b"kept")
+        pass_on(node, place, standby)
+        os.rename(volume, volume + "-away")
+        until(lambda: standby.health()["status"] == "failed", "the failed health check", 30)
+        for options in (), ("--force",), ("--drill",):
+            assert "mount that one" in standby.ctl("promote", *options, code=69)
+        back_up(node, place)
+        os.rename(volume + "-away", volume)
+        standby.ctl("promote")
+        eq(bodies(empty(standby, "q")), [b"kept"])
+
+
+@check
 def purged_messages_do_not_count_for_a_limit_of_bytes():
     large = [bytes(100_000)] * 10
     with tempfile.TemporaryDirectory() as place, Site(place=place) as node, Standby(place) as standby:

@@ -106,14 +106,28 @@ static uint32_t pause_for(const struct backup_index *index)
     return (uint32_t)MIN(MAX(pause_ms, (uint64_t)LOOK_MIN_MS), (uint64_t)LOOK_MAX_MS);
 }
 
+/* The standby writes through open directories, so it would not notice that their paths lead elsewhere. */
+static int check_directories(const struct standby *standby, struct backup_failure *failure)
+{
+    const struct standby_settings *settings = &standby->settings;
+
+    if (standby->marker.number != 0 && !directory_has(settings->target.data_dir, STANDBY_FILE))
+        return backup_fail(failure, ERR_NOT_FOUND,
+                           "the standby's data is not in '%s' any more; check that it is mounted",
+                           settings->target.data_dir);
+    return settings->check_directories(settings->context, failure);
+}
+
 static uint32_t look(void *context)
 {
     struct standby *standby = context;
     struct backup_index index = {0};
     struct backup_failure failure;
     uint32_t pause_ms;
-    int rc = read_index(standby, &index, &failure);
+    int rc = check_directories(standby, &failure);
 
+    if (rc == 0)
+        rc = read_index(standby, &index, &failure);
     if (rc == 0)
         rc = catch_up(standby, &index, &failure);
     if (rc == 0 || (rc != ERR_AGAIN && !standby->must_stop))
@@ -190,8 +204,10 @@ static int prepare(struct standby *standby, enum promotion kind, struct patience
     bool has_backup = standby->marker.number != 0;
     bool may_do_without = kind == PROMOTION_FORCED && has_backup;
     uint64_t until_ms = clock_mono_ms() + FORCED_PATIENCE_MS;
-    int rc;
+    int rc = check_directories(standby, failure);
 
+    if (rc != 0)
+        return rc;
     if (kind == PROMOTION_DRILL)
         return has_backup ? 0
                           : backup_fail(failure, ERR_NOT_FOUND, "the standby has no backup yet");

@@ -16,6 +16,9 @@ struct standby_settings {
     const struct backup_settings *backup;
     struct target_settings target;
     struct backup_status *status;
+    /* Returns why a broker could not start on the directories, as when a volume is unmounted. Thread: any. */
+    int (*check_directories)(const void *context, struct backup_failure *failure);
+    const void *context;
 };
 
 /* It has a thread of its own. Thread: one. Freed by: standby_free. */

@@ -59,6 +59,19 @@ static int read_marker(const struct settings *settings, struct standby_marker *m
     return 0;
 }
 
+static int check_streams(const void *settings, struct backup_failure *failure)
+{
+    struct lines errors = {0};
+    int rc = stream_directory_check(settings, &errors);
+    struct str text = lines_end(&errors);
+
+    text = lines_take(&text);
+    if (rc != 0)
+        (void)backup_fail(failure, rc, "%.*s", STR_ARG(text));
+    lines_fini(&errors);
+    return rc;
+}
+
 int standby_start(const struct settings *settings, const char *node_name,
                   struct backup_status *status, struct standby **out, struct lines *errors)
 {
@@ -66,7 +79,9 @@ int standby_start(const struct settings *settings, const char *node_name,
                                    node_name,
                                    &settings->backup,
                                    {.data_dir = settings->data_dir},
-                                   status};
+                                   status,
+                                   check_streams,
+                                   settings};
     struct backup_failure failure = {""};
     struct standby_marker marker = {0};
     int rc = read_marker(settings, &marker, &failure);
