@@ -10,7 +10,8 @@
 #include "backup/manifest.h"
 #include "broker/state/node.h"
 
-/* Returns the value of the manifest's key cluster_name, or NULL if the name is no UTF-8. Thread: any that is no shard. */
+/* Returns the node's cluster name as a new JSON string for a backup's manifest, or NULL if it is not valid UTF-8.
+ * Thread: any except a shard's. */
 json_t *cluster_name_describe(const struct node *node);
 
 struct kept_cluster_name {

@@ -106,7 +106,8 @@ static uint32_t pause_for(const struct backup_index *index)
     return (uint32_t)MIN(MAX(pause_ms, (uint64_t)LOOK_MIN_MS), (uint64_t)LOOK_MAX_MS);
 }
 
-/* The standby writes through open directories, so it would not notice that their paths lead elsewhere. */
+/* The standby writes through directory descriptors, which keep working after a lazy unmount. The broker of a promotion
+ * opens the directories by their paths, so those are checked here. */
 static int check_directories(const struct standby *standby, struct backup_failure *failure)
 {
     const struct standby_settings *settings = &standby->settings;

@@ -40,7 +40,8 @@ static void drop(struct broker_shard *here, const struct held_publish *publish, 
     publish_part_drop(here, &publish->part, &publish->message, is_refused);
 }
 
-/* A node without a replica has no note of the deletion, but knows that every replicated queue is durable. */
+/* A node without a replica has no record of the deletion in closed_queues.h. So it refuses every message whose original
+ * is still in a queue, even if the deleted queue was a transient or auto-delete one with mirrors. */
 static void drop_late(struct broker_shard *here, const struct held_publish *publish)
 {
     drop(here, publish,

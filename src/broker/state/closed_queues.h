@@ -11,7 +11,7 @@
  * nothing else is left of the queue, so the node remembers the incarnations of its most recent ones.
  * Thread: any. */
 enum closure {
-    /* The queue has x-dead-letter-on-delete, or was deleted only because it was empty. */
+    /* Every late publish gets a nack, because the queue has x-dead-letter-on-delete, or was deleted with if-empty. */
     CLOSED_TO_ALL,
     /* The queue is durable and not auto-delete, so its deletion can be undone. It refuses only messages whose originals are
      * still in a queue (image_has_original), because clients do not expect a nack when a subscriber leaves. */
@@ -24,7 +24,7 @@ void closed_queues_free(struct node *node);
 
 /* Call this before the queue takes no more messages. */
 void closed_queues_add(const struct node *node, uint64_t incarnation, enum closure closure);
-/* Returns whether `message`, which has found this queue deleted, gets a nack. */
+/* Call this when `message` arrives after its queue's deletion. Returns whether the publisher gets a nack instead of an ack. */
 COLD bool closed_queues_refuse(const struct node *node, uint64_t incarnation,
                                const struct message *message);
 

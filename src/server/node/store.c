@@ -316,8 +316,8 @@ int store_open(const struct settings *settings, uint16_t streams, struct log **o
     struct disk *disk = NULL;
     int rc = check_directory(settings, errors);
 
-    if (rc ==
-        0) /* A data directory that is not mounted must stay empty, so that it is recognised again. */
+    /* This check comes before the first write, so that the mount point of an unmounted data directory stays empty. */
+    if (rc == 0)
         rc = stream_directory_check(settings, errors);
     if (rc == 0 && settings->recovers && complain_of_links(settings, errors))
         rc = ERR_REFUSED;

@@ -128,8 +128,7 @@ static const char *find_mismatch(const struct settings *settings, const char *ow
     /* The streams may well be this node's, so neither advice may be to delete them. */
     if (!directory_has(settings->data_dir, FORMAT_FILE))
         return "it holds streams, but the data directory is empty. Check that the data directory "
-               "is "
-               "mounted. If these are the streams of another node, give each node a "
+               "is mounted. If these are the streams of another node, give each node a "
                "stream.data_dir of its own";
     return "it holds streams, but belongs to another data directory. If you have restored or moved "
            "this node's files stream-* there, delete the file " PAIR_FILE " beside them. If they "

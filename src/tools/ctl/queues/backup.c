@@ -274,7 +274,8 @@ static void print_part(const struct backup_part *part)
         escape_print_line(stdout, "Definitions: %s/%s", part->directory->path, definitions->file);
 }
 
-/* One part of a cluster's backup has the definitions of all queues, so nothing else shows that messages are missing. */
+/* Each node's part of a cluster backup defines all queues, but has only the messages of those that the node leads.
+ * Without this warning, the other queues would just look empty. */
 static void warn_of_other_parts(const struct backup_part *part)
 {
     json_t *others = json_object_get(part->manifest->about, "left_out");

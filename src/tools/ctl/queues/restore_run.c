@@ -77,7 +77,8 @@ static uint32_t key_of(const struct invocation *invocation, uint32_t source)
     return add_text(key, invocation->has_vhost ? invocation->vhost : NULL);
 }
 
-/* Only the same command with the same backup knows which messages have arrived. */
+/* An interrupted restore is resumed only with the same options and backup. Any other restore begins anew, and may
+ * duplicate the messages that the interrupted one has already sent. */
 static void warn_of_other_runs(const struct invocation *invocation)
 {
     struct answer answer;
