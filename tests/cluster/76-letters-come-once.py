@@ -5,8 +5,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import check, eq, main, until
-from replicated import (QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes,
-                        tool)
+from management import Api
+from replicated import (PERSISTENT, QUORUM, await_all_in_sync, bodies, empty, fill, in_sync, mirror, numbers, shows,
+                        three_nodes, tool)
 
 a, b, c = three_nodes()
 started = time.monotonic()
@@ -53,6 +54,47 @@ def two_undos_at_once_lose_nothing():
             codes = [code for code, _, _ in pool.map(lambda node: node.tool("undelete_queue", queue), (a, b, c))]
         assert 0 in codes, codes
         eq(set(bodies(empty(a, queue))), set(numbers(0, COUNT)))
+
+
+def kept_by(node, queue):
+    return [(row["node"], row["messages"]) for row in Api(node.http_port()).get(f"/deleted-queues/%2F/{queue}")]
+
+
+def restore_the_red_half(queue):
+    """Returns the node that has restored it, and another one."""
+    a.declare(queue, QUORUM)
+    await_all_in_sync(a, queue)
+    fill(a, queue, numbers(0, 5), {**PERSISTENT, "headers": {"colour": "red"}})
+    fill(a, queue, numbers(5, 10))
+    a.ctl("delete_queue", queue)
+    a.ctl("undelete_queue", queue, "--filter", "header.colour=red")
+    eq(bodies(empty(a, queue)), numbers(0, 5))
+    [(name, messages)] = kept_by(a, queue)
+    eq(messages, 5)
+    return sorted((a, b, c), key=lambda node: node.name != name)[:2]
+
+
+@check
+def an_undo_continues_where_it_began_also_after_a_restart():
+    first, other = restore_the_red_half("halves")
+    first.power_off()
+    first.start()
+    until(lambda: kept_by(other, "halves") == [(first.name, 5)], "the remaining half")
+    other.ctl("undelete_queue", "halves")
+    eq(bodies(empty(a, "halves")), numbers(5, 10))
+    eq(kept_by(other, "halves"), [])
+
+
+@check
+def another_replica_finishes_the_undo_of_a_failed_node():
+    first, other = restore_the_red_half("orphan")
+    first.power_off()
+    until(lambda: other.tool("-q", "list_queues", "name", "state")[1].count("orphan\trunning"), "a leader")
+    code, _, said = other.tool("undelete_queue", "orphan")
+    restored = bodies(empty(other, "orphan"))
+    first.start()
+    assert code == 0 and "come again" in said, (code, said)
+    eq(restored, numbers(0, 10))
 
 
 @check

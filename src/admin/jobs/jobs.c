@@ -42,6 +42,7 @@ struct job {
     struct job *next; /* older */
     struct jobs *jobs;
     struct node *node;
+    const struct program_access *program;
     uint64_t id;
     struct mandate mandate;
     struct str user; /* for the audit log; that of a tool is in `account` */
@@ -415,26 +416,6 @@ static int change_batch(struct job *job, struct browsing *browsing)
     return rc;
 }
 
-/* The messages may be in a deleted queue, and not in the one that has its name now. */
-static int find_undone(const struct job *job, struct queue_ref *out)
-{
-    struct listing *listing;
-    int rc = undo_list(job->node, &listing);
-
-    if (rc != 0)
-        return rc;
-    rc = ERR_NOT_FOUND;
-    for (size_t i = 0; i < listing->count; i++) {
-        const struct undo_row *row = (const struct undo_row *)listing->rows + i;
-        if (row->id != json_count(job->order, "queue_id"))
-            continue;
-        *out = row->queue;
-        rc = 0;
-    }
-    listing_free(listing);
-    return rc;
-}
-
 static int check_queue(const struct job *job, struct str name, bool must_exist,
                        struct refusal *refusal)
 {
@@ -473,7 +454,7 @@ static int work(struct job *job, struct refusal *refusal)
     browsing.scope = job_scope(&job->choice);
     browsing.body_max = job_body_max(&job->choice);
     if (rc == 0 && job->choice.action == JOB_UNDO)
-        rc = find_undone(job, &browsing.queue);
+        rc = job_begin_undo(job->node, job->order, &browsing.queue);
     while (rc == 0 && !browsing.is_over && wait_until(job, 0) && has_rights(job)) {
         rc = browse_next(&browsing);
         if (rc == 0)
@@ -486,7 +467,7 @@ static int work(struct job *job, struct refusal *refusal)
     if (rc == 0 && job->left > 0)
         rc = check_destination(job, refusal);
     if (rc == 0 && job->choice.action == JOB_UNDO)
-        rc = undo_forget(job->node, browsing.queue, FORGET_IF_EMPTY);
+        rc = job_end_undo(job->node, job->program, job->order);
     browse_end(&browsing);
     return rc;
 }
@@ -622,6 +603,7 @@ uint64_t jobs_start(const struct request *request, enum job_action action, const
     struct job *job = make_job(jobs, request->node, caller, action, order);
     uint64_t id = 0;
 
+    job->program = request->program;
     job->user = caller->is_local ? request_account(request, job->account)
                                  : identity_name(&job->mandate.caller.identity);
     job->share = (struct job_share){.is_of_tenant = !caller_is_administrator(caller),

@@ -112,4 +112,12 @@ uint64_t job_body_max(const struct job_choice *choice);
 /* Which messages of the queue it reads. */
 struct queue_scope job_scope(const struct job_choice *choice);
 
+/* ---- job_undo.c. Errors: those of undo_list ---- */
+
+/* Finds the messages, which may be in a deleted queue and not in the one that has its name now. ERR_NOT_FOUND: they are gone. */
+MUST_CHECK int job_begin_undo(struct node *node, const json_t *order, struct queue_ref *queue);
+/* If a deleted queue has no message left, all nodes forget it. */
+MUST_CHECK int job_end_undo(struct node *node, const struct program_access *program,
+                            const json_t *order);
+
 #endif

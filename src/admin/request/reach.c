@@ -385,13 +385,12 @@ void reach_add_rows(const struct request *request, json_t *rows)
         add_rows_of_others(request, path, rows);
 }
 
-void reach_delete(const struct request *request, const char *address)
+void reach_delete(const struct program_access *program, const char *address)
 {
-    const struct request deletion = {.program = request->program, .address = address};
+    const struct request deletion = {.program = program, .address = address};
 
-    if (request->node->agreed)
-        json_decref(
-            send_as(&(struct admin_operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
+    json_decref(
+        send_as(&(struct admin_operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
 }
 
 static bool wants_only_this_node(const struct request *request)

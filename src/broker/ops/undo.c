@@ -31,6 +31,7 @@
 #define QUEUES_OF_EACH_VHOST 100U
 /* Of a queue or a binding in a description, without its arguments. */
 #define ITEM_BYTES_MAX 600U
+#define FLAG_BYTES_MAX 32U
 
 void undo_init(struct node *node)
 {
@@ -91,6 +92,8 @@ struct str undo_describe(const struct node *node, const struct vhost *vhost,
     table_put_longstr(&w, STR("arguments"), record->arguments);
     if (record->level != 0)
         table_put_i32(&w, STR("level"), record->level);
+    if (view_find_replicated(view, record->ref.incarnation))
+        table_put_bool(&w, UNDO_WAS_REPLICATED, true);
     if (record->former_arguments.len > 0 &&
         writer_len(&w) + ITEM_BYTES_MAX + record->former_arguments.len <= size)
         table_put_longstr(&w, STR("former_arguments"), record->former_arguments);
@@ -425,6 +428,36 @@ int undo_list(struct node *node, struct listing **out)
     return listing_collect(node, &collector, NULL, LISTING_MS, out);
 }
 
+struct marking {
+    struct call call;
+    struct queue_ref queue;
+};
+
+/* The flag goes to the front, because deleted_letters.c needs its own last. */
+static void mark_begun(struct call *call, struct shard *shard)
+{
+    struct queue *queue =
+        queue_find(&broker_of(shard)->queues, CONTAINER_OF(call, struct marking, call)->queue);
+    const struct remains *remains = queue && queue_is_remains(queue) ? remains_of(queue) : NULL;
+
+    if (remains && remains->deleted_s != 0 &&
+        !table_is_true(remains->description, UNDO_HAS_BEGUN)) {
+        size_t size = remains->description.len + FLAG_BYTES_MAX;
+        struct writer w = writer_of(mem_alloc(size), size);
+
+        table_put_bool(&w, UNDO_HAS_BEGUN, true);
+        writer_str(&w, remains->description);
+        remains_describe(queue, writer_text(&w));
+    }
+    call_end(call, 0);
+}
+
+int undo_mark_begun(struct node *node, struct queue_ref queue)
+{
+    struct marking ask = {.queue = queue};
+    return call_wait(&ask.call, node->shards->shards[queue.shard], mark_begun, CALL_WAITS_ALWAYS);
+}
+
 struct forgetting {
     struct call call;
     struct queue_ref queue;
@@ -436,8 +469,7 @@ static void forget(struct call *call, struct shard *shard)
     const struct forgetting *ask = CONTAINER_OF(call, struct forgetting, call);
     struct queue *queue = queue_find(&broker_of(shard)->queues, ask->queue);
 
-    if (queue &&
-        (ask->how != FORGET_IF_EMPTY || queue_past_totals(queue, PAST_PURGED).count == 0)) {
+    if (queue) {
         bool goes_on_sending = queue->sends_last_letters && ask->how != FORGET_DEAD_LETTERS_TOO;
 
         if (goes_on_sending)

@@ -55,8 +55,14 @@ struct undo_row {
 /* What this node can bring back, as rows of struct undo_row. */
 MUST_CHECK int undo_list(struct node *node, struct listing **out);
 
+/* A description may have these two flags. */
+#define UNDO_WAS_REPLICATED STR("replicated")
+#define UNDO_HAS_BEGUN STR("undo_begun")
+
+/* Stores UNDO_HAS_BEGUN in the description of a deleted queue. It does nothing to a purged one. */
+MUST_CHECK int undo_mark_begun(struct node *node, struct queue_ref queue);
+
 enum undo_forgetting {
-    FORGET_IF_EMPTY, /* only a deleted queue that has no message left */
     FORGET_KEPT,
     FORGET_DEAD_LETTERS_TOO,
 };

@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include <stdlib.h>
 
-#define ADDRESS_MAX 2000U
 #define MISSED_PURGE                                                                               \
     ", as far as its leader knows. If that node was down during a purge, move the lead to "        \
     "another replica with transfer_leadership, and try again"
@@ -46,21 +45,23 @@ static const char *state_of(const struct undo_row *row)
     return row->description.len > 0 ? "deleted" : "purged";
 }
 
+static json_t *describe_row(const struct request *request, const struct undo_row *row)
+{
+    return json_pack("{s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:I, s:b}", "vhost",
+                     json_of_text(row->vhost), "name", json_of_text(row->name), "node",
+                     json_of_text(request->node->settings.name), "state", state_of(row), "id",
+                     (json_int_t)row->id, "messages", (json_int_t)row->messages, "at",
+                     (json_int_t)row->at_s, "seconds_left", (json_int_t)row->left_s, "undo_begun",
+                     table_is_true(row->description, UNDO_HAS_BEGUN));
+}
+
 static json_t *describe(const struct request *request, const struct listing *listing)
 {
     json_t *rows = json_array();
 
-    for (size_t i = 0; i < listing->count; i++) {
-        const struct undo_row *row = row_at(listing, i);
-        if (is_meant(request, row, 0))
-            json_array_append_new(
-                rows,
-                json_pack("{s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:I}", "vhost",
-                          json_of_text(row->vhost), "name", json_of_text(row->name), "node",
-                          json_of_text(request->node->settings.name), "state", state_of(row), "id",
-                          (json_int_t)row->id, "messages", (json_int_t)row->messages, "at",
-                          (json_int_t)row->at_s, "seconds_left", (json_int_t)row->left_s));
-    }
+    for (size_t i = 0; i < listing->count; i++)
+        if (is_meant(request, row_at(listing, i), 0))
+            json_array_append_new(rows, describe_row(request, row_at(listing, i)));
     return rows;
 }
 
@@ -73,14 +74,22 @@ static void get_deleted_queues(struct request *request)
     listing_free(listing);
 }
 
+static bool has_begun(const json_t *row)
+{
+    return json_is_true(json_object_get(row, "undo_begun"));
+}
+
+/* An undo continues with the copy that it has begun with, and otherwise takes the one with the most messages. */
 static bool is_better_copy(const json_t *row, const json_t *other)
 {
+    if (has_begun(row) != has_begun(other))
+        return has_begun(row);
     if (json_count(row, "messages") != json_count(other, "messages"))
         return json_count(row, "messages") > json_count(other, "messages");
     return strcmp(json_string_in(row, "node"), json_string_in(other, "node")) < 0;
 }
 
-/* Each node with a copy lists a replicated queue. An undo takes the copy with the most messages, so its row is kept. */
+/* Each node with a copy lists a replicated queue. The row that an undo would take is kept. */
 static void merge_deleted_queues(struct request *request)
 {
     json_t *best = json_object();
@@ -223,17 +232,6 @@ static bool declare_again(struct request *request, const struct undo_row *row, j
     return goes_on;
 }
 
-/* Only this node's copy knows from now on which messages are back. A copy that is being restored is spared, because two
- * undos that begin at once on different nodes would otherwise discard each other's messages. */
-static void forget_other_copies(const struct request *request, uint64_t id)
-{
-    char address[ADDRESS_MAX];
-
-    snprintf(address, sizeof address, "%.*s?id=%llu&if-unused=true",
-             (int)strcspn(request->address, "?"), request->address, (unsigned long long)id);
-    reach_delete(request, address);
-}
-
 /* A request that was passed on has only this node's `rows`, so the other nodes are asked now. */
 static bool has_older_messages(struct request *request, const json_t *rows, uint64_t id)
 {
@@ -251,6 +249,13 @@ static bool has_older_messages(struct request *request, const json_t *rows, uint
     return has;
 }
 
+static bool may_have_begun_elsewhere(const struct request *request, const struct undo_row *row)
+{
+    return table_is_true(row->description, UNDO_WAS_REPLICATED) &&
+           !table_is_true(row->description, UNDO_HAS_BEGUN) && row->messages > 0 &&
+           json_object_size(request->missing_nodes) > 0;
+}
+
 /* `rows` lists the purges and deletions of all queues with this name. */
 static void undo_here(struct request *request, const struct undo_row *row, const json_t *rows)
 {
@@ -260,13 +265,14 @@ static void undo_here(struct request *request, const struct undo_row *row, const
     if (order && json_count(request->body, "id") == 0 && has_older_messages(request, rows, row->id))
         add_warning(order, "an older queue of this name still has messages",
                     "see list_deleted_queues");
+    if (order && may_have_begun_elsewhere(request, row))
+        add_warning(order, "a node does not answer",
+                    "if an earlier undo has restored some messages there, they now come again");
     if (order && (is_deleted ? declare_again(request, row, order)
                              : reach_finds_leader(REACH_HOME, request))) {
         json_object_set_new(order, "queue_id", json_integer((json_int_t)row->id));
         job_request_start(request, JOB_UNDO, order);
     }
-    if (request->status == 201 && is_deleted)
-        forget_other_copies(request, row->id);
     json_decref(order);
 }
 
