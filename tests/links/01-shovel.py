@@ -2,6 +2,7 @@
 # timeout: 120
 # Dynamic shovels: every pair of ends, every key, and what happens when the destination does not take a message.
 import itertools
+import time
 
 from harness import *
 from links import *
@@ -96,6 +97,23 @@ def a_full_or_deleted_queue_loses_nothing():
         here.fill("in", ["late"])
         here.status(forwarded=7)
         eq(target.bodies("out", 1), ["late"])
+
+
+@only("tokkimq")
+def an_application_has_time_to_redeclare_a_deleted_queue():
+    for here, there, uri in ends():
+        here.shovel(src_uri=uri, src_queue="in", dest_uri=uri, dest_queue="out", reconnect_delay=3)
+        for forwarded, queue in enumerate(("out", "in"), 1):
+            there.ch.rpc("queue.delete", queue=queue)
+            if queue == "out":
+                there.fill("in", ["meanwhile"])
+            here.status(reason=f"no queue '{queue}'")
+            time.sleep(0.3)
+            there.queue(queue, x_queue_type="quorum")
+            if queue == "in":
+                there.fill("in", ["meanwhile"])
+            here.status(forwarded=forwarded, state="running")
+            eq(there.bodies("out", 1), ["meanwhile"])
 
 
 @check

@@ -299,6 +299,7 @@ static void local_publish(struct end *end, const struct parcel *parcel)
     message = image_new(end_shard(end), &session->broker->queues.descriptors, &parcel->message);
     if (admit(session, parcel, &message, &intake, &refusal) != 0) {
         release(self, &message);
+        end->has_lost_queue = parcel->is_mandatory && refusal.code == REFUSAL_NOT_FOUND;
         end_fail(end, "%s - %s", amqp_reply_name(refusal.code), refusal.text);
     } else {
         if (parcel->keeps_deaths &&

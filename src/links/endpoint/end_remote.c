@@ -166,10 +166,12 @@ static void on_return(struct remote_end *self, const struct amqp_basic_return *r
     const struct amqp_basic_deliver address = {.exchange = returned->exchange,
                                                .routing_key = returned->routing_key};
 
-    if (self->end.reports_returns && self->arrival.expects == AMQP_FRAME_METHOD)
+    if (self->end.reports_returns && self->arrival.expects == AMQP_FRAME_METHOD) {
         begin_arrival(&self->arrival, &address);
-    else
-        end_fail(&self->end, "NO_ROUTE - no queue '%.*s'", STR_ARG(returned->routing_key));
+        return;
+    }
+    self->end.has_lost_queue = true;
+    end_fail(&self->end, "NO_ROUTE - no queue '%.*s'", STR_ARG(returned->routing_key));
 }
 
 static void open_channel(struct remote_end *self, uint16_t channel)

@@ -225,13 +225,30 @@ static void check_drain(struct bridge *bridge)
 
 /* ---- failing ---- */
 
+static uint64_t reconnect_delay_ms(const struct bridge *bridge)
+{
+    return (uint64_t)definition_number(bridge->plan.definition, "reconnect-delay",
+                                       RECONNECT_DELAY_S) *
+           1000;
+}
+
+/* An application that has deleted a shovel's queue may be about to declare it with other arguments. RabbitMQ's shovel leaves
+ * it that time, because it always pauses for reconnect-delay. */
+static uint64_t redeclare_delay_ms(const struct bridge *bridge)
+{
+    return MIN(reconnect_delay_ms(bridge), RECONNECT_DELAY_S * 1000ULL);
+}
+
+bool bridge_may_declare_source(const struct bridge *bridge)
+{
+    return bridge_broker(bridge)->shard->now_ms >= bridge->declares_source_ms;
+}
+
 /* 0: never. Random jitter keeps the bridges that one failure has hit from coming back all at once. */
 static uint64_t retry_pause_ms(const struct bridge *bridge)
 {
-    uint64_t most =
-        (uint64_t)definition_number(bridge->plan.definition, "reconnect-delay", RECONNECT_DELAY_S) *
-        1000;
-    uint64_t ms = MIN((uint64_t)RETRY_FIRST_MS << MIN(bridge->failures, 32U), most);
+    uint64_t ms =
+        MIN((uint64_t)RETRY_FIRST_MS << MIN(bridge->failures, 32U), reconnect_delay_ms(bridge));
 
     return ms - token_generate() % (ms / 4 + 1);
 }
@@ -275,6 +292,13 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
         bridge_broker(bridge)->shard->now_ms >= bridge->since_ms + STEADY_S * 1000ULL)
         bridge->failures = 0;
     pause_ms = retry_pause_ms(bridge);
+    /* A source can be tried meanwhile. A destination that failed again would close the source, which repeats messages. */
+    if (bridge->state == BRIDGE_RUNNING && at_source)
+        bridge->declares_source_ms =
+            bridge_broker(bridge)->shard->now_ms + redeclare_delay_ms(bridge);
+    else if (bridge->plan.kind == &shovel_kind && bridge->mover.has_destination &&
+             bridge->mover.destination->has_lost_queue)
+        pause_ms = redeclare_delay_ms(bridge);
     set_error(bridge, at_source, reason, pause_ms > 0);
     if (at_source)
         redelivery_note_failure(bridge);

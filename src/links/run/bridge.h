@@ -121,6 +121,7 @@ struct bridge {
     struct deferred end;
     uint32_t turns[2];            /* choose among several URIs: of the destination, of the source */
     uint32_t failures;            /* in a row */
+    uint64_t declares_source_ms;  /* not before this time */
     uint64_t patience_ms;         /* with the end that is being set up ... */
     uint64_t answers;             /* ... and its count at the last look */
     bool has_switched;            /* Its last stop was BRIDGE_SWITCHES. */
@@ -153,6 +154,8 @@ struct broker_shard *bridge_broker(const struct bridge *bridge);
 const char *bridge_trouble(const struct bridge *bridge);
 /* Returns whether the last failure was a crash of RabbitMQ's connection, as after a failed conversion. */
 bool bridge_has_remote_crashed(const struct bridge *bridge);
+/* Returns false for a few seconds after the source of a running bridge has failed. */
+bool bridge_may_declare_source(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);
 /* An end_replied: all is set up. */
 void bridge_run(void *bridge, const struct end_reply *reply);

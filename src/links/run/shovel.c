@@ -328,7 +328,7 @@ static void prepare_source(struct bridge *bridge)
     source->urgency = source->owns_queue ? END_URGENT_ALL : END_URGENT_CHANNEL_CLOSE;
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),
-                  expects_queue(bridge, "src-predeclared"));
+                  expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge));
     if (bind.exchange.data) {
         end_ask(source, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){.exclusive = true},
                 on_source_declared);
