@@ -5,6 +5,7 @@ sources += files(
   'api/access/auth_attempts.c',
   'api/access/definitions.c',
   'api/access/limits.c',
+  'api/access/link_authors.c',
   'api/access/login.c',
   'api/access/parameters.c',
   'api/access/permissions.c',

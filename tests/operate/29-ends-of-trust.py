@@ -209,6 +209,44 @@ def a_link_outlives_its_author_only_in_its_own_vhost():
     api.delete(f"/vhosts/{tenant.vhost}")
 
 
+def shovel_from_another_vhost(user_in_uri):
+    """Returns the author, the tenant of the source, and a function that reads the shovel's reason."""
+    author, other = Tenant("policymaker"), Tenant()
+    api.put(f"/permissions/{other.vhost}/{author.user}", ALL)
+    other.fill("from")
+    login = user_in_uri.format(author=f"{author.user}@", other=f"{other.user}@")
+    value = {"src-uri": f"amqp://{login}/{other.vhost}", "src-queue": "from", "reconnect-delay": 1}
+    value |= {"dest-uri": f"amqp:///{author.vhost}", "dest-queue": "to"}
+    author.api.put(f"/parameters/shovel/{author.vhost}/s", {"value": value})
+    until(lambda: other.consumers("from") == 1, "the shovel")
+    return author, other, lambda: "".join(row.get("reason", "") for row in api.get(f"/shovels/{author.vhost}"))
+
+
+@check
+def a_later_user_of_the_name_does_not_revive_a_link():
+    for user_in_uri, refusal in ("", "(deleted "), ("{author}", "has no access"), ("{other}", "has no access"):
+        author, other, reason = shovel_from_another_vhost(user_in_uri)
+        author.replace_user()
+        api.put(f"/permissions/{other.vhost}/{author.user}", ALL)
+        exported = api.get(f"/definitions/{author.vhost}")
+        api.delete(f"/parameters/shovel/{author.vhost}/s")
+        until(lambda: not api.get(f"/shovels/{author.vhost}"), "the end of the shovel")
+        api.post(f"/definitions/{author.vhost}", exported)
+        until(lambda: refusal in reason(), "the refusal")
+        eq(other.consumers("from"), 0)
+        api.delete(f"/vhosts/{author.vhost}")
+
+
+@check
+def a_link_that_names_another_user_needs_the_access_of_its_author():
+    author, other, reason = shovel_from_another_vhost("{other}")
+    api.delete(f"/permissions/{other.vhost}/{author.user}")
+    until(lambda: other.consumers("from") == 0 and "has no access" in reason(), "its end")
+    api.put(f"/permissions/{other.vhost}/{author.user}", ALL)
+    until(lambda: other.consumers("from") == 1, "its return")
+    api.delete(f"/vhosts/{author.vhost}")
+
+
 @check
 def a_hidden_password_serves_only_who_entered_it():
     tenant, uri = Tenant("policymaker"), f"amqp://u:sesame@127.0.0.1:{free_port()}"

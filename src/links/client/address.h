@@ -58,6 +58,12 @@ static inline bool address_is_local(const struct address *address)
     return !address->uri.has_address && !address->uri.is_tls;
 }
 
+/* Such a URI has no password, so it rests on the permissions of whoever wrote it. */
+static inline bool address_enters_other_vhost(const struct address *address, struct str own)
+{
+    return address_is_local(address) && !str_equals(str_from_c(address->uri.vhost), own);
+}
+
 /* "PLAIN" */
 const char *address_mechanism_name(enum address_mechanism mechanism);
 enum address_mechanism address_amqp10_mechanism(const struct address *address);

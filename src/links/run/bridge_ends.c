@@ -45,7 +45,7 @@ static void act_for_author(const struct bridge_plan *plan, struct address *addre
     struct uri *uri = &address->uri;
 
     if (plan->author.len == 0 || uri->has_user ||
-        str_equals(str_from_c(uri->vhost), plan->vhost->name))
+        !address_enters_other_vhost(address, plan->vhost->name))
         return;
     snprintf(uri->user, sizeof uri->user, "%.*s", STR_ARG(plan->author));
     address->acts_for_author = true;

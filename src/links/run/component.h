@@ -18,7 +18,7 @@
 #define MIGRATION_SWITCH_DELIVERY_LIMIT 10U
 
 /* The author of a link is the user who wrote its parameter, unless that was an administrator. A link belongs to its vhost and
- * outlives its author, except where the author's permissions are its only credentials (bridge.c).
+ * outlives its author, except where the author's permissions are its only credentials (bridge_ends.c, plans.c).
  *
  * These entries stand beside "value" in the table of the parameter. Releases before 0.12.0 neither write nor read them, so
  * the links that they stored have no author. */

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which bridges should exist, and on which node and shard: read from parameters and policies. */
+#include "auth/user/grants.h"
 #include "auth/user/pattern.h"
 #include "base/mem.h"
 #include "broker/state/peer_versions.h"
+#include "links/client/address.h"
 #include "links/run/component.h"
 #include "links/run/forwarding.h"
 #include "links/run/host.h"
@@ -69,6 +71,37 @@ static struct str author_of(const struct setting *parameter)
     return parameter ? definition_text(parameter->value, COMPONENT_AUTHOR, STR("")) : STR("");
 }
 
+/* A URI without a user acts for the author, whose permissions its end checks. One that names a user needs no password
+ * either, so it must not outlast the author's access. */
+static bool borrows_user(const struct node *node, const struct bridge_plan *plan, const char *key)
+{
+    size_t count = key ? definition_uri_count(plan->definition, key) : 0;
+
+    for (size_t i = 0; i < count; i++) {
+        char why[URI_ERROR_MAX];
+        const struct vhost *vhost;
+        struct address address;
+
+        if (address_parse(definition_uri(plan->definition, key, i), &address, why) != 0 ||
+            !address.uri.has_user || !address_enters_other_vhost(&address, plan->vhost->name))
+            continue;
+        vhost = catalog_find_vhost(node->catalog, str_from_c(address.uri.vhost));
+        if (!vhost || !grants_exist(catalog_view(vhost), plan->author))
+            return true;
+    }
+    return false;
+}
+
+static void check_author(const struct bridge_host *host, struct bridge_plan *plan)
+{
+    const struct node *node = host->site.broker->node;
+
+    if (plan->author.len > 0 && (borrows_user(node, plan, plan->kind->source_key) ||
+                                 borrows_user(node, plan, plan->kind->destination_key)))
+        plan->objection = "The user who wrote this link has no access to a vhost that its URIs "
+                          "name; grant it, or have an administrator write the link again";
+}
+
 /* ---- federation ---- */
 
 /* An exchange or a queue with a policy. */
@@ -119,6 +152,7 @@ static void want_link(const struct federated *object, struct str upstream, struc
     plan.upstream = upstream;
     plan.definition = writer_text(&w);
     plan.author = has_own_uri ? member.author : author_of(parameter);
+    check_author(object->host, &plan);
     if (!has_own_uri && misuses_login(&member, parameter, key))
         plan.objection = "A policymaker's upstream set needs its own 'uri' to override the queue "
                          "or exchange of another user's upstream";
@@ -283,7 +317,7 @@ static void want_older_import(struct bridge_host *host, const struct bridge_plan
 static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct str name,
                         struct str definition, struct str author)
 {
-    const struct bridge_plan plan = {
+    struct bridge_plan plan = {
         .kind = &shovel_kind,
         .vhost = vhost,
         .name = name,
@@ -294,6 +328,7 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
     const struct node *node = host->site.broker->node;
     uint64_t id = shovel_id(vhost ? vhost->name : STR(""), name);
 
+    check_author(host, &plan);
     if (vhost && shovel_is_forwarding(definition))
         want_forwarding(host, &plan);
     else if (vhost && definition_bytes(definition, "migration").data)

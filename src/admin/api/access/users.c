@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Users: name, password, tags. */
+#include "admin/api/access/link_authors.h"
 #include "admin/api/routes.h"
 #include "admin/json/parameter_secrets.h"
 #include "admin/json/source_ranges.h"
@@ -248,11 +249,20 @@ static void patch_user(struct request *request)
     mem_free((void *)(uintptr_t)former.data);
 }
 
+/* The links go first, so that no crash leaves them to the name, and again afterwards for those that the user wrote meanwhile. */
+static int remove_user(const struct request *request, struct str name)
+{
+    int rc = link_authors_retire(request, name);
+
+    if (rc == 0)
+        rc = users_delete(request->node, caller_identity(&request->caller), name);
+    return rc == 0 ? link_authors_retire(request, name) : rc;
+}
+
 static void delete_user(struct request *request)
 {
     if (request_finds_user(request, request->names[0]) && may_change(request))
-        request_end(request, users_delete(request->node, caller_identity(&request->caller),
-                                          request->names[0]));
+        request_end(request, remove_user(request, request->names[0]));
 }
 
 /* {"users": ["a", "b"]}. Protected users are passed over. */
@@ -266,7 +276,7 @@ static void delete_users(struct request *request)
     json_array_foreach(names, i, name)
     {
         if ((rc == 0 || rc == ERR_NOT_FOUND) && !is_protected(request, json_text(name)))
-            rc = users_delete(request->node, caller_identity(&request->caller), json_text(name));
+            rc = remove_user(request, json_text(name));
     }
     if (json_is_array(names))
         request_end(request, rc == ERR_NOT_FOUND ? 0 : rc);
