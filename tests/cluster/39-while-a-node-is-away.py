@@ -60,6 +60,28 @@ def late_changes_spare_mqtt_sessions_that_have_moved():
 
 
 @check
+def a_node_catches_up_with_new_vhosts_and_all_that_is_in_them_at_once():
+    await_all_voters()
+    c.freeze()
+    until(lambda: a.tool("add_vhost", "without-c")[0] == 0, "the majority", 60)
+    names = [f"new-{number}" for number in range(8)]  # Some of their sessions belong to each thread.
+    for name in names:
+        a.ctl("add_vhost", name)
+        a.ctl("set_permissions", "-p", name, "guest", ".*", ".*", ".*")
+        a.ctl("set_policy", "-p", name, "p", ".*", '{"max-length": 9}')
+        client = mqtt_wire.Client(1883, host=a.address)
+        client.connect(name, login=(f"{name}:guest", "guest"), clean=False, session_expiry=600).subscribe("t")
+        client.publish("t", name, retain=True)
+        client.gets(name)
+        client.disconnect()
+    c.thaw()
+    until(lambda: c.tool("add_vhost", "with-c")[0] == 0, "the node's return", 60)
+    for name in names:
+        assert name in c.ctl("list_queues", "-p", name)
+        a.ctl("delete_vhost", name)
+
+
+@check
 def a_stomp_commit_acknowledges_only_with_its_messages():
     tool(a, "plugins", "enable", "rabbitmq_stomp")
     a.declare("orders", QUORUM)

@@ -23,6 +23,9 @@ struct catalog *catalog_new(struct reclaim *reclaim, uint64_t hash_seed)
     struct catalog *catalog = mem_alloc_zero(sizeof *catalog);
     catalog->edit = (struct edit){reclaim, 1};
     catalog->hash_seed = hash_seed;
+    catalog->blank_settings.hash_seed = hash_seed;
+    catalog->blank_view =
+        (struct vhost_view){.hash_seed = hash_seed, .settings = &catalog->blank_settings};
     catalog->working_table = table_new(catalog, NULL);
     atomic_init(&catalog->table, catalog->working_table);
     catalog->edit.stamp++; /* the empty table is published */
@@ -138,8 +141,7 @@ static struct vhost *vhost_new(struct catalog *catalog, uint64_t hash, struct st
         .settings = settings_new(catalog),
         .stamp = catalog->edit.stamp,
     };
-    /* No reader finds the handle before the table is published, by then with a view. */
-    atomic_init(&vhost->view, NULL);
+    atomic_init(&vhost->view, &catalog->blank_view);
     vhost->next = catalog->vhosts;
     catalog->vhosts = vhost;
     vhost_make_dirty(catalog, vhost);

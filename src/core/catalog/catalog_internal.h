@@ -51,6 +51,10 @@ struct catalog {
     struct vhost *vhosts; /* all handles ever made */
     struct vhost *dirty;  /* those with staged changes */
 
+    /* A new vhost shows this until its first commit, because code on the writer's thread has its handle before that. */
+    struct vhost_view blank_view;
+    struct setting_set blank_settings;
+
     /* Auto-delete exchanges whose last binding this command took away. */
     const struct exchange_body **doomed;
     size_t doomed_count;

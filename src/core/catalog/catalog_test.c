@@ -43,6 +43,9 @@ static void vhosts_come_and_go(void **state)
     assert_null(catalog_find_vhost(f.catalog, STR("v"))); /* not committed */
     assert_int_equal(run(&f, &add), CATALOG_EXISTED);
     assert_int_equal(run(&f, &declare), CATALOG_DONE);
+    const struct vhost_view *blank = catalog_view(catalog_find_working_vhost(f.catalog, STR("v")));
+    assert_null(view_find_queue(blank, STR("q")));
+    assert_null(settings_find(blank->settings, SETTING_POLICY, STR("p"), STR("")));
     catalog_commit(f.catalog);
     struct vhost *v = catalog_find_vhost(f.catalog, STR("v"));
     assert_int_equal(catalog_view(v)->queues.count, 1);
