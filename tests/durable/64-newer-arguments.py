@@ -57,6 +57,9 @@ def the_node_starts_and_keeps_them():
             line = f"has no effect in this version.*'{argument}' for queue '{name}'".encode()
             until(lambda: re.search(line, broker.log()), f"a warning about {argument}")
         eq(Api(broker.http_port()).get(f"/queues/%2F/{name}")["arguments"].items() >= arguments.items(), True)
+        ch.rpc("queue.delete", queue=name)
+        Api(broker.http_port()).post(f"/deleted-queues/%2F/{name}", status=201)
+        until(lambda: Api(broker.http_port()).get("/jobs")[0]["state"] == "done", "the undo")
         node.halt()
 
         broker.binary = newer

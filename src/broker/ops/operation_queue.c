@@ -542,6 +542,19 @@ static int check_keys_are_known(struct queue_declare *declare, const struct node
                                                 : "x-dead-letter-on-delete");
 }
 
+/* Another release may have stored the arguments of a restored queue. As at a start, those that would be refused have no effect. */
+static int take_arguments(struct queue_declare *declare, const struct node *node)
+{
+    if (declare->is_restored) {
+        arguments_apply(declare->arguments, &declare->settings);
+        return 0;
+    }
+    if (arguments_queue_settings(declare->name, declare->vhost->name, declare->arguments,
+                                 &declare->settings, &declare->operation.refusal) != 0)
+        return ERR_REFUSED;
+    return check_keys_are_known(declare, node);
+}
+
 static int declare_check_new(struct queue_declare *declare, const struct node *node)
 {
     struct refusal *refusal = &declare->operation.refusal;
@@ -552,9 +565,7 @@ static int declare_check_new(struct queue_declare *declare, const struct node *n
     if (check_hidden(declare, refusal) != 0 || check_type(declare, node, refusal) != 0 ||
         check_deprecated(declare, node_limits(node), refusal) != 0)
         return ERR_REFUSED;
-    if (arguments_queue_settings(declare->name, declare->vhost->name, declare->arguments, settings,
-                                 refusal) != 0 ||
-        check_dead_letters(declare) != 0 || check_keys_are_known(declare, node) != 0)
+    if (take_arguments(declare, node) != 0 || check_dead_letters(declare) != 0)
         return ERR_REFUSED;
     settings->durable = declare->durable;
     settings->auto_delete = declare->auto_delete;

@@ -20,7 +20,7 @@ struct queue_declare {
     bool is_server_named; /* the broker has made up the name, which no client can guess */
     bool is_internal;     /* the broker needs it for its own state */
     bool place_here;      /* a new one belongs on the shard that asks */
-    bool is_restored; /* It has the arguments of an earlier queue, so no default type applies. */
+    bool is_restored; /* It has the arguments of an earlier queue, which are taken as they are. */
     bool has_home;    /* A new one belongs on the node `home`, whatever its locator says. */
 
     /* Results. */
