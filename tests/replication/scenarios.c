@@ -358,6 +358,10 @@ static const struct scenario scenarios[] = {
      .script = "stall 12, quorum 012; publish 0; kill 0, heal 12; serves; heal 0; serves"},
     {"lost-stream-founder",
      .script = "stall 12, quorum 012 stream; publish 0; kill 0, heal 12; serves; heal 0; serves"},
+    /* The only copy in sync is wiped while the mirror is down. */
+    {RULE(BESTCOPY), "(i)",
+     "always 01; publish 0; kill 1; wait 5000; wipe 0, heal 0; wait 8000; heal 1; wait 8000; "
+     "has-ready 1"},
     /* Members that have lost their disks must not take the queue for a new one. */
     {"lost-members", .script = "quorum 012; publish 0; wipe 12, heal 12, mute 0; wait 500; kill 0; "
                                "wait 8000; heal 0; serves"},

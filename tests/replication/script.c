@@ -182,7 +182,7 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
     else if (is(verb, "delay"))
         copy->of->senders[0].next_delay_ms = HOUR_MS;
     else if (is(verb, "has-ready"))
-        CHECK(copy->node->sim, queue_count(copy->queue).ready > 0, "(i) the last value is gone");
+        CHECK(copy->node->sim, queue_count(copy->queue).ready > 0, "(i) no message is ready");
     else if (is(verb, "resend"))
         sender_send_again(copy, &copy->of->senders[0]);
     else if (is(verb, "backup"))

@@ -151,12 +151,22 @@ static bool is_better(const struct group_claim *own, const struct group_claim *o
     return own->term != other->term ? own->term > other->term : own->end > other->end;
 }
 
-/* As in RabbitMQ, a mirror that has just started waits for its leader. When no copy in sync is left anywhere, there is nobody
- * to wait for. */
+/* Rule 49. The winner of a claim erases what only the others have, and a member that is away may have more. */
+static bool awaits_better_copy(struct replica *replica, const struct replica_group *next)
+{
+    bool is_careful =
+        replica->queue->copy_id == 0 || (!replica_is_quorum(replica) && !next->allows_unsynced);
+
+    return is_careful && replica->queue->settings.durable &&
+           count_present(replica, next, false) < next->count && OBEYS(replica, RULE_BESTCOPY);
+}
+
+/* As in RabbitMQ, a mirror that has just started waits for its leader. When no copy in sync is left anywhere, the best of
+ * the others leads. */
 static bool may_claim(struct replica *replica, const struct replica_group *next)
 {
     if (group_in_sync_count(next) == 0)
-        return true;
+        return !awaits_better_copy(replica, next);
     return next->allows_unsynced && replica->has_followed &&
            (count_present(replica, next, true) == 0 || !OBEYS(replica, RULE_UNCLALL));
 }

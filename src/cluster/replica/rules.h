@@ -61,6 +61,7 @@ enum replica_rule {
     RULE_CLAIMLATE,
     RULE_CLAIMSTALE,
     RULE_PURGEWAIT,
+    RULE_BESTCOPY,
     REPLICA_RULES,
 };
 
