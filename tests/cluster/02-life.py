@@ -107,7 +107,7 @@ def the_survivor_goes_on_alone_when_the_others_are_forgotten():
     code, _, warnings = b.tool("forget_cluster_node", c.name)
     eq(code, 0, warnings)
     for said in refusal, warnings:
-        assert f"queue 'mirrored.behind' in vhost '/'. Forgetting {a.name} loses" in said, said
+        assert f"queue 'mirrored.behind' in vhost '/'. Resetting or forgetting {a.name} loses" in said, said
         assert "mirrored.whole" not in said, said
     eq(b.nodes(), ("b", "b"))
     declare(b, "alone")

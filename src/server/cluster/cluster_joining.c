@@ -44,10 +44,12 @@ int task_leave(const struct errand *errand)
     cluster_life_roll(errand->life, &roll);
     if (roll.count > 1 && !ask_any(errand, &roll, "/api/cluster/dismiss",
                                    json_pack("{s:s}", "node", errand_own_name(errand)), &reply))
-        rc = errand_decline(
-            errand, ERR_REFUSED,
-            "no other node of its cluster can record the reset: %s. 'force_reset' resets it anyway",
-            reply.error);
+        rc = errand_decline(errand, ERR_REFUSED,
+                            "no other node of its cluster can record the reset: %s. Start them; if "
+                            "they wait for this node, run 'start_app' here. "
+                            "'force_reset' resets it anyway, and loses the confirmed messages that "
+                            "only this node has",
+                            reply.error);
     json_decref(reply.body);
     roll_fini(&roll);
     return rc;

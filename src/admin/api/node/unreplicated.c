@@ -3,6 +3,7 @@
 #include "admin/api/node/unreplicated.h"
 
 #include "admin/jobs/jobs.h"
+#include "admin/request/reach.h"
 #include "admin/views/copies.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/peers.h"
@@ -191,12 +192,43 @@ static void add_if_stranded(const struct visited_queue *queue, void *context)
     }
     if (group->count < 2 || holders[0] == '\0')
         return;
-    (void)snprintf(text, sizeof text,
-                   "No running node has all messages of %s '%.*s' in vhost '%.*s'. Forgetting %s "
-                   "loses those that the other replicas lack.",
-                   queue->exchange ? "exchange" : "queue", STR_ARG(name),
-                   STR_ARG(queue->vhost->name), holders);
-    json_array_append_new(all->rows, json_pack("{s:o}", "warning", json_of_text(str_from_c(text))));
+    (void)snprintf(
+        text, sizeof text,
+        "No running node has all messages of %s '%.*s' in vhost '%.*s'. Resetting or forgetting %s "
+        "loses those that the other replicas lack.",
+        queue->exchange ? "exchange" : "queue", STR_ARG(name), STR_ARG(queue->vhost->name),
+        holders);
+    json_array_append_new(all->rows,
+                          json_pack("{s:o, s:o}", "warning", json_of_text(str_from_c(text)),
+                                    "holders", json_of_text(str_from_c(holders))));
+}
+
+static bool is_holder(const json_t *row, struct str node)
+{
+    for (struct str rest = json_text(json_object_get(row, "holders")); rest.len > 0;) {
+        if (str_equals(text_cut(&rest, ','), node))
+            return true;
+        (void)text_skip(&rest, STR(" "));
+    }
+    return false;
+}
+
+/* A stopped node does not know what became of its queues, so it takes the answer of one that runs. */
+static void add_own_from_others(const struct request *request, json_t *rows)
+{
+    const struct program_access *program = request->program;
+    json_t *answers = program->read_from(
+        program->program, NULL, UNREPLICATED_STRANDED_PATH "?" REACH_ARGUMENT "=tool", true);
+
+    for (void *at = json_object_iter(answers); at && json_array_size(rows) == 0;
+         at = json_object_iter_next(answers, at)) {
+        const json_t *all = json_object_get(json_object_iter_value(at), "body");
+
+        for (size_t i = 0; i < json_array_size(all); i++)
+            if (is_holder(json_array_get(all, i), program->node_name))
+                json_array_append(rows, json_array_get(all, i));
+    }
+    json_decref(answers);
 }
 
 json_t *unreplicated_find_stranded(struct request *request)
@@ -206,6 +238,8 @@ json_t *unreplicated_find_stranded(struct request *request)
     if (request->node) {
         (void)copies_visit(request, STR(""), STR(""), add_if_stranded, &all);
         (void)copies_visit_hidden(request, STR(""), add_if_stranded, &all);
+    } else if (!request->is_part && request->program && request->program->read_from) {
+        add_own_from_others(request, all.rows);
     }
     return all.rows;
 }

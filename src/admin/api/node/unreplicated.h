@@ -13,8 +13,10 @@ json_t *unreplicated_describe(const struct request *request);
  * stores. It covers all vhosts and all nodes, also those of older releases, which do not warn themselves. */
 json_t *unreplicated_find_sole_copies(const struct node *node);
 
-/* Returns a new array with a "warning" for each replicated queue or exchange whose replicas in sync are all down, as far as
- * this node's catalog shows. It is empty while the node does not run. */
+#define UNREPLICATED_STRANDED_PATH "/api/cluster/stranded-queues"
+
+/* Returns a new array with a "warning" and the "holders" for each replicated queue or exchange whose replicas in sync are all
+ * down, as far as this node's catalog shows. A node that does not run asks the others, and returns the rows that name it. */
 json_t *unreplicated_find_stranded(struct request *request);
 
 #endif
