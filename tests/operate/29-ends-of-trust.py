@@ -209,6 +209,17 @@ def a_link_outlives_its_author_only_in_its_own_vhost():
     api.delete(f"/vhosts/{tenant.vhost}")
 
 
+@check
+def a_later_vhost_has_no_message_traces_of_the_earlier_one():
+    tenant = Tenant()
+    tenant.fill("q")
+    api.put(f"/message-traces/{tenant.vhost}/queue/q", {}, 204)
+    tenant.ch.publish("", "q", "m", {"message_id": "traced"})
+    until(lambda: api.get(f"/biography/{tenant.vhost}/traced"), "the trace")
+    tenant.replace_vhost()
+    eq(api.get(f"/biography/{tenant.vhost}/traced"), [])
+
+
 def shovel_from_another_vhost(user_in_uri):
     """Returns the author, the tenant of the source, and a function that reads the shovel's reason."""
     author, other = Tenant("policymaker"), Tenant()

@@ -27,8 +27,16 @@
 
 /* ---- events ---- */
 
+uint64_t biography_vhost_id(const struct node *node, struct str name)
+{
+    const struct vhost *vhost = catalog_find_vhost(node->catalog, name);
+
+    return vhost ? vhost->incarnation : 0;
+}
+
 struct event_draft {
     struct writer w;
+    struct str vhost;
     size_t details;
     uint8_t bytes[EVENT_BYTES_MAX];
 };
@@ -37,6 +45,7 @@ static void begin_event(struct event_draft *draft, const struct story *story, co
                         struct str vhost, struct str queue)
 {
     draft->w = writer_of(draft->bytes, sizeof draft->bytes);
+    draft->vhost = vhost;
     writer_str(&draft->w, str_of(story->table, story->len));
     table_put_longstr(&draft->w, STR("event"), str_from_c(what));
     table_put_longstr(&draft->w, STR("vhost"), vhost);
@@ -47,6 +56,8 @@ static void begin_event(struct event_draft *draft, const struct story *story, co
 static void end_event(struct event_draft *draft, const struct broker_shard *here)
 {
     table_end(&draft->w, draft->details);
+    table_put_i64(&draft->w, STR(BIOGRAPHY_VHOST_ID),
+                  (int64_t)biography_vhost_id(here->node, draft->vhost));
     if (!draft->w.failed)
         biography_log_add(biographies_of(here->node), str_of(draft->bytes, writer_len(&draft->w)));
 }

@@ -21,6 +21,11 @@ void biography_deliver(struct broker_shard *here, const struct biography_client 
 /* queue_host_events.traced */
 void biography_in_queue(struct queue *queue, const struct story_event *event);
 
+/* Each event has this entry, which tells its vhost from a later one of the same name. */
+#define BIOGRAPHY_VHOST_ID "vhost_id"
+/* Returns 0 if there is no such vhost. Thread: a shard, or any under a pin. */
+uint64_t biography_vhost_id(const struct node *node, struct str name);
+
 /* The node's newest events (biography_log.h). Any thread. */
 struct biography_log *biographies_of(const struct node *node);
 

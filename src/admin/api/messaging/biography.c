@@ -108,6 +108,7 @@ static json_t *describe_event(const struct request *request, const struct biogra
     char text[32];
     struct tm utc;
 
+    json_object_del(row, BIOGRAPHY_VHOST_ID);
     strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", gmtime_r(&second, &utc));
     json_object_set_new(row, "time",
                         json_sprintf("%s.%06uZ", text, (unsigned)(event->time_us % 1000000)));
@@ -121,9 +122,15 @@ static void get_biography(struct request *request)
     uint64_t end = biography_log_end(log);
     struct biography_event event;
     json_t *rows = json_array();
+    struct reclaim_pin pin;
+    uint64_t vhost_id;
 
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost_id = biography_vhost_id(request->node, request->names[0]);
+    reclaim_unpin(request->node->reclaim, &pin);
     for (uint64_t number = 0; number < end && biography_log_read(log, &number, &event);) {
         if (says(event.table, STR("vhost"), request->names[0]) &&
+            table_number(event.table, STR(BIOGRAPHY_VHOST_ID)) == vhost_id &&
             is_about(event.table, request->names[1]))
             json_array_append_new(rows, describe_event(request, &event));
         if (json_array_size(rows) > EVENTS_MAX)
