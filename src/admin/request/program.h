@@ -92,7 +92,7 @@ struct program_access {
      * for each answer: "status", and "body" if it was JSON. The caller's; NULL: there is nobody. */
     json_t *(*send_on)(void *program, const char *node, const char *method, const char *path,
                        const json_t *body);
-    /* The same to each of `nodes`, an array of names, at once. Returns an object with the answers that have come within
+    /* The same to each of `nodes`, an array of names or NULL for all others, at once. Returns an object with the answers that have come within
      * `timeout_ms`, by name. The caller's. */
     json_t *(*send_to_each)(void *program, const json_t *nodes, const char *method,
                             const char *path, const json_t *body, uint32_t timeout_ms);

@@ -27,6 +27,7 @@
 #define LEADER_POLL_US 20000U
 /* A move takes less, and a request must not hold its thread for as long as a failover can take. */
 #define LEADER_PATIENCE_MS 5000U
+#define DELETE_MS 5000U
 
 /* ---- who asks ---- */
 
@@ -387,10 +388,10 @@ void reach_add_rows(const struct request *request, json_t *rows)
 
 void reach_delete(const struct program_access *program, const char *address)
 {
-    const struct request deletion = {.program = program, .address = address};
+    char path[PATH_MAX_BYTES];
 
-    json_decref(
-        send_as(&(struct admin_operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
+    if (write_path(&(struct request){.address = address}, "tool", "", path))
+        json_decref(program->send_to_each(program->program, NULL, "DELETE", path, NULL, DELETE_MS));
 }
 
 static bool wants_only_this_node(const struct request *request)

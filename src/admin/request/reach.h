@@ -39,7 +39,7 @@ uint64_t reach_number(const struct request *request, const char *argument);
 
 /* GET the request's own address from all other nodes, as a tool, and add their rows. */
 void reach_add_rows(const struct request *request, json_t *rows);
-/* DELETE `address` on all other nodes of the cluster, as a tool. */
+/* DELETE `address` on all other nodes of the cluster, as a tool. It waits only a few seconds for one that hangs. */
 void reach_delete(const struct program_access *program, const char *address);
 
 #endif
