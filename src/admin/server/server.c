@@ -31,6 +31,7 @@
 #include <stdio.h>
 
 #define CHANGE_WAIT_MS 10000U
+#define CHANGE_LOOK_MS 500U
 #define PERMISSIONS_MAX 8
 
 struct admin_server {
@@ -158,13 +159,26 @@ static uint64_t watermark(void *context)
     return bytes;
 }
 
+/* A change that closes an HTTP port waits for that port's requests, so these must not wait for it once their sockets are shut. */
+static bool await_turn(struct admin_server *server, const struct request *request,
+                       uint64_t since_ns)
+{
+    for (uint32_t waited_ms = 0; waited_ms < CHANGE_WAIT_MS; waited_ms += CHANGE_LOOK_MS) {
+        if (timed_lock_acquire(&server->changes, CHANGE_LOOK_MS))
+            return true;
+        if (http_peer_has_left(request, since_ns))
+            break;
+    }
+    return false;
+}
+
 /* If the client disconnected while waiting for its turn, do not start its change. */
 static void run_change(struct admin_server *server, const struct admin_operation *operation,
                        struct request *request)
 {
     uint64_t since_ns = clock_mono_ns();
 
-    if (!timed_lock_acquire(&server->changes, CHANGE_WAIT_MS)) {
+    if (!await_turn(server, request, since_ns)) {
         request_refuse(request, REQUEST_UNAVAILABLE, "Another change is still in progress");
         return;
     }
