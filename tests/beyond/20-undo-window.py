@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # The undo window ends, gives way to the disk, and shows nobody what he may not read.
+import os
+import time
+
 from beyond import *
 from cluster import Node
 
@@ -54,6 +57,23 @@ def permissions_hold_and_the_disk_comes_first():
         for command in "purge_queue", "delete_queue":
             code, _, said = node.tool(command, "last")
             assert code == 0 and "cannot be undone" in said, (command, code, said)
+
+
+@check
+def a_running_undo_outlasts_a_disk_alarm():
+    with Node("a", options=OPTIONS) as node:
+        api = lose_two(node)
+        queues = [row["name"] for row in api.get("/deleted-queues")]
+        for queue in queues:
+            api.post(f"/deleted-queues/%2F/{queue}", {"rate": 100}, status=201)
+        node.ctl("set_disk_free_limit", "1000000GB")
+        node.await_log("the undo window shrinks")
+        # A sweep comes each second, and a job's last step keeps the messages for 10 s.
+        time.sleep(12 if os.environ.get("TOKKI_LONG_WAITS") else 2)
+        node.ctl("set_disk_free_limit", "1MB")
+        until(lambda: all(job["state"] != "running" for job in api.get("/jobs")), "the end of both jobs")
+        with node.visit() as ch:
+            eq([ch.count(queue) for queue in queues], [300, 300])
 
 
 @check

@@ -248,9 +248,16 @@ static bool has_rights(struct job *job)
     return job->refusal.code == 0;
 }
 
-/* An undo writes copies, which must not shrink the undo window: that would drop the rest, and what other queues keep.
+/* A job that waits keeps the retired messages that it has yet to read. Returns false if it must end. */
+static bool pause_for_room(struct job *job, const struct browsing *browsing)
+{
+    return (!browsing->scope.is_past || undo_pin(job->node, browsing->queue) == 0) &&
+           wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS);
+}
+
+/* An undo writes copies, which must not shrink the undo window: that would drop what other queues keep.
  * The first batch always goes, so that a small queue comes back at once. */
-static bool has_room_for_undo(struct job *job)
+static bool has_room_for_undo(struct job *job, const struct browsing *browsing)
 {
     uint64_t end_ms = clock_mono_ms() + UNDO_PATIENCE_MS;
 
@@ -261,20 +268,20 @@ static bool has_room_for_undo(struct job *job)
                    "disk_free_limit, and repeat this before the undo window ends");
             return false;
         }
-        if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS))
+        if (!pause_for_room(job, browsing))
             return false;
     }
     return true;
 }
 
-static bool may_go_on(struct job *job)
+static bool may_go_on(struct job *job, const struct browsing *browsing)
 {
     struct str vhost = json_text(json_object_get(job->order, "vhost"));
 
-    if (job->choice.action == JOB_UNDO && !has_room_for_undo(job))
+    if (job->choice.action == JOB_UNDO && !has_room_for_undo(job, browsing))
         return false;
     while (job_publishes(job->choice.action) && vhost_alarms_by_name(job->node, vhost) != 0)
-        if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS) || !has_rights(job))
+        if (!pause_for_room(job, browsing) || !has_rights(job))
             return false;
     return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);
 }
@@ -368,7 +375,7 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                     .context = job};
     int rc;
 
-    if (count == 0 || !may_go_on(job))
+    if (count == 0 || !may_go_on(job, browsing))
         return 0;
     rc = messages_change(job->node, &change);
     if (job->rate > 0)

@@ -428,16 +428,36 @@ int undo_list(struct node *node, struct listing **out)
     return listing_collect(node, &collector, NULL, LISTING_MS, out);
 }
 
-struct marking {
+struct queue_call {
     struct call call;
     struct queue_ref queue;
 };
 
+static struct queue *find_called(struct call *call, struct shard *shard)
+{
+    return queue_find(&broker_of(shard)->queues,
+                      CONTAINER_OF(call, struct queue_call, call)->queue);
+}
+
+static void pin(struct call *call, struct shard *shard)
+{
+    const struct queue *queue = find_called(call, shard);
+
+    if (queue)
+        queue_pin_past(queue);
+    call_end(call, 0);
+}
+
+int undo_pin(struct node *node, struct queue_ref queue)
+{
+    struct queue_call ask = {.queue = queue};
+    return call_wait(&ask.call, node->shards->shards[queue.shard], pin, CALL_WAITS_ALWAYS);
+}
+
 /* The flag goes to the front, because deleted_letters.c needs its own last. */
 static void mark_begun(struct call *call, struct shard *shard)
 {
-    struct queue *queue =
-        queue_find(&broker_of(shard)->queues, CONTAINER_OF(call, struct marking, call)->queue);
+    struct queue *queue = find_called(call, shard);
     const struct remains *remains = queue && queue_is_remains(queue) ? remains_of(queue) : NULL;
 
     if (remains && remains->deleted_s != 0 &&
@@ -454,7 +474,7 @@ static void mark_begun(struct call *call, struct shard *shard)
 
 int undo_mark_begun(struct node *node, struct queue_ref queue)
 {
-    struct marking ask = {.queue = queue};
+    struct queue_call ask = {.queue = queue};
     return call_wait(&ask.call, node->shards->shards[queue.shard], mark_begun, CALL_WAITS_ALWAYS);
 }
 

@@ -55,6 +55,9 @@ struct undo_row {
 /* What this node can bring back, as rows of struct undo_row. */
 MUST_CHECK int undo_list(struct node *node, struct listing **out);
 
+/* Keeps the queue's purged messages and its history for a few seconds more, for a job that cannot go on just now. */
+MUST_CHECK int undo_pin(struct node *node, struct queue_ref queue);
+
 /* A description may have these two flags. */
 #define UNDO_WAS_REPLICATED STR("replicated")
 #define UNDO_HAS_BEGUN STR("undo_begun")

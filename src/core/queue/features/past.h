@@ -47,7 +47,7 @@ struct lane_past *lane_make_past(struct lane *lane);
 /* Drop the message at `position` if it is retired. */
 void lane_forget(struct lane *lane, uint64_t position);
 void queue_forget_purged(struct queue *queue);
-/* A job reads the past: nothing of it expires in the next seconds. */
+/* A job reads the past: nothing of it goes in the next seconds, even if the undo window shrinks to nothing. */
 void queue_pin_past(const struct queue *queue);
 
 struct past_totals {

@@ -87,10 +87,10 @@ static uint32_t count_due(const struct lane *lane, const struct past_shelf *shel
 
     if (stamp->is_of_transaction && age_s < TRANSACTION_S)
         return 0;
-    if (kept.ms == 0 && kept.bytes == 0)
-        return all;
     if (lane->host->shard->now_ms < lane->past->pinned_until_ms)
         return 0;
+    if (kept.ms == 0 && kept.bytes == 0)
+        return all;
     /* A stamp's messages may be from the end of its second. */
     if (kept.ms > 0 && age_s * 1000 >= kept.ms + 1000)
         return all;
