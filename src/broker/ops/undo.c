@@ -11,6 +11,7 @@
 #include "broker/ops/undo_internal.h"
 #include "broker/state/closed_queues.h"
 #include "cluster/replica/replica.h"
+#include "core/catalog/replicated.h"
 #include "core/queue/features/last_letters.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
