@@ -131,11 +131,30 @@ static void take_over(struct replica *replica)
 
 /* ---- a copy that is not (rule 27) ---- */
 
+/* An unsynchronised mirror has its leader's term and end, but not the messages from before it joined. */
+static bool was_never_whole(const struct replica *replica)
+{
+    return !stream_of(replica->queue) && copy_history_exists(replica->queue) &&
+           copy_history_of(replica->queue)->reached.round == 0;
+}
+
+static bool has_nothing_to_offer(const struct replica *replica)
+{
+    struct queue_counts counts = queue_count(replica->queue);
+
+    return replica->queue->copy_id == 0 ||
+           (was_never_whole(replica) &&
+            counts.ready + counts.unacked + counts.delayed + counts.dead == 0);
+}
+
+/* Rule 49: a copy that was never whole ranks behind a whole one with the same end, and behind all others if it is empty. */
 static struct group_claim own_claim(const struct replica *replica)
 {
     struct group_claim claim = {.is_made = true, .node = replica->host->node};
     const struct lane *lane;
 
+    if (has_nothing_to_offer(replica))
+        return claim;
     for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++) {
         claim.end += lane_copy_end(lane);
         for (uint32_t k = 0; k < lane->spans.count; k++)
@@ -143,6 +162,7 @@ static struct group_claim own_claim(const struct replica *replica)
     }
     if (stream_of(replica->queue))
         stream_copy_claim(stream_of(replica->queue), &claim);
+    claim.end -= claim.end > 0 && was_never_whole(replica);
     return claim;
 }
 
@@ -155,7 +175,7 @@ static bool is_better(const struct group_claim *own, const struct group_claim *o
 static bool awaits_better_copy(struct replica *replica, const struct replica_group *next)
 {
     bool is_careful =
-        replica->queue->copy_id == 0 || (!replica_is_quorum(replica) && !next->allows_unsynced);
+        has_nothing_to_offer(replica) || (!replica_is_quorum(replica) && !next->allows_unsynced);
 
     return is_careful && replica->queue->settings.durable &&
            count_present(replica, next, false) < next->count && OBEYS(replica, RULE_BESTCOPY);
@@ -165,8 +185,8 @@ static bool awaits_better_copy(struct replica *replica, const struct replica_gro
  * the others leads. */
 static bool may_claim(struct replica *replica, const struct replica_group *next)
 {
-    if (group_in_sync_count(next) == 0)
-        return !awaits_better_copy(replica, next);
+    if (group_in_sync_count(next) == 0 && !awaits_better_copy(replica, next))
+        return true;
     return next->allows_unsynced && replica->has_followed &&
            (count_present(replica, next, true) == 0 || !OBEYS(replica, RULE_UNCLALL));
 }
