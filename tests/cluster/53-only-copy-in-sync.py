@@ -14,6 +14,12 @@ for node in nodes[1:]:
 POLICIES = {"default": {}, "careful": {"promote_on_failure": "when-synced"}}
 
 
+def replace_disk(node, member=a):
+    node.wipe()
+    node.start()
+    node.join(member)
+
+
 def stop_one_after_the_other(mirror_node, leader):
     mirror_node.ctl("stop_app")
     for name in POLICIES:
@@ -29,14 +35,30 @@ def a_new_disk_waits_for_the_mirror():
         fill(a, name, numbers(0, 10))
         shows(c, name, on="a", synchronised_slave_nodes="b")
     stop_one_after_the_other(b, a)
-    a.wipe()
-    a.start()
-    a.join(c)
+    replace_disk(a, c)
     time.sleep(8)  # A claim to the lead must stand for 5 s.
     b.ctl("start_app")
     for name in POLICIES:
         shows(c, name, on="b", state="running", synchronised_slave_nodes="a")
         eq(bodies(empty(c, name)), numbers(0, 10))
+
+
+@check
+def an_empty_mirror_leaves_the_lead_to_one_with_messages():
+    mirror(c, "manual", mode="nodes", params=[c.name, d.name, e.name], promote_on_failure="when-synced")
+    c.declare("manual")
+    shows(a, "manual", on="c", synchronised_slave_nodes="de")
+    fill(c, "manual", numbers(0, 5))
+    replace_disk(e)
+    shows(a, "manual", slave_nodes="de", synchronised_slave_nodes="d")
+    d.ctl("stop_app")
+    shows(a, "manual", synchronised_slave_nodes="")
+    c.power_off()
+    a.ctl("forget_cluster_node", c.name)
+    d.ctl("start_app")
+    replace_disk(c)
+    shows(a, "manual", on="d", state="running")
+    eq(bodies(empty(a, "manual")), numbers(0, 5))
 
 
 @check

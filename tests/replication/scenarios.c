@@ -16,8 +16,6 @@ struct scenario {
 };
 
 #define RESTART_0 "kill 0, heal 0; serves; "
-#define WHOLE_MIRROR_CLAIMS_LAST                                                                   \
-    "kill 2; wait 5000; forget 0; wait 1000; heal 2, mute 2; wait 2000; heal 2; leads 2"
 #define RULE(name) #name, RULE_##name
 
 static const struct scenario scenarios[] = {
@@ -365,11 +363,9 @@ static const struct scenario scenarios[] = {
      "always 01; publish 0; kill 1; wait 5000; wipe 0, heal 0; wait 8000; heal 1; wait 8000; "
      "has-ready 1"},
     /* The leader is forgotten. The unsynchronised mirror has as late an end as the whole one, and fewer messages. */
-    {"empty-mirror",
-     .script = "synced 02 manual; publish 0; add 0 1; wait 500; " WHOLE_MIRROR_CLAIMS_LAST},
     {"partial-mirror",
-     .script =
-         "synced 02 manual; publish 0; add 0 1; publish 0; wait 500; " WHOLE_MIRROR_CLAIMS_LAST},
+     .script = "synced 02 manual; publish 0; add 0 1; publish 0; wait 500; kill 2; wait 5000; "
+               "forget 0; wait 1000; heal 2, mute 2; wait 2000; heal 2; leads 2"},
     /* Members that have lost their disks must not take the queue for a new one. */
     {"lost-members", .script = "quorum 012; publish 0; wipe 12, heal 12, mute 0; wait 500; kill 0; "
                                "wait 8000; heal 0; serves"},
