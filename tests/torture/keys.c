@@ -51,6 +51,14 @@ bool keys_need_stored(const struct sim_queue *queue, uint32_t number)
     return false;
 }
 
+/* A publish may first expire an old value, which then is a dead letter and is not replaced. queue_observe checks that. */
+static bool has_just_expired(const struct sim *sim, const struct sim_queue *queue,
+                             const struct live_message *old)
+{
+    return !old->is_unacked && old->expires_ms != 0 && old->expires_ms <= sim->now_ms &&
+           queue_state_at(queue->queue, old->position) == MESSAGE_UNACKED;
+}
+
 void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_message *taken,
                    bool is_durable)
 {
@@ -73,7 +81,8 @@ void keys_accepted(struct sim *sim, struct sim_queue *queue, const struct live_m
                   body_id(old->number) != body_id(taken->number),
               "queue %u takes message %u, and has one with its id", queue->name, taken->number);
         if (rules->last_value_header.len == 0 || body_key(old->number) != body_key(taken->number) ||
-            old->is_outdated || old->is_dead || old->is_retired)
+            old->is_outdated || old->is_dead || old->is_retired ||
+            has_just_expired(sim, queue, old))
             continue;
         old->is_outdated = old->is_unacked;
         old->must_go |= !old->is_unacked;
