@@ -85,6 +85,31 @@ def the_majority_loses_its_disks():
 
 
 @check
+def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
+    nodes = first, second, survivor = listed("hij", "cluster_formation.discovery_retry_limit = 10")
+    form(nodes)
+    survivor.declare("kept", {"x-queue-type": "quorum"})
+    survivor.publish("kept", b"from before")
+    eq(survivor.halt(), [])
+    first.wipe()
+    second.wipe()
+    form([first, second])
+    survivor.start(wait=False)
+    survivor.await_log(f"without_data='{first.name}, {second.name}'")
+    said = survivor.ctl("status", "--timeout", "1", code=75)
+    assert f"without their data: {first.name}, {second.name}; do not reset this node" in said, said
+    survivor.ctl("force_boot")
+    survivor.wait_ready()
+    for node in first, second:
+        for words in ["stop_app"], ["force_reset"], ["join_cluster", survivor.name], ["start_app"]:
+            node.ctl(*words)
+    await_cluster(nodes)
+    until(lambda: first.tool("-s", "list_queues", "messages")[1].split() == ["1"], "a leader")
+    eq(first.take("kept"), b"from before")
+    eq(first.halt() + second.halt() + survivor.halt(), [])
+
+
+@check
 def the_first_node_does_not_wait_for_ever():
     first, _ = listed("de", "cluster_formation.discovery_retry_limit = 1")
     first.start()

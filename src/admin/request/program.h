@@ -43,7 +43,7 @@ enum cluster_task {
     CLUSTER_LAST_VOTERS, /* the same without waiting, a few seconds old */
     CLUSTER_OWN_VOTER,   /* is this node's own voter missing: true or false */
     CLUSTER_SOLE_COPIES, /* unreplicated_find_sole_copies, also after stop_app */
-    CLUSTER_AWAITED,  /* the nodes that this node's start waits for, as one text; it may be empty */
+    CLUSTER_AWAITED,  /* {"waits_for", "advice"}: what this node's start waits for, if anything */
     CLUSTER_DISCOVER, /* the names that peer discovery finds */
                       /* Other nodes ask for these. */
     CLUSTER_SHOW,     /* who is in the cluster */

@@ -41,15 +41,23 @@ struct waiting {
     uint64_t ask_ms;
     bool has_news; /* what it waits for will never come: the start has to begin again */
     bool defers;   /* another node makes the forced start, so this one keeps its etcd out of it */
-    char awaited[AWAITED_MAX]; /* as it was logged last */
+    struct awaited_nodes awaited; /* as it was logged last */
 };
 
 static void tell_waiting(const struct waiting *waiting, const char *reason)
 {
-    log_warn("this node waits for other nodes of its cluster; start them, or use force_boot if "
-             "they are lost",
-             "waits_for='%s' reason='%s' retries_left=%u", waiting->awaited, reason,
-             waiting->rounds_left);
+    const struct awaited_nodes *awaited = &waiting->awaited;
+
+    if (awaited->without_data[0] != '\0')
+        log_warn("this node waits for other nodes of its cluster, and some run without their "
+                 "data; " WITHOUT_DATA_ADVICE,
+                 "waits_for='%s' without_data='%s' retries_left=%u", awaited->names,
+                 awaited->without_data, waiting->rounds_left);
+    else
+        log_warn("this node waits for other nodes of its cluster; start them, or use force_boot if "
+                 "they are lost",
+                 "waits_for='%s' reason='%s' retries_left=%u", awaited->names, reason,
+                 waiting->rounds_left);
 }
 
 static void tell_failure(const struct waiting *waiting, const char *reason, struct lines *errors)
@@ -57,14 +65,17 @@ static void tell_failure(const struct waiting *waiting, const char *reason, stru
     if (waiting->has_news)
         return;
     lines_add(errors, "this node cannot rejoin its cluster: %s", reason);
-    if (waiting->awaited[0] != '\0')
-        lines_add(errors, "it has waited for %s", waiting->awaited);
+    if (waiting->awaited.names[0] != '\0')
+        lines_add(errors, "it has waited for %s", waiting->awaited.names);
+    if (waiting->awaited.without_data[0] != '\0')
+        lines_add(errors, "these nodes run without their data: %s; " WITHOUT_DATA_ADVICE,
+                  waiting->awaited.without_data);
 }
 
-static void show_awaited(struct cluster_life *life, const char *names)
+static void show_awaited(struct cluster_life *life, const struct awaited_nodes *awaited)
 {
     pthread_mutex_lock(&life->mutex);
-    (void)snprintf(life->awaited, sizeof life->awaited, "%s", names);
+    life->awaited = *awaited;
     pthread_mutex_unlock(&life->mutex);
 }
 
@@ -79,12 +90,14 @@ static bool hears_news(struct waiting *waiting, const char *reason)
     waiting->has_news = heard.cluster != waiting->roll->cluster || heard.forgotten_by[0] != '\0' ||
                         force_is_due(waiting->life, &heard) ||
                         (waiting->defers && heard.does_any_run);
-    if (waiting->has_news || strcmp(heard.awaited, waiting->awaited) == 0)
+    if (waiting->has_news ||
+        (strcmp(heard.awaited.names, waiting->awaited.names) == 0 &&
+         strcmp(heard.awaited.without_data, waiting->awaited.without_data) == 0))
         return waiting->has_news;
-    memcpy(waiting->awaited, heard.awaited, sizeof heard.awaited);
-    show_awaited(waiting->life, heard.awaited);
+    waiting->awaited = heard.awaited;
+    show_awaited(waiting->life, &heard.awaited);
     /* While another node runs, a majority is usually only seconds away. */
-    if (heard.awaited[0] != '\0' && !heard.does_any_run && !waiting->defers)
+    if (heard.awaited.names[0] != '\0' && !heard.does_any_run && !waiting->defers)
         tell_waiting(waiting, reason);
     return false;
 }
@@ -393,7 +406,7 @@ static int enter(struct cluster_life *life, struct roll *roll, bool (*goes_on)(v
         if (!waiting.has_news)
             break;
     }
-    show_awaited(life, "");
+    show_awaited(life, &(struct awaited_nodes){0});
     return rc;
 }
 

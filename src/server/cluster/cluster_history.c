@@ -47,6 +47,9 @@ static bool hear(const struct roll *ours, const struct roll_node *own, const cha
     struct roll theirs;
 
     roll_read(answer, &theirs);
+    if (sighting_of(who, answer) != SIGHTING_SILENT && theirs.cluster != ours->cluster &&
+        !lists_us(&theirs, ours, own))
+        awaited_add(heard->awaited.without_data, who);
     if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
         /* Places of different histories cannot be compared, and older versions tell none. */
         uint64_t place = theirs.cluster == ours->cluster

@@ -17,6 +17,12 @@
 
 #define AWAITED_MAX 1000U
 
+/* What a start waits for. Both texts are names of nodes, separated by commas. */
+struct awaited_nodes {
+    char names[AWAITED_MAX];
+    char without_data[AWAITED_MAX]; /* These answer, but their disks know nothing of this node. */
+};
+
 /* Is it a blank node that looks for its cluster? Other nodes get these numbers. */
 enum seeking { SEEKING_NOT = 0, SEEKING_AS_NODE = 1, SEEKING_AS_WITNESS = 2 };
 
@@ -50,8 +56,7 @@ struct cluster_life {
     _Atomic uint64_t roll_place;
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
     json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
-    char awaited
-        [AWAITED_MAX]; /* The mutex guards these names of the nodes that the start waits for. */
+    struct awaited_nodes awaited; /* The mutex guards this, too. */
 };
 
 /* Learns from the data directory whether it is in a cluster. Errors are told. */

@@ -12,6 +12,12 @@
 /* Timeout of a simple question to another node. */
 #define ASK_MS 5000U
 
+/* Such nodes may have formed a second cluster, beside which the one with the data looks like the odd one out. */
+#define WITHOUT_DATA_ADVICE                                                                        \
+    "do not reset this node. Restart them with their disks. If those are lost, run force_boot "    \
+    "here, save any messages that they have taken, and then reset them and let them join this "    \
+    "node"
+
 /* ---- cluster_life.c ---- */
 
 const char *life_name(const struct cluster_life *life);
@@ -77,7 +83,7 @@ struct hearing {
     /* So many running nodes have a link to a node of this one's name, and so many have none. */
     uint32_t linked;
     uint32_t unlinked;
-    char awaited[AWAITED_MAX]; /* names of the nodes that a start has to wait for, with commas */
+    struct awaited_nodes awaited;
     /* The stopped or waiting node with the newest metadata; "": that is this one. */
     char newest[NODE_NAME_MAX];
     bool has_snapshot;            /* else that node has crashed, and only its etcd has them */
@@ -95,7 +101,9 @@ MUST_CHECK int history_go_alone(struct cluster_life *life, struct node *node,
 
 /* What a node that does not run tells the others of its last stop and its metadata; the caller's. */
 json_t *standing_describe(const struct cluster_life *life, const struct roll *roll);
-/* Fills `awaited` and what follows it in `heard`. `answers` has the answer of each node of `roll` to GET /api/cluster/roll, or NULL. */
+/* Appends a name to one of the texts of struct awaited_nodes. */
+void awaited_add(char names[AWAITED_MAX], const char *name);
+/* Fills `awaited.names` and what follows it in `heard`. `answers` has the answer of each node of `roll` to GET /api/cluster/roll, or NULL. */
 void standings_compare(const struct cluster_life *life, const struct roll *roll,
                        const json_t *const *answers, struct hearing *heard);
 

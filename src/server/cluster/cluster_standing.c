@@ -162,19 +162,22 @@ static const json_t *find_last_stop(const struct ranked *all, const struct roll 
     return last;
 }
 
+void awaited_add(char names[AWAITED_MAX], const char *name)
+{
+    size_t len = strlen(names);
+
+    (void)snprintf(names + len, AWAITED_MAX - len, "%s%s", len > 0 ? ", " : "", name);
+}
+
 /* Names the nodes that neither run nor start. With `stop`, only those that have outlived it. */
 static void name_absent(const struct ranked *all, const json_t *const *answers, uint32_t count,
                         const struct ranked *own, const json_t *stop, char out[AWAITED_MAX])
 {
-    for (uint32_t i = 0; i < count; i++) {
-        size_t len = strlen(out);
-
+    for (uint32_t i = 0; i < count; i++)
         if (&all[i] != own && !is_set(answers[i], "running") &&
             !is_set(all[i].standing, "starting") &&
             (!stop || was_outlived_by(stop, all[i].node->home)))
-            (void)snprintf(out + len, AWAITED_MAX - len, "%s%s", len > 0 ? ", " : "",
-                           all[i].node->name);
-    }
+            awaited_add(out, all[i].node->name);
 }
 
 void standings_compare(const struct cluster_life *life, const struct roll *roll,
@@ -191,9 +194,9 @@ void standings_compare(const struct cluster_life *life, const struct roll *roll,
     }
     own->standing = own_standing;
     find_newest(all, roll->count, own, heard);
-    name_absent(all, answers, roll->count, own, find_last_stop(all, roll), heard->awaited);
-    if (heard->awaited[0] == '\0')
-        name_absent(all, answers, roll->count, own, NULL, heard->awaited);
+    name_absent(all, answers, roll->count, own, find_last_stop(all, roll), heard->awaited.names);
+    if (heard->awaited.names[0] == '\0')
+        name_absent(all, answers, roll->count, own, NULL, heard->awaited.names);
     json_decref(own_standing);
     mem_free(all);
 }

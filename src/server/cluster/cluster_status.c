@@ -134,8 +134,16 @@ int task_sole_copies(const struct errand *errand)
 
 int task_awaited(const struct errand *errand)
 {
+    const struct awaited_nodes *awaited = &errand->life->awaited;
+
     pthread_mutex_lock(&errand->life->mutex);
-    errand->answer->json = json_string(errand->life->awaited);
+    errand->answer->json =
+        json_pack("{s:s*}", "waits_for", awaited->names[0] ? awaited->names : NULL);
+    if (awaited->without_data[0] != '\0')
+        json_object_set_new(
+            errand->answer->json, "advice",
+            json_sprintf("these nodes run without their data: %s; " WITHOUT_DATA_ADVICE,
+                         awaited->without_data));
     pthread_mutex_unlock(&errand->life->mutex);
     return 0;
 }

@@ -26,8 +26,9 @@ static void mark_foreign(json_t *node, const char *name)
         node, "warning",
         json_sprintf(
             "SPLIT CLUSTER: %s runs with another cluster generation and shares nothing with this "
-            "node. After force_boot, restart the nodes that were not forced. Otherwise run "
-            "stop_app, force_reset, join_cluster and start_app on the side that you give up.",
+            "node. After force_boot, restart the nodes that were not forced. Otherwise, or if they "
+            "had lost their data, run stop_app, force_reset, join_cluster and start_app on the "
+            "side that you give up.",
             name));
 }
 

@@ -33,9 +33,8 @@ static void add_awaited_nodes(struct request *request)
     const struct program_access *program = request->program;
     struct cluster_answer awaited = {0};
 
-    if (program->cluster(program->program, CLUSTER_AWAITED, NULL, NULL, &awaited) == 0 &&
-        json_string_length(awaited.json) > 0)
-        json_object_set(request->answer, "waits_for", awaited.json);
+    if (program->cluster(program->program, CLUSTER_AWAITED, NULL, NULL, &awaited) == 0)
+        json_object_update(request->answer, awaited.json);
     json_decref(awaited.json);
 }
 

@@ -140,13 +140,12 @@ bool node_describe_wait(const struct invocation *invocation, char text[NODE_WAIT
 {
     json_t *node = invocation->is_node_starting ? node_description(invocation) : NULL;
     const char *names = json_string_value(json_object_get(node, "waits_for"));
+    const char *advice = json_string_value(json_object_get(node, "advice"));
     bool waits = names != NULL;
 
     if (waits)
-        (void)snprintf(text, NODE_WAIT_TEXT_MAX,
-                       "the node is still starting, and waits for %s; start them, or use "
-                       "force_boot if they are lost",
-                       names);
+        (void)snprintf(text, NODE_WAIT_TEXT_MAX, "the node is still starting, and waits for %s; %s",
+                       names, advice ? advice : "start them, or use force_boot if they are lost");
     json_decref(node);
     return waits;
 }

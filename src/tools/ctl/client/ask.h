@@ -19,7 +19,7 @@ void print_result(const struct invocation *invocation, const struct command *com
 bool node_answers(struct invocation *invocation);
 /* What it says of itself, running or not (GET /api/node); the caller's. NULL: it does not answer. */
 json_t *node_description(const struct invocation *invocation);
-#define NODE_WAIT_TEXT_MAX 1200U
+#define NODE_WAIT_TEXT_MAX 2400U
 /* After begin_command. Returns true if the node's start waits for other nodes, and then `text` names them. */
 bool node_describe_wait(const struct invocation *invocation, char text[NODE_WAIT_TEXT_MAX]);
 /* Returns the version of RabbitMQ that the node reports, or that of the default compatibility level if `may_ask` is
