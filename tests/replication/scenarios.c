@@ -203,7 +203,7 @@ static const struct scenario scenarios[] = {
     {RULE(REPLACEOLD), "(i) a replaced message stays",
      "quorum 012 last; publish 0; hold-answers 0 12, publish 0; kill 0; wait 8000"},
     /* The next leader has a sender's ready message, and lacks the delayed one that it has replaced. */
-    {RULE(OVERTAKEN), "(i) the last value is gone",
+    {RULE(OVERTAKEN), "(i) no message is ready",
      "quorum 012 last; hold 0 12, delay 0, send 0, send 0; cut-short 0 12, free 0 12; mute 2, kill "
      "0; wait 8000; resend 1; has-ready 1"},
     /* The leader's disk hangs, and so does its member of etcd. */
