@@ -16,6 +16,7 @@ sources += files(
   'etcd/member_failure.c',
   'etcd/membership.c',
   'etcd/membership_caller.c',
+  'etcd/membership_compare.c',
   'etcd/membership_join.c',
   'etcd/membership_leave.c',
   'etcd/membership_repair.c',

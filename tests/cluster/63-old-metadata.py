@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The cluster's metadata goes back in time where a node's last stamp alone would not show it.
-# timeout: 240
+# timeout: 400
 import os
 import shutil
 import subprocess
@@ -106,6 +106,46 @@ def a_restored_node_keeps_a_queue_that_only_looks_like_one_of_the_present():
     b.start()
     refuses_and_keeps(a, "twin")
     eq(a.stop() + b.stop(), [])
+
+
+def diverge(letters, leave, come_back):
+    """The second node forgets changes that only the first has besides, and then agrees on others with the third."""
+    a, b, c = nodes = list(map(Node, letters))
+    b.join(a)
+    c.join(a)
+    c.power_off()
+    b.power_off()
+    subprocess.run(["cp", "-a", "--sparse=always", b.data, snapshot := f"{b.directory}/snapshot"], check=True)
+    b.start()
+    for number in range(3):
+        a.ctl("add_vhost", f"forgotten-{number}")
+    leave(a)
+    b.power_off()
+    restore(b, snapshot)
+    for node in b, c:
+        node.start(wait=False)
+    for node in b, c:
+        node.wait_ready()
+    for number in range(20):
+        b.ctl("add_vhost", f"agreed-{number}")
+    come_back(a)
+    b.ctl("add_vhost", "later")
+    vhosts = sorted(b.ctl("-s", "list_vhosts").split())
+    until(lambda: sorted(a.tool("-s", "list_vhosts")[1].split()) == vhosts, "the same vhosts on all nodes", 90)
+    until(lambda: a.tool("add_vhost", "last")[0] == 0, "a change through the rebuilt node", 60)
+    assert "last" in c.ctl("list_vhosts")
+    for node in nodes:
+        node.kill()
+
+
+@check
+def a_starting_node_notices_that_its_etcd_has_diverged():
+    diverge("jkl", Node.power_off, Node.start)
+
+
+@check
+def so_does_a_running_node():
+    diverge("mno", Node.freeze, Node.thaw)
 
 
 main()

@@ -28,6 +28,11 @@ struct membership_setup {
     /* May the node take a seat? `has_successor`: its member was removed, and another one has its URL now. NULL: it
      * always may. Thread: the membership's. */
     bool (*may_join)(void *context, bool has_successor);
+    /* The keys below this prefix and a slash tell histories apart, and are few. It stays as long as the membership.
+     * If it is NULL, the member is not compared with the others. */
+    const char *compared_keys;
+    /* Clients have used a member whose history is not the cluster's. Thread: the membership's. */
+    void (*diverged)(void *context);
     void *context; /* It stays as long as the membership. */
 };
 

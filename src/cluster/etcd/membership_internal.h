@@ -19,9 +19,11 @@
 /* What membership_repair remembers of the present member. */
 struct repair {
     uint64_t next_check_ms;
+    uint64_t next_comparison_ms;
     uint64_t spared_since_ms; /* since when it has stalled although the others have a majority */
     uint64_t token;           /* that it has written as the only voter; 0: none */
     bool is_verified;         /* it shares its history with the other members */
+    bool has_diverged;
     bool has_complained;
     bool has_waited; /* it has logged that its data is outdated */
 };
@@ -82,6 +84,12 @@ bool caller_open_any(struct membership *self, const _Atomic bool *stops, struct 
 bool caller_open_others(struct membership *self, const _Atomic bool *stops, struct caller *caller);
 bool caller_open_one(const struct membership *self, const char *url, const _Atomic bool *stops,
                      struct caller *caller);
+
+/* ---- membership_compare.c ---- */
+
+/* LIKENESS_DIFFERENT means that the own member differs from a majority of the voters. */
+enum likeness { LIKENESS_UNKNOWN, LIKENESS_SAME, LIKENESS_DIFFERENT };
+enum likeness membership_compare(struct membership *self);
 
 /* ---- membership_join.c ---- */
 

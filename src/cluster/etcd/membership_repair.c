@@ -14,6 +14,8 @@
 #include <sys/random.h>
 
 #define CHECK_MS 2000U
+/* A member can diverge while it runs, when it has been cut off. */
+#define COMPARE_MS 10000U
 /* A member that has not served for so long may never do so. The others must have had a majority
  * for the same time again, since a healthy member waits just as long when they have none. */
 #define STALL_MS 15000U
@@ -201,6 +203,26 @@ static bool check_history(struct membership *self)
 
 /* ---- the check ---- */
 
+/* Returns false if the member has diverged from the others (membership_compare.c). */
+static bool check_contents(struct membership *self)
+{
+    struct repair *repair = &self->repair;
+    bool was_used = self->has_vote;
+
+    if (self->setup.compared_keys && clock_mono_ms() >= repair->next_comparison_ms) {
+        repair->has_diverged |= membership_compare(self) == LIKENESS_DIFFERENT;
+        repair->next_comparison_ms =
+            clock_mono_ms() + (repair->has_diverged ? CHECK_MS : COMPARE_MS);
+        if (!repair->has_diverged)
+            return true;
+        retire(self, "its contents differ from the other members', so one of them was restored "
+                     "from a snapshot");
+        if (!self->member && was_used)
+            self->setup.diverged(self->setup.context);
+    }
+    return !repair->has_diverged;
+}
+
 bool membership_repair(struct membership *self)
 {
     struct repair *repair = &self->repair;
@@ -213,9 +235,11 @@ bool membership_repair(struct membership *self)
         repair->spared_since_ms = 0;
     if (state == MEMBER_SERVES) {
         repair->has_complained = false;
-        if (repair->is_verified || (self->has_vote && !is_due))
+        if (repair->is_verified)
+            return check_contents(self);
+        if (self->has_vote && !is_due)
             return true;
-        is_sound = check_history(self);
+        is_sound = check_history(self) && (!repair->is_verified || check_contents(self));
     } else if (is_due && (state == MEMBER_DAMAGED || state == MEMBER_BLOCKED)) {
         repair_failing(self, state == MEMBER_DAMAGED);
     } else if (is_due && is_stalled) {

@@ -152,6 +152,8 @@ static int open_membership(struct cluster_life *life, const struct roll *roll, b
         .others = is_alone ? NULL : life_doors(life, roll, &texts),
         .is_last = is_alone && member_has_data(life_directory(life)),
         .may_join = may_join,
+        .compared_keys = KEYS "author",
+        .diverged = on_lost,
         .context = life,
     };
     int rc;
