@@ -2,6 +2,7 @@
 # The stream protocol: publishing, consuming, offsets, filters and single active consumers.
 import gzip
 
+import streams
 from harness import *
 from replicated import numbers
 from stream_client import *
@@ -24,6 +25,23 @@ def entries_of_all_sizes_come_back_in_order():
             c.publish(bodies)
         c.subscribe(stream, credit=1)
         assert c.take(3402) == sum(batches, [])
+
+
+@check
+def a_stored_offset_does_not_let_retention_remove_the_newest_messages():
+    c = server.client()
+    stream = c.declare(c.create(stream_max_segment_size_bytes=5000, max_length_bytes=100))
+    for letter in b"a", b"b":
+        c.publish([letter * 6000])
+    until(lambda: c.stats(stream)["first_chunk_id"] == 1, "retention")
+    c.store(stream, "reader", 1)
+    until(lambda: c.stored(stream, "reader") == 1, "the stored offset")
+    if TOKKI:
+        until(lambda: any(b"reader" in path.read_bytes() for path in streams.files(server.broker)), "its file")
+    c.quiet(stream)
+    eq(c.stats(stream)["first_chunk_id"], 1)
+    c.subscribe(stream, "last")
+    eq(c.take(1), [b"b" * 6000])
 
 
 @check

@@ -110,5 +110,8 @@ void agreed_shard_init(struct broker_shard *here);
 /* First thing in each turn of a cluster's shard: after a freeze, wait until the catalog is up to date. `follow` applies
  * and commits entries if this is the catalog shard. */
 void agreed_catch_up(struct broker_shard *here, void (*follow)(struct broker_shard *here));
+/* Returns true while this node may not know what the others have agreed: when it is cut off, and for some seconds after
+ * that or a freeze. What cannot be undone, and can wait, should not go by its metadata then. */
+bool agreed_may_be_outdated(const struct broker_shard *here);
 
 #endif

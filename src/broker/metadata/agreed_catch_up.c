@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "broker/metadata/agreed_internal.h"
+#include "broker/state/peers.h"
 #include "broker/state/service.h"
 
 #include <unistd.h>
@@ -16,6 +17,8 @@
 /* Without etcd the node serves what it knows. */
 #define CATCH_UP_MS 8000U
 #define POLL_US 1000U
+/* This is the time for the missed changes to arrive, and to reach the queues of all shards. */
+#define OUTDATED_MS 5000U
 
 _Static_assert(2 * (PULSE_MS + LATE_MS) <= AGREED_ANSWER_WAIT_MS,
                "after a freeze that goes unnoticed there must be time left to apply the change");
@@ -36,14 +39,43 @@ static bool can_catch_up(const struct agreed *agreed, const struct shard *shard,
            clock_mono_ms() < since_ms + CATCH_UP_MS;
 }
 
-static struct timer *pulse_of(const struct broker_shard *here)
+struct pulse {
+    struct timer timer;
+    uint64_t outdated_until_ms;
+};
+
+static struct pulse *pulse_of(const struct broker_shard *here)
 {
     return here->services[SERVICE_AGREED];
 }
 
 void agreed_shard_init(struct broker_shard *here)
 {
-    timer_init(shard_service_new(here, SERVICE_AGREED, sizeof(struct timer)), agreed_on_timer);
+    struct pulse *pulse = shard_service_new(here, SERVICE_AGREED, sizeof *pulse);
+
+    timer_init(&pulse->timer, agreed_on_timer);
+}
+
+static bool is_late(const struct pulse *pulse, uint64_t now_ms)
+{
+    return pulse->timer.due_ms != 0 && now_ms > pulse->timer.due_ms + LATE_MS;
+}
+
+/* A node that reaches all others has not been cut off: then etcd is down for all, and nobody can change anything. */
+static bool may_miss_changes(const struct broker_shard *here)
+{
+    return agreed_lacks_majority(here->node) &&
+           (here->shard->now_ms < pulse_of(here)->outdated_until_ms ||
+            !peers_are_all_up(here->node));
+}
+
+/* The shard's own clock is that of the turn's beginning, and a freeze may have come since. */
+bool agreed_may_be_outdated(const struct broker_shard *here)
+{
+    const struct pulse *pulse = pulse_of(here);
+
+    return here->node->agreed &&
+           (here->shard->now_ms < pulse->outdated_until_ms || is_late(pulse, clock_mono_ms()));
 }
 
 static void wait_for_mark(struct broker_shard *here, void (*follow)(struct broker_shard *here))
@@ -54,7 +86,7 @@ static void wait_for_mark(struct broker_shard *here, void (*follow)(struct broke
     log_warn_rarely("this node was suspended or stalled; catching up with the cluster. If this "
                     "repeats, check the machine's load and swap",
                     "late_ms=%llu",
-                    (unsigned long long)(here->shard->now_ms - pulse_of(here)->due_ms));
+                    (unsigned long long)(here->shard->now_ms - pulse_of(here)->timer.due_ms));
     while (!agreed_has_reached(agreed, mark) &&
            can_catch_up(agreed, here->shard, here->shard->now_ms)) {
         usleep(POLL_US);
@@ -67,13 +99,17 @@ static void wait_for_mark(struct broker_shard *here, void (*follow)(struct broke
 void agreed_catch_up(struct broker_shard *here, void (*follow)(struct broker_shard *here))
 {
     struct shard *shard = here->shard;
-    struct timer *pulse = pulse_of(here);
+    struct pulse *pulse = pulse_of(here);
+    bool was_frozen;
 
-    if (LIKELY(shard->now_ms < pulse->due_ms) || shard->id == node_link_shard(here->node))
+    if (LIKELY(shard->now_ms < pulse->timer.due_ms) || shard->id == node_link_shard(here->node))
         return;
-    if (pulse->due_ms != 0 && shard->now_ms > pulse->due_ms + LATE_MS)
+    was_frozen = is_late(pulse, shard->now_ms);
+    if (was_frozen)
         wait_for_mark(here, follow);
-    timer_start(&shard->timers, pulse, shard->now_ms + PULSE_MS);
+    if (was_frozen || may_miss_changes(here))
+        pulse->outdated_until_ms = shard->now_ms + OUTDATED_MS;
+    timer_start(&shard->timers, &pulse->timer, shard->now_ms + PULSE_MS);
 }
 
 /* ---- one request catches up, while all others go on ---- */

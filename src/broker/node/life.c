@@ -12,6 +12,7 @@
 #include "broker/exchange/dead_letter.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/meter.h"
+#include "broker/metadata/agreed.h"
 #include "broker/node/checkpoint.h"
 #include "broker/node/replicas_handover.h"
 #include "broker/node/services.h"
@@ -134,6 +135,14 @@ static uint64_t common_date_ms(const struct queue_host *host)
     return peers_common_date_ms(broker_of(host->shard)->node);
 }
 
+/* Retention may be all that can end a disk alarm. */
+static bool postpones_retention(const struct queue_host *host)
+{
+    const struct broker_shard *here = broker_of(host->shard);
+
+    return agreed_may_be_outdated(here) && !(node_alarms(here->node) & ALARMS_OF_DISK);
+}
+
 static uint64_t disconnected_timeout_ms(const struct queue_host *host)
 {
     return node_limits(broker_of(host->shard)->node)->disconnected_timeout_ms;
@@ -167,6 +176,7 @@ static const struct queue_host_events host_events = {
     .confirmed = ticket_confirmed,
     .needs_rising_times = needs_rising_times,
     .common_date_ms = common_date_ms,
+    .postpones_retention = postpones_retention,
     .hears_node = hears_node,
     .undo_window_ms = undo_window_ms,
     .disconnected_timeout_ms = disconnected_timeout_ms,

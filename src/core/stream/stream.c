@@ -10,6 +10,7 @@
 /* The wall clock may be set, so the oldest segment's age is looked at at least so often. */
 #define AGE_LOOK_MS 3600000U
 #define UNKNOWN_DATE_LOOK_MS 1000U
+#define POSTPONED_LOOK_MS 1000U
 #define DAY_S 86400U
 
 /* ---- retention ---- */
@@ -60,14 +61,36 @@ static bool must_go(struct stream_queue *stream, const struct tape_segment *olde
     return now_ms >= due_ms;
 }
 
-/* The newest segment always stays. */
+static bool is_postponed(struct stream_queue *stream)
+{
+    const struct queue_host *host = stream->queue.host;
+
+    if (!host->events->postpones_retention || !host->events->postpones_retention(host))
+        return false;
+    timer_start(&host->shard->timers, &stream->age_timer, host->shard->now_ms + POSTPONED_LOOK_MS);
+    return true;
+}
+
+/* The newest segment always stays. So does the one before if stored offsets alone have begun the newest. */
+static uint32_t count_removable(const struct tape *tape)
+{
+    uint32_t count = tape->segments.count;
+    const struct tape_segment *newest;
+
+    if (count < 2)
+        return 0;
+    newest = tape_segment(tape, count - 1);
+    return count - (newest->first_offset == newest->end.offset ? 2 : 1);
+}
+
 static void apply_retention(struct stream_queue *stream)
 {
     struct tape *tape = &stream->tape;
     struct archive_range files = tape_files(tape);
     uint32_t count = 0;
 
-    while (count + 1 < tape->segments.count && must_go(stream, tape_segment(tape, count)))
+    while (count < count_removable(tape) && must_go(stream, tape_segment(tape, count)) &&
+           (count > 0 || !is_postponed(stream)))
         count++;
     if (count == 0)
         return;
