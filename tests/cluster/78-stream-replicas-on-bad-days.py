@@ -62,6 +62,19 @@ def readers_get_a_damaged_chunk_from_another_replica():
 
 
 @check
+def a_new_replica_gets_no_gap_while_a_whole_one_is_left():
+    fill("skipping")
+    a.ctl("set_policy", "skipping", "^skipping$", '{"stream-skip-damaged": true}')
+    eq(a.tool("delete_replica", "skipping", c.name, tool="rabbitmq-streams")[0], 0)
+    path = file_with(a, b"<skipping 3>")
+    flip(path, path.read_bytes().index(b"<skipping 3>") + 100, 255)
+    a.tool("add_replica", "skipping", c.name, tool="rabbitmq-streams")
+    until(lambda: in_sync(b, "skipping") == "abc", "the new replica", 60)
+    with c.visit() as channel:
+        eq([offset for offset, _ in streams.read(channel, "skipping", "first", 11)], list(range(11)))
+
+
+@check
 def retention_follows_the_clock_in_the_middle():
     time.sleep(2)  # Nodes tell their time once a second, and nothing shows that it has arrived.
     fill("aged", max_age="1h")

@@ -113,9 +113,12 @@ static bool send_chunk(struct feed *feed)
     struct tape_cursor *cursor = &feed->cursor;
     uint64_t position = cursor->position;
     const uint8_t *chunk = NULL;
-    enum tape_answer answer = tape_cursor_peek(cursor, cursor->stream->tape.end.position, &chunk);
     struct chunk_header header;
+    enum tape_answer answer;
 
+    /* A gap in a new copy would be permanent, and another copy in sync may have the chunk. */
+    cursor->ignores_skipping = group_in_sync_count(&feed->replica->group) > 1;
+    answer = tape_cursor_peek(cursor, cursor->stream->tape.end.position, &chunk);
     if (cursor->position != position) /* retention has overtaken it */
         start_afresh(feed, &cursor->stream->tape);
     if (answer == TAPE_UNREADABLE) {

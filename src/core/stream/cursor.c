@@ -224,17 +224,18 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
     cursor->read_bytes = MIN(MAX(2 * cursor->read_bytes, READ_BYTES_FIRST), READ_BYTES_MAX);
     read->cursor = cursor;
     segment = tape_segment(tape, search(tape, SEEK_POSITION, position));
-    read->read =
-        (struct archive_read){.file = tape_file(tape, segment),
-                              .end_offset = segment->end.offset,
-                              .end_ms = segment->end.time_ms,
-                              .seek = cursor->seek,
-                              .target = cursor->target,
-                              .position = position,
-                              .wanted_bytes = cursor->read_bytes,
-                              .skips_damage = stream->queue.settings.effective.stream.skips_damage,
-                              .buffer = read->read.buffer,
-                              .capacity = read->read.capacity};
+    read->read = (struct archive_read){.file = tape_file(tape, segment),
+                                       .end_offset = segment->end.offset,
+                                       .end_ms = segment->end.time_ms,
+                                       .seek = cursor->seek,
+                                       .target = cursor->target,
+                                       .position = position,
+                                       .wanted_bytes = cursor->read_bytes,
+                                       .skips_damage =
+                                           stream->queue.settings.effective.stream.skips_damage &&
+                                           !cursor->ignores_skipping,
+                                       .buffer = read->read.buffer,
+                                       .capacity = read->read.capacity};
     read->weight = read_weight(segment);
     read->read.is_cached = uses_page_cache(stream, &read->read);
     submit_read(stream_host_of(stream), read);

@@ -14,6 +14,7 @@ struct tape_cursor {
     uint64_t position;      /* of the next chunk; its owner moves it behind each chunk */
     enum archive_seek seek; /* by offset or time: the first read looks for `target` */
     uint64_t target;
+    bool ignores_skipping;     /* Damage stops it, whatever stream-skip-damaged says. */
     uint32_t read_bytes;       /* of the last read; they grow while it keeps up */
     struct cursor_read *now;   /* chunks from a file; or NULL */
     struct cursor_read *ahead; /* those behind them, perhaps under way; or NULL */
