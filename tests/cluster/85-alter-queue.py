@@ -93,4 +93,27 @@ def a_node_that_was_down_follows():
     eq(bodies(empty(a, "ha.ranked")), [b"9", b"3", b"old"])
 
 
+@check
+def a_conversion_says_when_only_one_node_has_the_messages():
+    for queue in "lone", "unfinished":
+        a.declare(queue)
+        fill(a, queue, [b"kept"])
+    for node in b, c:
+        node.ctl("set_disk_free_limit", "1000000GB")  # Their replicas take no messages during the alarm.
+    until(lambda: len(a.status()["alarms"]) == 2, "both alarms")
+    with ThreadPoolExecutor() as pool:
+        conversion = pool.submit(c.tool, "alter_queue", "unfinished", "--type", "quorum")
+        until(lambda: "unfinished\tquorum" in b.ctl("list_queues", "name", "type"), "the new type")
+        a.kill()
+        for code, out, error in conversion.result(), c.tool("alter_queue", "unfinished", "--type", "quorum"):
+            assert code != 0 and "went down before another one had all messages" in error, (code, out, error)
+    a.start()
+    for node in b, c:
+        node.ctl("set_disk_free_limit", "50MB")
+    assert "warning" not in c.ctl("alter_queue", "unfinished", "--type", "quorum")
+    eq(in_sync(a, "unfinished"), "abc")
+    eq(b.halt() + c.halt(), [])
+    assert "only one node has its messages" in a.ctl("alter_queue", "lone", "--type", "quorum")
+
+
 main()

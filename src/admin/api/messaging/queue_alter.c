@@ -26,6 +26,7 @@ struct alter_request {
     bool takes_unfinished; /* the client has named a "wait", so it looks at the result */
     uint64_t until_ms;
     struct alteration plan;
+    bool has_one_replica; /* The conversion has ended, and the other nodes are down. */
 };
 
 /* ---- the replicas ---- */
@@ -111,6 +112,20 @@ static bool is_replicating(const struct request *request)
            has_node_for_replica(request->node, &copies.group);
 }
 
+/* Returns whether a converted queue has yet to get its second replica in sync. */
+static bool awaits_second_replica(const struct request *request, struct copies *out)
+{
+    uint32_t whole = 0;
+
+    if (!copies_find(request->node, request->names[0], request->names[1], out) ||
+        out->type != QUEUE_QUORUM)
+        return false;
+    for (uint32_t i = 0; i < out->group.count; i++)
+        whole += !out->group.members[i].is_joining;
+    return whole == 1 && (out->group.count > 1 || (out->missing > 0 && (out->group.revision == 0 ||
+                                                                        out->group.is_growing)));
+}
+
 /* ---- answers ---- */
 
 static void answer(const struct alter_request *alter, const char *result)
@@ -120,6 +135,10 @@ static void answer(const struct alter_request *alter, const char *result)
 
     for (uint32_t i = 0; i < alter->plan.risk_count; i++)
         json_array_append_new(risks, json_string(alter->plan.risks[i]));
+    if (alter->has_one_replica)
+        json_array_append_new(risks,
+                              json_string("only one node has its messages and confirms new ones, "
+                                          "until other nodes run and their replicas are in sync"));
     request_answer(alter->request,
                    json_pack("{s:s, s:s, s:o, s:o}", "result", result, "type",
                              queue_type_name(queue_arguments_type(arguments)), "arguments",
@@ -223,16 +242,33 @@ static bool commit(const struct alter_request *alter)
     return rc == 0;
 }
 
+/* The operator takes a success for the sign that the queue survives the loss of its node. */
+static bool finish_conversion(struct alter_request *alter)
+{
+    struct copies copies;
+
+    while (is_replicating(alter->request))
+        if (!wait_for(alter, "replicating"))
+            return false;
+    alter->has_one_replica = awaits_second_replica(alter->request, &copies);
+    if (!alter->has_one_replica || copies.has_leader)
+        return true;
+    request_refuse(alter->request, REQUEST_UNAVAILABLE,
+                   "Queue '%.*s' is a quorum queue now, but its node went down before another one "
+                   "had all messages; start that node, and repeat this",
+                   STR_ARG(alter->order.name));
+    return false;
+}
+
 static void run(struct alter_request *alter)
 {
     bool asks_for_quorum = queue_arguments_type(alter->order.changes) == QUEUE_QUORUM;
 
     if (!prepare(alter) || (alter->plan.changes_queue && !commit(alter)))
         return;
-    while (asks_for_quorum && alter->plan.command.alterations.is_converted &&
-           is_replicating(alter->request))
-        if (!wait_for(alter, "replicating"))
-            return;
+    if (asks_for_quorum && alter->plan.command.alterations.is_converted &&
+        !finish_conversion(alter))
+        return;
     answer(alter, alter->plan.changes_queue ? "altered" : "unchanged");
 }
 
