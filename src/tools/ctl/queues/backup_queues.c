@@ -129,6 +129,18 @@ static bool remembers(const struct exchange *exchange)
     return exchange->ops->has_memory;
 }
 
+static void warn_of_retained(struct transfer *transfer, const struct vhost *vhost)
+{
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, catalog_working_view(vhost)->settings, SETTING_MQTT_RETAINED);
+    if (setting_next(&iter) && is_in_chosen_vhost(transfer, vhost->name))
+        lines_add(&transfer->warnings,
+                  "the retained MQTT messages of vhost '%.*s' are not restored; only a restore "
+                  "with --data-dir keeps them",
+                  STR_ARG(vhost->name));
+}
+
 /* Each part of a backup has all definitions, so any part will do. */
 static void warn_of_memories(struct transfer *transfer, const struct contents *contents)
 {
@@ -141,6 +153,7 @@ static void warn_of_memories(struct transfer *transfer, const struct contents *c
     while ((vhost = catalog_next_vhost(&vhosts))) {
         uint64_t count = 0;
 
+        warn_of_retained(transfer, vhost);
         hamt_iter_init(&exchanges, &catalog_working_view(vhost)->exchanges);
         while ((exchange = view_next_exchange(&exchanges)))
             count += remembers(exchange);
