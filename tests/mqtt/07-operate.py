@@ -203,6 +203,68 @@ def the_plugin_is_switched_while_the_node_runs():
 
 
 @check
+def an_imported_session_has_its_shared_subscriptions():
+    source = MqttNode(name="s")
+    source.lasting("worker").subscribe("own").subscribe("$share/g/jobs").subscribe("$share/h/tasks").disconnect()
+    source.lasting("gone").subscribe("$share/g/unheard").disconnect()
+    definitions = source.api.get("/definitions")
+    eq(source.halt(), [])
+    target = MqttNode(name="t")
+    target.api.call("POST", "/definitions", definitions)
+    for topic in "own", "jobs", "tasks":
+        eq(target.client().publish(topic, topic), 0)
+    worker = target.lasting("worker")
+    eq((worker.connack.present, {worker.receive().payload for _ in range(3)}), (True, {b"own", b"jobs", b"tasks"}))
+    eq(worker.unsubscribe("$share/g/jobs"), [0])
+    target.api.call("POST", "/definitions", definitions)
+    eq(worker.unsubscribe("$share/g/jobs"), [0x11])
+    target.client("gone").disconnect()
+    until(lambda: not target.queues_with("unheard"), "the end of the group")
+    eq(target.halt(), [])
+
+
+@check
+def a_restore_of_queues_warns_of_retained_messages():
+    node = MqttNode(name="r")
+    node.lasting("worker").subscribe("own").disconnect()
+    node.client().publish("state", "on", retain=True)
+    node.ctl("backup", place := f"{node.directory}/backup")
+    code, _, warnings = node.tool("restore", place, "--queue", ".", tool="tokkictl")
+    assert code == 0 and "retained MQTT messages of vhost '/' are not restored" in warnings, warnings
+    eq(node.halt(), [])
+
+
+@check
+def sessions_after_a_change_of_the_exchange():
+    node, eve = MqttNode(name="x"), ("eve", "secret")
+    node.api.put("/exchanges/%2F/iot", {"type": "topic", "durable": True})
+    node.api.put("/users/eve", {"password": "secret", "tags": ""})
+    node.api.put("/permissions/%2F/eve", ALL)
+    node.api.put("/topic-permissions/%2F/eve", {"exchange": "iot", "write": "^$", "read": "^public$"})
+    node.lasting("plain").subscribe("own").disconnect()
+    node.lasting("member").subscribe("$share/g/jobs").disconnect()
+    node.lasting("absent").subscribe("$share/g/jobs").disconnect()
+    node.client().publish("own", "before")
+    eq(node.halt(), [])
+    with open(f"{node.directory}/rabbitmq.conf", "a") as file:
+        file.write("mqtt.exchange = iot\n")
+    node.start()
+    node.lasting("plain", login=eve, reason=0x87)
+    plain, member = node.lasting("plain"), node.lasting("member")
+    eq((plain.connack.present, member.connack.present), (False, True))
+    plain.gets("before")
+    plain.subscribe("own")
+    for topic, subscriber in ("own", plain), ("jobs", member):
+        eq(node.client().publish(topic, "after"), 0)
+        subscriber.gets("after")
+    assert node.lasting("plain").connack.present
+    member.unsubscribe("$share/g/jobs")
+    node.client("absent").disconnect()
+    until(lambda: not node.queues_with("$share"), "the end of the group")
+    eq(node.halt(), [])
+
+
+@check
 def other_settings():
     settings = [
         "allow_anonymous = false",

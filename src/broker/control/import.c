@@ -143,11 +143,20 @@ static void declare_queue(struct import_call *self, struct broker_shard *here, s
     queue_declare_start(here, &declare);
 }
 
+static void on_bound(struct operation *operation, struct broker_shard *here)
+{
+    struct settings_watcher *watcher = here->node->settings_watcher;
+
+    if (watcher && operation->refusal.code == REFUSAL_NONE)
+        watcher->imported(watcher, here, CONTAINER_OF(operation, struct bind, operation));
+    on_made(operation, here);
+}
+
 static void bind_ends(struct import_call *self, struct broker_shard *here, struct vhost *vhost,
                       const struct catalog_binding *wanted)
 {
     const struct bind request = {
-        .operation = begin_one(self, on_made),
+        .operation = begin_one(self, on_bound),
         .vhost = vhost,
         .source = wanted->source,
         .destination = wanted->destination,

@@ -19,11 +19,16 @@ struct setting_change {
     bool was_there;             /* before */
 };
 
+struct bind;
+
 /* Embedded in the service of a protocol that keeps its state in settings. */
 struct settings_watcher {
     /* This node or another has made the change. May start requests. Thread: the catalog's writer. */
     void (*changed)(struct settings_watcher *watcher, struct broker_shard *here,
                     const struct setting_change *change);
+    /* An import on this node has made the binding, without the settings that may belong to it. Likewise. */
+    void (*imported)(struct settings_watcher *watcher, struct broker_shard *here,
+                     const struct bind *bind);
 };
 
 /* Another node of the cluster has proposed it: apply it. Thread: the catalog's writer. */

@@ -3,29 +3,37 @@
 #include "proto/mqtt/conn/mqtt.h"
 
 #include "base/mem.h"
+#include "broker/ops/operation_exchange.h"
 #include "broker/state/names.h"
 #include "io/call.h"
+#include "proto/mqtt/conn/late_wills.h"
 #include "proto/mqtt/conn/session.h"
+#include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/store/retained.h"
 
 /* ---- changes of the catalog ---- */
 
-/* Another node has changed the record of a session. */
+/* Another node has changed the record of a session, or an import has made it a member of a shared subscription. */
 struct session_notice {
     struct operation operation;
     struct mqtt_service *service;
     struct vhost *vhost;
     struct str session_key;
     bool is_wanted; /* session_record_ask */
+    struct str imported_share;
 };
 
 static void deliver_notice(struct operation *operation, struct broker_shard *here)
 {
     struct session_notice *notice = CONTAINER_OF(operation, struct session_notice, operation);
+    struct mqtt_shard *shard = notice->service->shards[here->shard->id];
 
-    mqtt_session_check(notice->service->shards[here->shard->id], notice->vhost, notice->session_key,
-                       notice->is_wanted);
+    if (notice->imported_share.len > 0)
+        mqtt_session_import_share(shard, notice->vhost, notice->session_key,
+                                  notice->imported_share);
+    else
+        mqtt_session_check(shard, notice->vhost, notice->session_key, notice->is_wanted);
     operation_return(operation, here);
     calls_release(here->shard);
 }
@@ -36,8 +44,10 @@ static void send_notice(struct broker_shard *here, const struct session_notice *
 
     if (!calls_try_hold(here->shard))
         return;
-    notice = operation_new(here, request, sizeof *request, request->session_key.len);
+    notice = operation_new(here, request, sizeof *request,
+                           request->session_key.len + request->imported_share.len);
     operation_keep(&notice->operation, &notice->session_key);
+    operation_keep(&notice->operation, &notice->imported_share);
     operation_send(&notice->operation, here, mqtt_shard_for(notice->service, notice->session_key),
                    deliver_notice);
 }
@@ -151,6 +161,18 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
                                              .is_wanted = asks_this_node(here, vhost, change)});
 }
 
+/* Definitions have no session records. Without one, a member would neither consume nor ever leave. */
+static void on_imported(struct settings_watcher *watcher, struct broker_shard *here,
+                        const struct bind *bind)
+{
+    struct session_notice notice = {.service = CONTAINER_OF(watcher, struct mqtt_service, watcher),
+                                    .vhost = bind->vhost};
+
+    if (!atomic_load(&here->node->peers.has_old_node) &&
+        mqtt_share_read_member(bind, &notice.session_key, &notice.imported_share))
+        send_notice(here, &notice);
+}
+
 /* ---- start and end ---- */
 
 struct loading {
@@ -214,9 +236,11 @@ void mqtt_service_init(struct node *node, const struct mqtt_settings *settings)
             .last_token = token_generate() >> 1,
             .clock.stepped = on_clock_step,
         };
+        mqtt_late_wills_init(service->shards[i]);
         clock_watch_follow(node->brokers[i], &service->shards[i]->clock);
     }
     service->watcher.changed = on_changed;
+    service->watcher.imported = on_imported;
     node->settings_watcher = &service->watcher;
 }
 
@@ -227,6 +251,7 @@ void mqtt_service_fini(struct node *node)
     if (!service)
         return;
     for (uint16_t i = 0; i < service->shard_count; i++) {
+        mqtt_late_wills_free(service->shards[i]);
         mqtt_sessions_free(service->shards[i]);
         reclaim_free(service->shards[i]->edit.reclaim);
         mem_free(service->shards[i]);

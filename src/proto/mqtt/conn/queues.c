@@ -72,6 +72,41 @@ bool mqtt_has_lost_queue(const struct mqtt_session *session)
     return (session->record.queues & ~mqtt_subscription_queues(session)) != 0;
 }
 
+static bool is_topic_binding(const struct vhost_view *view, const struct binding *binding)
+{
+    const struct exchange *source = view_find_exchange(view, binding->source);
+
+    return source && source->ops == &topic_exchange_ops;
+}
+
+/* After a change of mqtt.exchange, all subscriptions are bindings from the former exchange. */
+static bool is_bound_elsewhere(const struct mqtt_session *session)
+{
+    const struct vhost_view *view = broker_view(session->shard->broker, session->vhost);
+    bool has_other = false;
+
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue = mqtt_queue_find(session, kind);
+        const struct binding *binding;
+        struct hamt_iter iter;
+
+        if (!queue || !queue->durable)
+            continue;
+        hamt_iter_init(&iter, &queue->bindings_to);
+        while ((binding = view_next_binding_to(view, &iter))) {
+            if (str_equals(binding->source, session->shard->exchange))
+                return false;
+            has_other |= is_topic_binding(view, binding);
+        }
+    }
+    return has_other;
+}
+
+bool mqtt_has_lost_subscriptions(const struct mqtt_session *session)
+{
+    return mqtt_has_lost_queue(session) || is_bound_elsewhere(session);
+}
+
 void mqtt_choose_queue_names(struct mqtt_session *session)
 {
     session->record.variant = 0;
@@ -233,12 +268,13 @@ void mqtt_bindings_load(struct mqtt_conn *conn)
     mqtt_filters_sort(&conn->filters);
 }
 
+/* The bindings of a former mqtt.exchange count too, since their messages are still in the queues. */
 int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
 {
     const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
-    struct binding_walk walk = {.view = view, .exchange = conn->shard->exchange};
     struct mqtt_request *request = conn->request;
     const struct binding *binding;
+    struct hamt_iter iter;
     struct mqtt_name name;
     uint32_t seen = 0;
     int rc = 0;
@@ -248,9 +284,11 @@ int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
             view_find_queue(view, mqtt_queue_name(conn->session_key, variant, kind, &name));
         if (!queue || !queue->durable)
             continue;
-        hamt_iter_init(&walk.iter, &queue->bindings_to);
-        while (rc == 0 && (binding = walk_next(&walk))) {
-            if (seen++ < request->checked_bindings)
+        hamt_iter_init(&iter, &queue->bindings_to);
+        while (rc == 0 && (binding = view_next_binding_to(view, &iter))) {
+            if ((!str_equals(binding->source, conn->shard->exchange) &&
+                 !is_topic_binding(view, binding)) ||
+                seen++ < request->checked_bindings)
                 continue;
             rc = mqtt_check_topic(conn, PERMISSION_READ, key_of(binding), &request->refusal);
             request->checked_bindings += rc == 0;

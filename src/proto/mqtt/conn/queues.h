@@ -34,6 +34,8 @@ const struct queue_record *mqtt_any_durable_queue(const struct mqtt_session *ses
 uint32_t mqtt_subscription_queues(const struct mqtt_session *session);
 /* Was a queue deleted, or has it expired, since the client subscribed? Its subscriptions have gone with it. */
 bool mqtt_has_lost_queue(const struct mqtt_session *session);
+/* Returns true in that case, and if mqtt.exchange has changed since the client subscribed. */
+bool mqtt_has_lost_subscriptions(const struct mqtt_session *session);
 
 /* Declare a durable queue of mqtt.durable_queue_type. */
 void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,

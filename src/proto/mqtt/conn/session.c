@@ -6,6 +6,7 @@
 #include "broker/limits/share_overhead.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/store/quota.h"
 #include "io/call.h"
 
@@ -230,6 +231,32 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
         return;
     session->is_wanted |= is_wanted;
     wake(session);
+}
+
+/* A binding does not tell the options of a shared subscription. With QoS 1 the member loses nothing. */
+void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
+                               struct str session_key, struct str filter)
+{
+    struct mqtt_session *session = find(shard, vhost, session_key);
+    struct session_record record;
+
+    if (!session && !session_record_read(broker_view(shard->broker, vhost), session_key, &record)) {
+        session = find_or_add(shard, vhost, session_key);
+        mqtt_session_adopt(session, NULL);
+        session->exists = session->is_imported = true;
+    }
+    if (!session || !session->is_imported || !session->is_ours || session->is_ending)
+        return;
+    (void)mqtt_shares_set(session, filter, &(struct mqtt_options){.qos = 1});
+    wake(session);
+}
+
+bool mqtt_session_is_connected(const struct mqtt_shard *shard, const struct vhost *vhost,
+                               struct str session_key)
+{
+    const struct mqtt_session *session = find(shard, vhost, session_key);
+
+    return session && session->conn;
 }
 
 void mqtt_session_revoke(struct mqtt_session *session)

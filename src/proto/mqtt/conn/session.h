@@ -37,6 +37,7 @@ struct mqtt_session {
     bool is_dirty;           /* `record` has changed since then */
     bool is_working;         /* a step is due or under way */
     bool is_end_restored;    /* record.ended_ms was read from the catalog */
+    bool is_imported;        /* An import has begun it, and no client has had it since. */
     bool is_awaited;         /* `conn` waits until the record is stored */
     char session_key[];
 };
@@ -64,6 +65,11 @@ void mqtt_session_drop_will(struct mqtt_session *session);
 /* The catalog's record may be new to this node, or another node wants the session. */
 void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str session_key,
                         bool is_wanted);
+/* An import has made the binding of this member. A session that the cluster has already keeps its own subscriptions. */
+void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
+                               struct str session_key, struct str filter);
+bool mqtt_session_is_connected(const struct mqtt_shard *shard, const struct vhost *vhost,
+                               struct str session_key);
 /* Revokes the sessions that this internal user had last. */
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);
 /* No thread runs any more. */
@@ -78,6 +84,8 @@ uint64_t mqtt_session_now_ms(const struct mqtt_session *session);
 /* The session's user is deleted. It loses its will, and keeps its messages, as in RabbitMQ: the client may come back under
  * another name. Whoever resumes it counts as another user, and needs the permission for its topics. */
 void mqtt_session_revoke(struct mqtt_session *session);
+/* This node becomes the session's home. `stored` is NULL if it has no record. */
+void mqtt_session_adopt(struct mqtt_session *session, const struct session_record *stored);
 /* Take the next steps. True: a request is under way, whose `done` calls mqtt_session_go_on. */
 MUST_CHECK bool mqtt_session_step(struct mqtt_session *session);
 /* Returns whether the request has worked. If not, the waiting connection is closed and the step is retried later. */

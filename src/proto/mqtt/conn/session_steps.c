@@ -15,7 +15,7 @@
 #include "proto/mqtt/store/message.h"
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/store/quota.h"
-#include "proto/mqtt/store/will.h"
+#include "proto/mqtt/conn/late_wills.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/conn/will_check.h"
 
@@ -99,7 +99,7 @@ static uint64_t end_by_own_clock(const struct mqtt_session *session,
 }
 
 /* `stored` NULL: it has no record. Its queues may exist all the same, imported from RabbitMQ. */
-static void adopt(struct mqtt_session *session, const struct session_record *stored)
+void mqtt_session_adopt(struct mqtt_session *session, const struct session_record *stored)
 {
     struct session_record *record = &session->record;
     uint32_t home = session->shard->broker->node->home;
@@ -115,7 +115,7 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     record->will_id = record->will_id.len > 0 ? str_dup(record->will_id) : str_of(NULL, 0);
     record->shares = record->shares.len > 0 ? str_dup(record->shares) : str_of(NULL, 0);
     session->is_ours = true;
-    session->is_ending = false;
+    session->is_ending = session->is_imported = false;
     session->exists = stored || mqtt_any_durable_queue(session);
     session->is_stored = stored && stored->home == home;
     if (session->is_stored)
@@ -158,7 +158,7 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
     if (!is_local && !session->next)
         return false;
     if (is_local || !stored || !must_wait_for_home(session, stored)) {
-        adopt(session, stored);
+        mqtt_session_adopt(session, stored);
         return stored && !session->is_stored && store(session);
     }
     mqtt_session_wake_in(session, CLAIM_POLL_MS);
@@ -231,6 +231,7 @@ static uint32_t will_delay_s(const struct mqtt_session *session)
 
 static void on_will_published(struct operation *operation, struct broker_shard *here)
 {
+    mqtt_late_wills_add(operation->context, mqtt_will_take_rest(operation));
     mqtt_session_drop_will(operation->context);
     on_done(operation, here);
 }
@@ -310,7 +311,7 @@ static bool publish_will(struct mqtt_session *session)
     if (!is_will_due(session) || !mqtt_will_check_internal(session))
         return false;
     mqtt_will_publish(session->shard, session->vhost, mqtt_will_client_id(session),
-                      session->record.will, &operation);
+                      session->record.will, NULL, &operation);
     return true;
 }
 
@@ -381,14 +382,15 @@ static bool delete_parts(struct mqtt_session *session)
 
 /* ---- connections ---- */
 
-/* A client whose session has lost a queue is told that there is no session, so that it subscribes again. It then
+/* A client whose session has lost subscriptions is told that there is no session, so that it subscribes again. It then
  * forgets its packet ids, and the stored ones would make its new messages look like duplicates. The messages in the
  * other queue stay. */
 static bool forget_packet_ids(struct mqtt_session *session)
 {
     const struct queue_record *state = mqtt_queue_find(session, MQTT_QUEUE_QOS2);
 
-    return session->exists && state && mqtt_has_lost_queue(session) && delete_queue(session, state);
+    return session->exists && state && mqtt_has_lost_subscriptions(session) &&
+           delete_queue(session, state);
 }
 
 /* Many clients subscribe only after Session Present 0, so an unused session is not present, as in RabbitMQ. The session of
@@ -396,7 +398,7 @@ static bool forget_packet_ids(struct mqtt_session *session)
  * whose connection was closed on purpose, as MQTT specifies. */
 static bool is_present(const struct mqtt_session *session)
 {
-    return session->exists && !mqtt_has_lost_queue(session) &&
+    return session->exists && !mqtt_has_lost_subscriptions(session) &&
            (!session->record.is_unused || session->record.shares.len > 0 ||
             mqtt_any_durable_queue(session));
 }
@@ -427,7 +429,7 @@ static void attach_next(struct mqtt_session *session)
     session->record.expiry_s = request->expiry_s;
     session->record.ended_ms = 0;
     session->exists = session->is_awaited = true;
-    session->is_wanted = false;
+    session->is_wanted = session->is_imported = false;
     session->next = NULL;
     session->conn = conn;
     conn->session = session;

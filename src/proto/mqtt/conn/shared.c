@@ -17,6 +17,7 @@
 #define QOS0_PREFETCH 256U
 /* Of a table entry without its name and value. */
 #define ENTRY_ROOM 32U
+#define MEMBER_ARGUMENT STR("x-mqtt-client-id")
 
 /* The binding of one member, with the storage for its strings. */
 struct membership {
@@ -39,7 +40,7 @@ static void describe_membership(const struct mqtt_session *session, struct str f
 
     mqtt_topic_to_key(mqtt_shared_filter(filter), session->shard->settings->sparkplug, &out->key);
     BUG_ON(!fits, "a shared filter of %zu bytes was accepted", filter.len);
-    table_put_longstr(&w, STR("x-mqtt-client-id"), session->item.key);
+    table_put_longstr(&w, MEMBER_ARGUMENT, session->item.key);
     out->bind = (struct bind){
         .vhost = session->vhost,
         .source = session->shard->exchange,
@@ -47,6 +48,19 @@ static void describe_membership(const struct mqtt_session *session, struct str f
         .routing_key = mqtt_name_str(&out->key),
         .arguments = str_of(w.start, writer_len(&w)),
     };
+}
+
+bool mqtt_share_read_member(const struct bind *bind, struct str *session_key, struct str *filter)
+{
+    size_t skipped = strlen(MQTT_QUEUE_PREFIX);
+
+    if (bind->is_to_exchange ||
+        !str_starts_with(bind->destination, STR(MQTT_QUEUE_PREFIX MQTT_SHARE_PREFIX)))
+        return false;
+    *filter = str_of(bind->destination.data + skipped, bind->destination.len - skipped);
+    return mqtt_shared_filter(*filter).len > 0 &&
+           table_find_longstr(bind->arguments, MEMBER_ARGUMENT, session_key) &&
+           session_key->len > 0 && session_key->len <= SESSION_KEY_MAX;
 }
 
 /* ---- the record ---- */
@@ -89,17 +103,20 @@ bool mqtt_shares_set(struct mqtt_session *session, struct str filter,
 
 /* ---- joining ---- */
 
-static bool has_member(const struct vhost_view *view, const struct queue_record *queue,
-                       const struct bind *bind)
+/* Returns a binding of the member that `bind` describes, or NULL. Its source may be a former mqtt.exchange. */
+static const struct binding *find_member(const struct vhost_view *view,
+                                         const struct queue_record *queue, const struct bind *bind,
+                                         bool has_any_source)
 {
     const struct binding *binding;
     struct hamt_iter iter;
 
     hamt_iter_init(&iter, &queue->bindings_to);
     while ((binding = view_next_binding_to(view, &iter)))
-        if (str_equals(binding->arguments, bind->arguments))
-            return true;
-    return false;
+        if (str_equals(binding->arguments, bind->arguments) &&
+            (has_any_source || str_equals(binding->source, bind->source)))
+            return binding;
+    return NULL;
 }
 
 static void set_source(struct subscription *consumer, struct str filter, bool sparkplug,
@@ -143,7 +160,7 @@ int mqtt_share_join(struct mqtt_conn *conn, struct str filter, const struct mqtt
             return ERR_AGAIN;
         set_source(session_find_subscription(&conn->channel, bind->destination),
                    mqtt_shared_filter(filter), conn->shard->settings->sparkplug, options);
-        if (has_member(broker_view(conn->client.broker, bind->vhost), queue, bind))
+        if (find_member(broker_view(conn->client.broker, bind->vhost), queue, bind, false))
             return 0;
     }
     bind->operation = mqtt_request_operation(conn);
@@ -201,6 +218,26 @@ static void on_deleted(struct operation *operation, struct broker_shard *here)
     operation_return(leaving, here);
 }
 
+static void on_unbound(struct operation *operation, struct broker_shard *here);
+
+static void unbind_member(struct broker_shard *here, const struct bind *member, struct str source,
+                          struct str key, struct operation *leaving)
+{
+    const struct bind request = {
+        .operation = {.by.connection = leaving->by.connection,
+                      .done = on_unbound,
+                      .context = leaving},
+        .vhost = member->vhost,
+        .source = source,
+        .destination = member->destination,
+        .routing_key = key,
+        .arguments = member->arguments,
+        .is_unbind = true,
+    };
+
+    bind_start(here, &request);
+}
+
 static void on_unbound(struct operation *operation, struct broker_shard *here)
 {
     const struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
@@ -211,9 +248,13 @@ static void on_unbound(struct operation *operation, struct broker_shard *here)
                                          .vhost = bind->vhost,
                                          .name = bind->destination,
                                          .if_unused = true};
+    const struct binding *other = queue ? find_member(view, queue, bind, true) : NULL;
 
     leaving->refusal = operation->refusal;
-    if (queue && !view_has_binding_to(view, &queue->bindings_to))
+    if (other && operation->refusal.code == REFUSAL_NONE &&
+        !str_equals(other->source, bind->source))
+        unbind_member(here, bind, other->source, other->routing_key, leaving);
+    else if (queue && !view_has_binding_to(view, &queue->bindings_to))
         queue_delete_start(here, &request);
     else
         operation_return(leaving, here);
@@ -226,9 +267,6 @@ void mqtt_share_leave(const struct mqtt_session *session, struct str filter,
     struct membership member;
 
     describe_membership(session, filter, &member);
-    member.bind.is_unbind = true;
-    member.bind.operation.by.connection = operation->by.connection;
-    member.bind.operation.done = on_unbound;
-    member.bind.operation.context = operation_new(here, operation, sizeof *operation, 0);
-    bind_start(here, &member.bind);
+    unbind_member(here, &member.bind, member.bind.source, member.bind.routing_key,
+                  operation_new(here, operation, sizeof *operation, 0));
 }

@@ -12,6 +12,9 @@
 /* False: the name is too long. */
 bool mqtt_share_queue_name(struct str filter, struct mqtt_name *out);
 
+/* Returns whether this is the binding of a member. The results borrow from it. */
+bool mqtt_share_read_member(const struct bind *bind, struct str *session_key, struct str *filter);
+
 bool mqtt_shares_have(const struct mqtt_session *session, struct str filter);
 /* Change the session's record in memory; `options` NULL: remove the filter. False: the record has no room. */
 bool mqtt_shares_set(struct mqtt_session *session, struct str filter,

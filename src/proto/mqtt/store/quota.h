@@ -18,6 +18,7 @@ struct mqtt_usage {
     struct mqtt_usage *next;
     const struct vhost *vhost;
     _Atomic uint64_t session_bytes;
+    _Atomic uint64_t late_will_bytes;
     _Atomic uint64_t retained_bytes;
     _Atomic uint64_t retained_count;
     _Atomic uint64_t copied_in_alarm; /* bytes of retained messages, for lasting sessions */

@@ -10,6 +10,12 @@
 
 struct mqtt_usage;
 
+/* See conn/late_wills.h. */
+struct late_wills {
+    struct list waiting;
+    struct timer timer;
+};
+
 /* Owner: the service. Thread: its shard. Freed by: mqtt_service_fini. */
 struct mqtt_shard {
     struct mqtt_service *service;
@@ -20,6 +26,7 @@ struct mqtt_shard {
     struct edit edit;     /* of that map, which has no other reader */
     uint64_t last_token;  /* mqtt_marks.qos2_token */
     struct clock_follower clock;
+    struct late_wills late_wills;
     uint8_t details[1024 + UINT16_MAX]; /* of the connection that was described last */
 };
 
@@ -30,6 +37,7 @@ struct mqtt_service {
     struct retained_index retained;
     _Atomic(struct mqtt_usage *) usages; /* quota.h */
     _Atomic uint64_t session_bytes;      /* of all usages */
+    _Atomic uint64_t late_will_bytes;    /* likewise */
     bool has_loaded; /* The start has read the catalog. Thread: the catalog shard. */
     uint16_t shard_count;
     struct mqtt_shard *shards[SHARDS_MAX];

@@ -3,10 +3,17 @@
 #include "proto/mqtt/store/will.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "broker/exchange/intake.h"
+#include "broker/metadata/agreed.h"
+#include "broker/session/far.h"
 #include "broker/state/drops.h"
+#include "broker/state/peers.h"
+#include "core/catalog/replicated.h"
 #include "proto/mqtt/store/message.h"
 #include "proto/mqtt/store/retained.h"
+
+#include <stdlib.h>
 
 /* A stop of the node waits for its wills, and after a failure of the disk no confirm ever comes. */
 #define CONFIRM_TIMEOUT_MS 5000U
@@ -20,12 +27,97 @@ struct will {
     struct str packed;
     struct mqtt_message message;
     struct mqtt_name key;
+    const struct will_rest *only; /* NULL: this is the first attempt */
+    struct will_rest rest;
+    bool is_open; /* It was sent, and not all of its queues have taken it. */
+    bool was_refused;
 };
 
+/* ---- queues that are down ---- */
+
+static int compare_incarnations(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) -
+           (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+static bool is_down(const struct will *will, struct queue_ref queue)
+{
+    struct broker_shard *here = will->shard->broker;
+    const struct replicated_queue *replicated =
+        view_find_replicated(broker_view(here, will->channel.vhost), queue.incarnation);
+    uint32_t running = 0;
+
+    if (!replicated)
+        return far_is_unlinked(here->node, queue);
+    if (replicated->placement.leader.slot == LEADERLESS_SLOT ||
+        far_is_unlinked(here->node, replicated->placement.leader))
+        return true;
+    for (uint32_t i = 0; i < replicated->group.count; i++) {
+        uint32_t home = replicated->group.members[i].node;
+
+        running += home == here->node->home || peer_home_is_up(here->node, home);
+    }
+    return queue.type != QUEUE_CLASSIC && running < group_majority(&replicated->group);
+}
+
+static bool is_wanted(const struct will *will, struct queue_ref queue)
+{
+    return !will->only || (will->only->count > 0 &&
+                           bsearch(&queue.incarnation, will->only->queues, will->only->count,
+                                   sizeof queue.incarnation, compare_incarnations));
+}
+
+/* Takes the queues that are down out of the will's route, and adds them to its rest. Returns whether there were any. */
+static bool put_off_down_queues(struct will *will)
+{
+    const struct route_cache *route = will->channel.route;
+    struct queue_ref *up = mem_alloc((route->count + 1) * sizeof *up);
+    struct will_rest *rest = &will->rest;
+    uint32_t before = rest->count;
+    uint32_t count = 0;
+
+    rest->queues = mem_resize(rest->queues, (before + route->count + 1) * sizeof *rest->queues);
+    for (uint32_t i = 0; i < route->count; i++) {
+        struct queue_ref queue = route->targets[i];
+
+        if (!is_wanted(will, queue))
+            continue;
+        if (queue.slot != MEMORY_SLOT && is_down(will, queue))
+            rest->queues[rest->count++] = queue.incarnation;
+        else
+            up[count++] = queue;
+    }
+    if (count < route->count)
+        session_set_route(&will->channel, route->vhost, up, count);
+    mem_free(up);
+    return rest->count > before;
+}
+
+struct will_rest mqtt_will_take_rest(const struct operation *operation)
+{
+    struct will_rest rest = CONTAINER_OF(operation, struct will, operation)->rest;
+
+    if (rest.count > 0) {
+        qsort(rest.queues, rest.count, sizeof *rest.queues, compare_incarnations);
+        rest.queues = mem_resize(rest.queues, rest.count * sizeof *rest.queues);
+    } else {
+        mem_free(rest.queues);
+        rest.queues = NULL;
+    }
+    return rest;
+}
+
+/* ---- an attempt ---- */
+
+/* A queue's node may have gone down while the will was on its way. */
 static void finish(struct timer *timer)
 {
     struct will *will = CONTAINER_OF(timer, struct will, end);
 
+    if (will->is_open && !put_off_down_queues(will) && will->was_refused)
+        drops_note(will->shard->broker->node, DROP_MQTT_WILL, will->channel.vhost->name,
+                   STR("a queue refused it"));
     session_end(&will->channel);
     operation_return(&will->operation, will->shard->broker);
 }
@@ -48,9 +140,11 @@ static void finish_soon(struct will *will, const char *failure)
 
 static void on_confirm(struct session *channel, uint64_t tag, enum confirm_answer answer)
 {
+    struct will *will = CONTAINER_OF(channel, struct will, channel);
+
     (void)tag;
-    finish_soon(CONTAINER_OF(channel, struct will, channel),
-                answer == CONFIRM_REFUSED ? "a queue refused it" : NULL);
+    will->is_open = will->was_refused = answer == CONFIRM_REFUSED;
+    finish_soon(will, NULL);
 }
 
 static void route_will(struct will *will)
@@ -67,21 +161,55 @@ static void route_will(struct will *will)
         finish_soon(will, refusal.text);
         return;
     }
+    if (here->node->agreed && (put_off_down_queues(will) || will->only) &&
+        will->channel.route->count == 0) {
+        message_unref(here->shard, &here->queues.descriptors, &image);
+        finish_soon(will, NULL);
+        return;
+    }
+    will->is_open = true;
     finish_in(will, CONFIRM_TIMEOUT_MS);
     (void)intake_publish(&will->channel, &intake, &image);
 }
 
 static void on_retained(struct operation *operation, struct broker_shard *here)
 {
-    (void)here;
-    route_will(operation->context);
+    struct will *will = operation->context;
+
+    will->rest.must_retain = operation->refusal.code != 0 && agreed_lacks_majority(here->node);
+    route_will(will);
+}
+
+static uint64_t hash_retained(const struct will *will)
+{
+    uint64_t ttl_ms;
+    struct str packed =
+        retained_get(will->shard->broker, will->channel.vhost, mqtt_name_str(&will->key), &ttl_ms);
+    uint64_t hash = packed.data ? str_hash(packed, 0) : 0;
+
+    str_free(packed);
+    return hash;
+}
+
+/* A late will must not replace what was retained after it. */
+static bool must_retain(struct will *will)
+{
+    if (!will->message.retain || !will->shard->settings->keeps_retained ||
+        (will->only && !will->only->must_retain))
+        return false;
+    will->rest.replaces = hash_retained(will);
+    return (!will->only || will->only->replaces == will->rest.replaces) &&
+           retained_has_room(will->shard, will->channel.vhost, mqtt_name_str(&will->key),
+                             &will->message);
 }
 
 void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
-                       struct str packed, const struct operation *operation)
+                       struct str packed, const struct will_rest *only,
+                       const struct operation *operation)
 {
     static const struct session_events events = {.confirm = on_confirm};
-    const struct will request = {.operation = *operation, .shard = shard, .packed = packed};
+    const struct will request = {
+        .operation = *operation, .shard = shard, .packed = packed, .only = only};
     struct will *will =
         operation_new(shard->broker, &request, sizeof request, packed.len + client_id.len);
     struct mqtt_message *message = &will->message;
@@ -99,8 +227,7 @@ void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str
         return;
     }
     mqtt_topic_to_key(message->topic, shard->settings->sparkplug, &will->key);
-    if (message->retain && shard->settings->keeps_retained &&
-        retained_has_room(shard, vhost, mqtt_name_str(&will->key), message))
+    if (must_retain(will))
         retained_put(shard->broker, vhost, mqtt_name_str(&will->key), message,
                      &(struct operation){.done = on_retained, .context = will});
     else

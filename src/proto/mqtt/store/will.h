@@ -5,8 +5,26 @@
 
 #include "proto/mqtt/store/service.h"
 
-/* `client_id` and `packed` (message.h) are copied. `operation` ends when all queues have answered, and is never refused. */
+/* What a will has not reached because nodes are down. A will has no publisher that could send it again.
+ * If all is 0, nothing is left. Freed by: mem_free(queues). */
+struct will_rest {
+    uint64_t *queues; /* their incarnations, sorted */
+    uint32_t count;
+    bool must_retain;
+    uint64_t replaces; /* the hash of the retained message that it was to replace */
+};
+
+static inline bool will_rest_is_empty(const struct will_rest *rest)
+{
+    return rest->count == 0 && !rest->must_retain;
+}
+
+/* `client_id` and `packed` (message.h) are copied. `operation` ends when all queues have answered, and is never refused.
+ * `only` is NULL, or the rest of an earlier attempt, which must last until then. */
 void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
-                       struct str packed, const struct operation *operation);
+                       struct str packed, const struct will_rest *only,
+                       const struct operation *operation);
+/* The `done` of that operation must call this once, and owns the result. */
+MUST_CHECK struct will_rest mqtt_will_take_rest(const struct operation *operation);
 
 #endif

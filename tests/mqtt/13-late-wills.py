@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# A will reaches the queues that were down when its client left, and is retained when the majority is back.
+from harness import check, eq, until
+from mqtt_brokers import MqttNode, run
+from replicated import in_sync
+
+a, b, c = (MqttNode("", name, options=["--shards=2"]) for name in "abc")
+b.join(a)
+c.join(a)
+
+
+def with_will(id, topic, retain=False):
+    return a.client(id, will=(topic, id, 1, retain, {}))
+
+
+def retained(topic):
+    reader = c.client().subscribe(topic)
+    payload = reader.receive().payload
+    reader.disconnect()
+    return payload
+
+
+@check
+def a_subscriber_whose_node_restarts_gets_the_wills_of_clients_that_stay_away():
+    c.lasting("sleeper").subscribe("restart/#").disconnect()
+    live = b.client().subscribe("restart/#")
+    gone, back = with_will("gone", "restart/gone"), with_will("back", "restart/back")
+    eq(c.halt(), [])
+    for client in back, gone:
+        client.drop()
+        live.gets(client.id)
+    back = b.client("back")
+    a.await_log("its client came back while a node was down")
+    c.start()
+    sleeper = c.lasting("sleeper")
+    sleeper.gets("gone")
+    sleeper.quiet()
+    live.quiet()
+
+
+@check
+def wills_outlast_the_loss_of_the_majority():
+    a.client().publish("minority/state", "online", retain=True)
+    a.declare("wills", {"x-queue-type": "quorum"})
+    with a.visit() as channel:
+        channel.bind("wills", "amq.topic", "minority.#")
+    until(lambda: in_sync(a, "wills") == "abc", "all replicas")
+    live = a.client().subscribe("minority/#")
+    live.gets("online")
+    plain, retaining = with_will("plain", "minority/plain"), with_will("retaining", "minority/state", retain=True)
+    for node in b, c:
+        node.power_off()
+    until(lambda: a.tool("add_vhost", "probe")[0] != 0, "the loss of the majority")
+    for client in plain, retaining:
+        client.drop()
+        live.gets(client.id)
+    for node in b, c:
+        node.start(wait=False)
+    for node in b, c:
+        node.wait_ready()
+    until(lambda: "wills\t2" in a.tool("list_queues", "name", "messages")[1], "both wills", 60)
+    eq({a.take("wills") for _ in range(2)}, {b"plain", b"retaining"})
+    until(lambda: retained("minority/state") == b"retaining", "the retained will")
+    live.quiet()
+
+
+run(c, b, a)
