@@ -37,6 +37,30 @@ finish_far()
 
 
 @check
+def a_rewind_says_where_else_to_look():
+    def lead(node):
+        until(lambda: b.tool("transfer_leadership", "young", node.name, tool="rabbitmq-queues")[0] == 0, "the move", 30)
+
+    def rewind():
+        code, out, warnings = b.tool("rewind_queue", "young", "--from", "1h")
+        eq(code, 0, warnings)
+        return out, warnings
+
+    b.declare("young", {"x-queue-type": "quorum", "x-history": "1h", "x-quorum-initial-group-size": 1})
+    b.publish("young", b"once")
+    with b.visit() as channel:
+        channel.ack(channel.get("young", no_ack=False).delivery_tag)
+    until(lambda: Api(b.http_port()).get("/queues/%2F/young").get("messages_history") == 1)
+    eq(b.tool("add_member", "young", c.name, tool="rabbitmq-queues")[0], 0)
+    lead(c)
+    out, warnings = rewind()
+    assert "0 messages done" in out and "transfer_leadership" in warnings, (out, warnings)
+    lead(b)
+    out, warnings = rewind()
+    assert "1 messages done" in out and not warnings, (out, warnings)
+
+
+@check
 def the_nodes_stop():
     eq([node.stop() for node in (a, b, c)], [[], [], []])
 

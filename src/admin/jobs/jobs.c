@@ -146,12 +146,23 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 
 /* ---- as JSON ---- */
 
+/* Each replica keeps only the history that it saw, so another node may have what this one lacks. */
+static bool is_empty_rewind_in_cluster(const struct job *job)
+{
+    return job->choice.action == JOB_REWIND && job->node->agreed && job->state == JOB_IS_DONE &&
+           job->done == 0 && job->left == 0;
+}
+
 /* Joins the warning that the order came with, if any, and that of a target which may drop messages. */
 static json_t *describe_warning(const struct job *job)
 {
     const char *given = json_string_in(job->order, "warning");
     char text[JOB_WARNING_MAX + sizeof job->risk.queue + 100];
 
+    if (is_empty_rewind_in_cluster(job))
+        return json_string("the queue's leader has no such messages. If its node was down or had "
+                           "no replica at that time, move the lead to an older replica with "
+                           "transfer_leadership, and try again");
     if (job->risk.kind == DROPS_NOTHING)
         return json_string(given);
     (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", given, *given ? "; " : "",
