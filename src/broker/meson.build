@@ -99,6 +99,7 @@ sources += files(
   'node/disk_watch.c',
   'node/life.c',
   'node/recover.c',
+  'node/recover_compare.c',
   'node/replicas_handover.c',
   'node/services.c',
   'node/spill.c',

@@ -14,8 +14,8 @@
 #include "broker/state/peers.h"
 #include "broker/metadata/slots.h"
 #include "broker/node/life.h"
+#include "broker/node/recover_compare.h"
 #include "core/queue/features/last_value.h"
-#include "core/catalog/replicated.h"
 #include "core/recovery/doubt.h"
 #include "core/recovery/dropped_write.h"
 #include "core/recovery/mend.h"
@@ -32,7 +32,6 @@ struct recover {
     struct node *node;
     struct recovery recovery;
     struct log_error *error;
-    const struct metadata_check *check;
     uint64_t messages;
     int rc;
 };
@@ -157,93 +156,6 @@ static void apply_emitted(void *context, const struct catalog_command *command)
         apply_group(recover, command);
     else
         catalog_apply(recover->node->catalog, command, &result);
-}
-
-/* ---- metadata that went back in time ---- */
-
-static bool has_gone_back(const struct metadata_check *check, const struct applied_entry *applied)
-{
-    if (check->has_gone_back)
-        return true;
-    if (check->history == 0 || applied->history != check->history ||
-        applied->place <= check->safe_place)
-        return false;
-    for (size_t i = 0; i < check->author_count; i++)
-        if (check->authors[i].author == applied->author)
-            return check->authors[i].place < applied->place;
-    return true;
-}
-
-static bool has_messages(const struct recovery *recovery, uint64_t incarnation)
-{
-    const struct recovered_queue *first = recovery_find(recovery, incarnation);
-
-    for (uint64_t i = 0; first && i <= first->last_lane; i++) {
-        const struct recovered_queue *lane = recovery_find(recovery, incarnation | i << LANE_SHIFT);
-
-        if (lane && (lane->count > lane->gone || lane->page_count > 0))
-            return true;
-    }
-    return false;
-}
-
-/* The cluster's queue of that name and incarnation, or NULL. */
-static const struct queue_record *find_agreed(const struct vhost *vhost,
-                                              const struct catalog_queue_declare *declare)
-{
-    const struct queue_record *queue =
-        vhost ? view_find_any_queue(catalog_working_view(vhost), declare->name) : NULL;
-
-    return queue && queue->ref.incarnation == declare->incarnation ? queue : NULL;
-}
-
-/* Would this node keep its messages of a queue that its log has? Those of a stream are not counted, so any stream may have some. */
-static bool is_kept(const struct recover *recover, struct str vhost_name,
-                    const struct catalog_queue_declare *declare)
-{
-    const struct node *node = recover->node;
-    const struct vhost *vhost = catalog_find_working_vhost(agreed_first(node->agreed), vhost_name);
-    const struct queue_record *queue = find_agreed(vhost, declare);
-    bool is_same = queue && declare->incarnation <= recover->check->last_shared;
-    const struct replicated_queue *replicated;
-
-    if (queue_arguments_type(declare->arguments) == QUEUE_STREAM)
-        return is_same;
-    if (!has_messages(&recover->recovery, declare->incarnation))
-        return true;
-    if (!is_same)
-        return false;
-    replicated = view_find_replicated(catalog_working_view(vhost), declare->incarnation);
-    return replicated ? group_find(&replicated->group, node->home) != NULL
-                      : queue_home(queue) == node->home;
-}
-
-static void check_kept(void *context, const struct catalog_command *command)
-{
-    struct recover *recover = context;
-
-    if (recover->rc != 0 || command->kind != CATALOG_QUEUE_DECLARE ||
-        is_kept(recover, command->vhost, &command->queue_declare))
-        return;
-    *recover->error = (struct log_error){0};
-    snprintf(recover->error->reason, sizeof recover->error->reason,
-             "the start would drop the messages of queue '%.*s' in vhost '%.*s'",
-             STR_ARG(command->queue_declare.name), STR_ARG(command->vhost));
-    recover->rc = ERR_EXISTS;
-}
-
-static void report_if_given_up(void *context, const struct catalog_command *command)
-{
-    const struct recover *recover = context;
-    const struct catalog *agreed = agreed_first(recover->node->agreed);
-    const struct catalog_queue_declare *declare = &command->queue_declare;
-
-    if (command->kind != CATALOG_QUEUE_DECLARE ||
-        find_agreed(catalog_find_working_vhost(agreed, command->vhost), declare))
-        return;
-    log_warn("a queue is given up with its messages, because the metadata lacks it after "
-             "force_boot; declare it again if you need it",
-             "vhost='%.*s' queue='%.*s'", STR_ARG(command->vhost), STR_ARG(declare->name));
 }
 
 /* ---- all of it ---- */
@@ -466,7 +378,7 @@ static void add_defaults(struct node *node)
 int node_recover_checked(struct node *node, const struct metadata_check *check,
                          struct log_error *error)
 {
-    struct recover recover = {.node = node, .error = error, .check = check};
+    struct recover recover = {.node = node, .error = error};
     uint64_t began = clock_mono_ms();
     bool lacks_records;
     int rc;
@@ -478,12 +390,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
     rc = replay(&recover);
     /* What is dropped later, such as a file of a stream, holds no definitions. */
     lacks_records = log_has_dropped(node->log);
-    if (rc == 0 && has_gone_back(check, &recover.recovery.applied)) {
-        catalog_emit(recover.recovery.catalog, check_kept, &recover);
-        rc = recover.rc;
-    }
-    if (rc == 0 && check->is_after_force)
-        catalog_emit(recover.recovery.catalog, report_if_given_up, &recover);
+    if (rc == 0)
+        rc = recover_compare_metadata(node, check, &recover.recovery, error);
     if (rc == 0) {
         restore_catalog(&recover);
         rc = recover.rc;

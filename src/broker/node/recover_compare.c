@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The catalog in a node's log is compared with the cluster's, which a restored snapshot may have taken back in time. */
+#include "broker/node/recover_compare.h"
+
+#include "base/err.h"
+#include "base/log.h"
+#include "broker/metadata/agreed.h"
+#include "broker/policy/arguments.h"
+#include "core/catalog/replicated.h"
+#include "core/recovery/restore.h"
+
+#include <stdio.h>
+
+struct comparison {
+    const struct node *node;
+    const struct metadata_check *check;
+    const struct recovery *recovery;
+    struct log_error *error;
+    int rc;
+};
+
+static bool has_gone_back(const struct metadata_check *check, const struct applied_entry *applied)
+{
+    if (check->has_gone_back)
+        return true;
+    if (check->history == 0 || applied->history != check->history ||
+        applied->place <= check->safe_place)
+        return false;
+    for (size_t i = 0; i < check->author_count; i++)
+        if (check->authors[i].author == applied->author)
+            return check->authors[i].place < applied->place;
+    return true;
+}
+
+static bool has_messages(const struct recovery *recovery, uint64_t incarnation)
+{
+    const struct recovered_queue *first = recovery_find(recovery, incarnation);
+
+    for (uint64_t i = 0; first && i <= first->last_lane; i++) {
+        const struct recovered_queue *lane = recovery_find(recovery, incarnation | i << LANE_SHIFT);
+
+        if (lane && (lane->count > lane->gone || lane->page_count > 0))
+            return true;
+    }
+    return false;
+}
+
+/* The cluster's queue of that name and incarnation, or NULL. */
+static const struct queue_record *find_agreed(const struct vhost *vhost,
+                                              const struct catalog_queue_declare *declare)
+{
+    const struct queue_record *queue =
+        vhost ? view_find_any_queue(catalog_working_view(vhost), declare->name) : NULL;
+
+    return queue && queue->ref.incarnation == declare->incarnation ? queue : NULL;
+}
+
+/* Would this node keep its messages of a queue that its log has? Those of a stream are not counted, so any stream may have some. */
+static bool is_kept(const struct comparison *self, struct str vhost_name,
+                    const struct catalog_queue_declare *declare)
+{
+    const struct node *node = self->node;
+    const struct vhost *vhost = catalog_find_working_vhost(agreed_first(node->agreed), vhost_name);
+    const struct queue_record *queue = find_agreed(vhost, declare);
+    bool is_same = queue && declare->incarnation <= self->check->last_shared;
+    const struct replicated_queue *replicated;
+
+    if (queue_arguments_type(declare->arguments) == QUEUE_STREAM)
+        return is_same;
+    if (!has_messages(self->recovery, declare->incarnation))
+        return true;
+    if (!is_same)
+        return false;
+    replicated = view_find_replicated(catalog_working_view(vhost), declare->incarnation);
+    return replicated ? group_find(&replicated->group, node->home) != NULL
+                      : queue_home(queue) == node->home;
+}
+
+static void check_kept(void *context, const struct catalog_command *command)
+{
+    struct comparison *self = context;
+
+    if (self->rc != 0 || command->kind != CATALOG_QUEUE_DECLARE ||
+        is_kept(self, command->vhost, &command->queue_declare))
+        return;
+    *self->error = (struct log_error){0};
+    snprintf(self->error->reason, sizeof self->error->reason,
+             "the start would drop the messages of queue '%.*s' in vhost '%.*s'",
+             STR_ARG(command->queue_declare.name), STR_ARG(command->vhost));
+    self->rc = ERR_EXISTS;
+}
+
+static void report_if_given_up(void *context, const struct catalog_command *command)
+{
+    const struct comparison *self = context;
+    const struct catalog *agreed = agreed_first(self->node->agreed);
+    const struct catalog_queue_declare *declare = &command->queue_declare;
+
+    if (command->kind != CATALOG_QUEUE_DECLARE ||
+        find_agreed(catalog_find_working_vhost(agreed, command->vhost), declare))
+        return;
+    log_warn("a queue is given up with its messages, because the metadata lacks it after "
+             "force_boot; declare it again if you need it",
+             "vhost='%.*s' queue='%.*s'", STR_ARG(command->vhost), STR_ARG(declare->name));
+}
+
+int recover_compare_metadata(const struct node *node, const struct metadata_check *check,
+                             const struct recovery *recovery, struct log_error *error)
+{
+    struct comparison self = {.node = node, .check = check, .recovery = recovery, .error = error};
+
+    if (has_gone_back(check, &recovery->applied))
+        catalog_emit(recovery->catalog, check_kept, &self);
+    if (self.rc == 0 && check->is_after_force)
+        catalog_emit(recovery->catalog, report_if_given_up, &self);
+    return self.rc;
+}

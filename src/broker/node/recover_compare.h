@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A starting node finds out whether the cluster's metadata would cost it messages. */
+#ifndef TOKKI_BROKER_RECOVER_COMPARE_H
+#define TOKKI_BROKER_RECOVER_COMPARE_H
+
+#include "broker/node/recover.h"
+
+struct recovery;
+
+/* Returns ERR_EXISTS as node_recover_checked does, and logs the queues that a forced start gives up. */
+MUST_CHECK int recover_compare_metadata(const struct node *node, const struct metadata_check *check,
+                                        const struct recovery *recovery, struct log_error *error);
+
+#endif
