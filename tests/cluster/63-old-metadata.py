@@ -40,11 +40,11 @@ def stamp_of(node):
         return file.read()
 
 
-def refuses_and_keeps(node, queue):
+def refuses_and_keeps(node, queue, danger="would drop the messages"):
     node.start(wait=False)
     until(lambda: not node.alive(), "the end of the start", 90)
     log = node.log()[node.log_begin:]
-    assert b"metadata is older" in log and f"would drop the messages of queue '{queue}'".encode() in log, log
+    assert b"metadata is older" in log and f"{danger} of queue '{queue}'".encode() in log, log
     os.remove(f"{node.data}/cluster.json")
     node.start()
     eq(node.take(queue), b"kept")
@@ -106,6 +106,28 @@ def a_restored_node_keeps_a_queue_that_only_looks_like_one_of_the_present():
     b.start()
     refuses_and_keeps(a, "twin")
     eq(a.stop() + b.stop(), [])
+
+
+@check
+def an_older_policy_drops_nothing():
+    a, b = map(Node, "pq")
+    b.join(a)
+    stamp = stamp_of(b)
+    b.declare("limited")
+    until(lambda: stamp_of(b) != stamp, "the stamp of the declaration")
+    a.ctl("set_policy", "limit", "^limited$", '{"max-length": 1}')
+    halt(b, a)
+    subprocess.run(["cp", "-a", "--sparse=always", a.data, snapshot := f"{a.directory}/snapshot"], check=True)
+    a.start()
+    b.start()
+    a.ctl("set_policy", "limit", "^limited$", '{"max-length": 100}')
+    send(b, "limited", [b"kept", b"newest"])
+    b.kill()
+    a.kill()
+    restore(a, snapshot)
+    a.start()
+    refuses_and_keeps(b, "limited", "lower limits could drop messages")
+    eq(b.stop() + a.stop(), [])
 
 
 def diverge(letters, leave, come_back):

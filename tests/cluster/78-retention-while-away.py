@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A node that has missed a longer retention removes nothing by the old one. timeout: 180
+# A node that has missed a longer retention removes nothing by the old one. timeout: 240
+import signal
 import time
 
 import streams
@@ -8,7 +9,7 @@ from hosts import Network
 
 AGE_S = 20
 network = Network()
-a, b, c = network.cluster("abc")
+c, a, b = network.cluster("cab")  # The founder has no other etcd to ask than its own.
 
 
 def keep_for(name, age):
@@ -25,7 +26,7 @@ def first_offset(node, name):
         return streams.offset_of(channel.deliveries(1)[0])
 
 
-def raise_retention_without_c(name, leave, come_back):
+def raise_retention_without_c(name, leave, come_back, is_logged=False):
     keep_for(name, f"{AGE_S}s")
     with a.visit() as channel:
         streams.declare(channel, name, segment=10_000)
@@ -39,6 +40,8 @@ def raise_retention_without_c(name, leave, come_back):
     until(lambda: a.tool("set_policy", name, f"^{name}$", '{"max-age": "7D"}')[0] == 0, "the new policy")
     is_in_time = time.monotonic() < began + AGE_S - 5
     time.sleep(max(0, due - time.monotonic()))
+    if is_logged and is_in_time:
+        c.await_log("streams grow beyond their limits")
     come_back()
     until(lambda: is_whole(name) and c.nodes() == ("abc", "abc"), "the return")
     if not is_in_time:
@@ -56,6 +59,11 @@ def a_frozen_node():
 @check
 def a_node_that_is_cut_off():
     raise_retention_without_c("cut", lambda: network.cut([c], [a, b]), network.heal)
+
+
+@check
+def a_node_whose_etcd_hangs():
+    raise_retention_without_c("hung", c.freeze_etcd, lambda: c.signal_etcd(signal.SIGCONT), is_logged=True)
 
 
 main()

@@ -37,9 +37,7 @@ static void begin_first(struct agreed *agreed)
 /* What nobody here understands was written by a newer program, and to go on without it would make another catalog. */
 static void give_up(struct agreed *agreed, const char *reason)
 {
-    log_error("this node cannot apply the cluster's metadata changes; upgrade it to the version of "
-              "the other nodes",
-              "reason='%s'", reason);
+    log_error("this node cannot apply the cluster's metadata changes", "reason='%s'", reason);
     pthread_mutex_lock(&agreed->mutex);
     agreed->is_lost = true;
     pthread_cond_broadcast(&agreed->changed);
@@ -56,7 +54,7 @@ static void on_restored(void *context, uint64_t place, struct str state)
     if (agreed->is_complete) {
         give_up(
             agreed,
-            "it was disconnected for too long, and etcd has compacted the changes that it missed");
+            "etcd has compacted changes that this node missed, or was restored from a snapshot");
         return;
     }
     begin_first(agreed);
@@ -64,7 +62,8 @@ static void on_restored(void *context, uint64_t place, struct str state)
     agreed->unsaved = 0;
     agreed->place = place;
     if (place > 0 && catalog_state_read(state, agreed->first) != 0)
-        give_up(agreed, "the state of the cluster needs a newer version of TokkiMQ");
+        give_up(agreed,
+                "the state of the cluster needs a newer version of TokkiMQ; upgrade this node");
 }
 
 static void apply_first(struct agreed *agreed, const struct agreed_entry *entry)
@@ -76,7 +75,7 @@ static void apply_first(struct agreed *agreed, const struct agreed_entry *entry)
     if (entry->bytes.len == 0)
         return;
     if (proposal_decode(entry->bytes, &command, &scratch) != 0) {
-        give_up(agreed, "a change needs a newer version of TokkiMQ");
+        give_up(agreed, "a change needs a newer version of TokkiMQ; upgrade this node");
         return;
     }
     catalog_apply(agreed->first, &command, &result);

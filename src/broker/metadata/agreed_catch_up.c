@@ -61,12 +61,12 @@ static bool is_late(const struct pulse *pulse, uint64_t now_ms)
     return pulse->timer.due_ms != 0 && now_ms > pulse->timer.due_ms + LATE_MS;
 }
 
-/* A node that reaches all others has not been cut off: then etcd is down for all, and nobody can change anything. */
+/* A node that reaches all others hears of their progress. If they make none, etcd is down for all. */
 static bool may_miss_changes(const struct broker_shard *here)
 {
     return agreed_lacks_majority(here->node) &&
            (here->shard->now_ms < pulse_of(here)->outdated_until_ms ||
-            !peers_are_all_up(here->node));
+            !peers_are_all_up(here->node) || peers_are_ahead(here->node));
 }
 
 /* The shard's own clock is that of the turn's beginning, and a freeze may have come since. */

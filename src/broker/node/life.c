@@ -140,7 +140,14 @@ static bool postpones_retention(const struct queue_host *host)
 {
     const struct broker_shard *here = broker_of(host->shard);
 
-    return agreed_may_be_outdated(here) && !(node_alarms(here->node) & ALARMS_OF_DISK);
+    if (!agreed_may_be_outdated(here) || (node_alarms(here->node) & ALARMS_OF_DISK))
+        return false;
+    if (agreed_is_alone(here->node->agreed))
+        log_warn_rarely(
+            "streams grow beyond their limits, because their policies may have changed "
+            "without this node. Retention goes on when a majority answers, or at a disk alarm",
+            "%s", "");
+    return true;
 }
 
 static uint64_t disconnected_timeout_ms(const struct queue_host *host)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "broker/metadata/agreed.h"
 #include "broker/policy/arguments.h"
+#include "broker/policy/policy.h"
 #include "core/catalog/replicated.h"
 #include "core/recovery/restore.h"
 
@@ -16,6 +17,8 @@ struct comparison {
     const struct metadata_check *check;
     const struct recovery *recovery;
     struct log_error *error;
+    struct policy_cache own_policies;
+    struct policy_cache agreed_policies;
     int rc;
 };
 
@@ -76,17 +79,51 @@ static bool is_kept(const struct comparison *self, struct str vhost_name,
                       : queue_home(queue) == node->home;
 }
 
+static bool keeps_less(const struct queue_effective *a, const struct queue_effective *b)
+{
+    return a->max_length < b->max_length || a->max_bytes < b->max_bytes ||
+           a->stream.max_age_ms < b->stream.max_age_ms || a->expires_ms < b->expires_ms;
+}
+
+/* An older policy may have limits that drop messages as soon as the queue runs. */
+static bool gets_lower_limits(struct comparison *self, struct str vhost_name,
+                              const struct catalog_queue_declare *declare)
+{
+    const struct vhost *own = catalog_find_working_vhost(self->recovery->catalog, vhost_name);
+    const struct vhost *agreed =
+        catalog_find_working_vhost(agreed_first(self->node->agreed), vhost_name);
+    const struct queue_record *queue = find_agreed(agreed, declare);
+    struct queue_effective before;
+    struct queue_effective after;
+
+    if (!queue || (queue_arguments_type(declare->arguments) != QUEUE_STREAM &&
+                   !has_messages(self->recovery, declare->incarnation)))
+        return false;
+    before = policy_queue_effective(&self->own_policies, catalog_working_view(own), declare->name,
+                                    declare->arguments);
+    after = policy_queue_effective(&self->agreed_policies, catalog_working_view(agreed),
+                                   queue->name, queue->arguments);
+    return keeps_less(&after, &before);
+}
+
 static void check_kept(void *context, const struct catalog_command *command)
 {
+    const struct catalog_queue_declare *declare = &command->queue_declare;
     struct comparison *self = context;
+    const char *danger;
 
-    if (self->rc != 0 || command->kind != CATALOG_QUEUE_DECLARE ||
-        is_kept(self, command->vhost, &command->queue_declare))
+    if (self->rc != 0 || command->kind != CATALOG_QUEUE_DECLARE)
+        return;
+    if (!is_kept(self, command->vhost, declare))
+        danger = "the start would drop the messages";
+    else if (gets_lower_limits(self, command->vhost, declare))
+        danger = "the cluster's lower limits could drop messages";
+    else
         return;
     *self->error = (struct log_error){0};
-    snprintf(self->error->reason, sizeof self->error->reason,
-             "the start would drop the messages of queue '%.*s' in vhost '%.*s'",
-             STR_ARG(command->queue_declare.name), STR_ARG(command->vhost));
+    (void)snprintf(self->error->reason, sizeof self->error->reason,
+                   "%s of queue '%.*s' in vhost '%.*s'", danger, STR_ARG(declare->name),
+                   STR_ARG(command->vhost));
     self->rc = ERR_EXISTS;
 }
 
@@ -113,5 +150,7 @@ int recover_compare_metadata(const struct node *node, const struct metadata_chec
         catalog_emit(recovery->catalog, check_kept, &self);
     if (self.rc == 0 && check->is_after_force)
         catalog_emit(recovery->catalog, report_if_given_up, &self);
+    policy_cache_fini(&self.own_policies);
+    policy_cache_fini(&self.agreed_policies);
     return self.rc;
 }

@@ -242,6 +242,20 @@ bool peers_have_seen(const struct node *node, uint64_t place)
     return true;
 }
 
+bool peers_are_ahead(const struct node *node)
+{
+    uint64_t place = atomic_load(&node->catalog_place);
+    uint32_t count = atomic_load(&node->peers.count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t seen = atomic_load(&node->peers.seen[i]);
+
+        if (seen > place && seen != UINT64_MAX)
+            return true;
+    }
+    return false;
+}
+
 void peers_number(struct node *node)
 {
     struct peer_facts facts;

@@ -72,6 +72,8 @@ uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms);
 uint64_t peers_common_date_ms(const struct node *node);
 /* Do the readers of all nodes that are not away see the agreement up to `place`? Thread: any. */
 bool peers_have_seen(const struct node *node, uint64_t place);
+/* Returns whether another node has told of a place in the agreement that this one has not reached. Thread: any. */
+bool peers_are_ahead(const struct node *node);
 /* Returns whether this node is connected to the cluster node whose id is `home`. Thread: any. */
 bool peer_home_is_up(const struct node *node, uint32_t home);
 /* Returns whether this node is connected to every other node that can have queues. Thread: a shard. */

@@ -188,16 +188,20 @@ void cluster_life_explain_past(const struct cluster_life *life, struct lines *er
 {
     const char *directory = life_directory(life);
 
-    lines_add(errors, "the cluster's metadata is older than it was when this node stopped, so a "
-                      "disk was restored from a snapshot. This node's messages are untouched");
+    lines_add(errors, "the cluster's metadata is older than this node's or has taken another "
+                      "course, so this node or others "
+                      "were restored from a snapshot. This node's messages are untouched");
     if (cluster_state_exists(directory) && !life_has_external_etcd(life))
         lines_add(errors,
-                  "to go on with this node's metadata, stop all nodes, remove %s/etcd/data, and "
-                  "start this node first, after 'rabbitmqctl force_boot'",
+                  "only if this node was not restored: to go on with its metadata, stop all nodes, "
+                  "remove %s/etcd/data, and "
+                  "start this node first, after 'rabbitmqctl force_boot'. That drops the queues "
+                  "that it does not know, with their messages",
                   directory);
     lines_add(errors,
               "to read this node's messages outside the cluster, move %s/cluster.json away. To "
-              "drop the newer queues instead, remove %s/" CLUSTER_STAMP_FILE,
+              "accept the cluster's queues and limits instead, and lose what they do not keep, "
+              "remove %s/" CLUSTER_STAMP_FILE,
               directory, directory);
 }
 
