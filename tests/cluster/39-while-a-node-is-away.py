@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 400
+# timeout: 500
 # Clients go on through the other nodes while one is away, and its return undoes nothing.
 import os
 import socket
+import time
 
 import mqtt_wire
 import stomp_client
@@ -57,6 +58,52 @@ def late_changes_spare_mqtt_sessions_that_have_moved():
         client.publish(client.id, "still here")
         client.gets("still here")
         client.disconnect()
+
+
+@check
+def late_changes_spare_what_a_client_has_retained_since_it_moved():
+    def retained(node, topic):
+        reader = mqtt(node, "reader").subscribe(topic)
+        payload = reader.receive().payload
+        reader.disconnect()
+        return payload
+
+    for node in a, c:
+        tool(node, "plugins", "enable", "rabbitmq_mqtt")
+    dying, talking = mqtt(c, "dying", will=("state/dying", "offline", 1, True, {})), mqtt(c, "talking")
+    await_all_voters()
+    network.cut([c], [a, b])
+    dying.drop()
+    talking.publish("state/talking", "old", qos=0, retain=True)
+    until(lambda: a.tool("add_vhost", "moved")[0] == 0, "the majority", 60)
+    moved = [mqtt(a, name) for name in ("dying", "talking")]
+    for client in moved:
+        client.publish(f"state/{client.id}", "online", retain=True)
+    network.heal()
+    until(lambda: c.tool("add_vhost", "healed")[0] == 0, "the node's return", 60)
+    eq([retained(node, f"state/{client.id}") for node in (a, c) for client in moved], [b"online"] * 4)
+    for client in moved:
+        client.disconnect()
+
+
+@check
+def wills_reach_a_node_that_falls_silent_at_that_moment():
+    for node in a, c:
+        tool(node, "plugins", "enable", "rabbitmq_mqtt")
+    c.declare("wills")
+    with c.visit() as channel:
+        channel.bind("wills", "amq.topic", "silent")
+    await_all_voters()
+    for done in range(3):  # The link ends at a random moment of the second in which the will's first wait does.
+        client = mqtt(a, f"silent-{done}", will=("silent", "gone", 1, False, {}))
+        a.publish("wills", b"the link's silence counts from this confirm")
+        network.cut([c], [a, b])
+        client.drop()
+        time.sleep(7.3)
+        network.heal()
+        until(lambda: c.tool("add_vhost", f"heard-{done}")[0] == 0, "the node's return", 60)
+        await_count(c, "wills", 2 * done + 2)
+        await_all_voters()
 
 
 @check

@@ -65,4 +65,19 @@ def wills_outlast_the_loss_of_the_majority():
     live.quiet()
 
 
+@check
+def a_stop_keeps_a_will_for_the_queues_that_it_has_not_reached():
+    for node, name in (a, "near"), (c, "far"):
+        node.lasting(name).subscribe("stop/#").disconnect()
+    client = with_will("stopped", "stop/stopped")
+    eq(c.halt() + a.halt(), [])
+    client.drop()
+    a.start()
+    c.start()
+    for node, name in (c, "far"), (a, "near"):
+        subscriber = node.lasting(name)
+        subscriber.gets("stopped")
+        subscriber.quiet()
+
+
 run(c, b, a)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A guard makes a change of an MQTT session's record depend on the node that has the session. */
+/* A guard makes a change of an MQTT session's record, or of a retained message, depend on the node that has the session. */
 #ifndef TOKKI_CORE_CATALOG_SESSION_GUARD_H
 #define TOKKI_CORE_CATALOG_SESSION_GUARD_H
 
@@ -8,12 +8,14 @@
 /* A change may wait in a partition while another node takes the session over. So its command has a second name: this
  * prefix, and then the "home" of the record that its author saw, in decimal. Such a command puts or deletes the record,
  * which has no second name, if that still has this home. Else the result is CATALOG_MISSING. The log never has a guard,
- * and releases before 0.12.0 know none. */
+ * and releases before 0.12.0 know none.
+ *
+ * The guard of a retained message goes on with a space and the key of its publisher's session. */
 #define SESSION_GUARD_PREFIX "at "
 
 static inline bool setting_has_session_guard(const struct catalog_setting *command)
 {
-    return command->kind == SETTING_MQTT_SESSION &&
+    return (command->kind == SETTING_MQTT_SESSION || command->kind == SETTING_MQTT_RETAINED) &&
            str_starts_with(command->second, STR(SESSION_GUARD_PREFIX));
 }
 

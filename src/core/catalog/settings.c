@@ -163,18 +163,19 @@ static const struct catalog_setting *pass_guard(const struct setting_set *settin
 {
     const size_t prefix = sizeof SESSION_GUARD_PREFIX - 1;
     const struct setting *record;
+    struct str rest;
     uint64_t home;
 
     if (!setting_has_session_guard(command))
         return command;
     *plain = *command;
     plain->second = STR("");
-    record = settings_find(settings, plain->kind, plain->name, plain->second);
-    if (!record ||
-        !text_to_number(str_of(command->second.data + prefix, command->second.len - prefix),
-                        UINT32_MAX, &home))
+    rest = str_of(command->second.data + prefix, command->second.len - prefix);
+    if (!text_to_number(text_cut(&rest, ' '), UINT32_MAX, &home))
         return NULL;
-    return table_number(record->value, STR("home")) == home ? plain : NULL;
+    record = settings_find(settings, SETTING_MQTT_SESSION,
+                           plain->kind == SETTING_MQTT_SESSION ? plain->name : rest, STR(""));
+    return record && table_number(record->value, STR("home")) == home ? plain : NULL;
 }
 
 void apply_setting_put(struct catalog *catalog, struct vhost *vhost,

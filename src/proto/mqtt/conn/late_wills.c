@@ -77,6 +77,10 @@ static bool is_client_back(const struct late_will *will)
 /* A node that was cut off must first learn whether the client has connected to another one. */
 static void attempt(struct late_will *will)
 {
+    const struct will_attempt next = {.vhost = will->vhost,
+                                      .client_id = will->client_id,
+                                      .packed = will->packed,
+                                      .only = will->rest};
     struct broker_shard *here = will->shard->broker;
 
     if (broker_view(here, will->vhost)->deleted) {
@@ -87,7 +91,7 @@ static void attempt(struct late_will *will)
     } else if (agreed_may_be_outdated(here) || !calls_try_hold(here->shard)) {
         wait_in_list(will);
     } else {
-        mqtt_will_publish(will->shard, will->vhost, will->client_id, will->packed, &will->rest,
+        mqtt_will_publish(will->shard, &next,
                           &(struct operation){.done = on_attempted, .context = will});
     }
 }

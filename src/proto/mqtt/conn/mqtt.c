@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/state/names.h"
+#include "core/catalog/session_guard.h"
 #include "io/call.h"
 #include "proto/mqtt/conn/late_wills.h"
 #include "proto/mqtt/conn/session.h"
@@ -147,7 +148,8 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
     struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, change->vhost);
     const struct catalog_setting *setting = &change->setting;
 
-    if (setting->kind == SETTING_MQTT_RETAINED && setting->second.len == 0)
+    if (setting->kind == SETTING_MQTT_RETAINED &&
+        (setting->second.len == 0 || setting_has_session_guard(setting)))
         retained_follow(&service->retained, here, vhost, setting->name);
     else if (setting->kind == SETTING_USER && change->is_deletion)
         send_user_notice(here, service, setting->name);

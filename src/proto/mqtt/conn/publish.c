@@ -52,6 +52,8 @@ static void on_retained(struct operation *operation, struct broker_shard *here)
     (void)here;
     if (operation->refusal.code != 0)
         mqtt_fail(conn, MQTT_UNAVAILABLE, "%s", operation->refusal.text);
+    else if (retained_was_overtaken(operation))
+        mqtt_fail(conn, MQTT_TAKEN_OVER, "another connection has the same client id");
     conn->has_retained = true;
     client_go_on(&conn->client);
 }
@@ -69,7 +71,8 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
                       "retained messages have reached mqtt.max_retained_bytes");
     operation = client_operation(&conn->client, on_retained);
-    retained_put(conn->client.broker, vhost, key, message, &operation);
+    retained_put(conn->client.broker, vhost, key, message, mqtt_session_stored_key(conn->session),
+                 &operation);
     return ERR_AGAIN;
 }
 

@@ -31,6 +31,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     str_free(session->record.user);
     str_free(session->record.will);
     str_free(session->record.will_id);
+    str_free(session->record.will_rest);
     str_free(session->record.shares);
     rights_unref(session->will_rights);
     mem_free(session);
@@ -352,7 +353,9 @@ void mqtt_session_drop_will(struct mqtt_session *session)
 {
     str_free(session->record.will);
     str_free(session->record.will_id);
-    session->record.will = session->record.will_id = str_of(NULL, 0);
+    str_free(session->record.will_rest);
+    session->record.will = session->record.will_id = session->record.will_rest = str_of(NULL, 0);
+    session->is_will_kept = false;
     rights_unref(session->will_rights);
     session->will_rights = NULL;
     session->links_until_ms = 0;

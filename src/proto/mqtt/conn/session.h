@@ -38,9 +38,16 @@ struct mqtt_session {
     bool is_working;         /* a step is due or under way */
     bool is_end_restored;    /* record.ended_ms was read from the catalog */
     bool is_imported;        /* An import has begun it, and no client has had it since. */
+    bool is_will_kept;       /* The node stops, and its next start will finish the will. */
     bool is_awaited;         /* `conn` waits until the record is stored */
     char session_key[];
 };
+
+/* Returns the key if the catalog has the session with this node as its home, and else "". `session` may be NULL. */
+static inline struct str mqtt_session_stored_key(const struct mqtt_session *session)
+{
+    return session && session->is_stored ? session->item.key : STR("");
+}
 
 /* ---- for connections ---- */
 

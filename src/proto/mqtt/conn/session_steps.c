@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/session.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
@@ -113,6 +114,7 @@ void mqtt_session_adopt(struct mqtt_session *session, const struct session_recor
     record->user = record->user.len > 0 ? str_dup(record->user) : str_of(NULL, 0);
     record->will = record->will.len > 0 ? str_dup(record->will) : str_of(NULL, 0);
     record->will_id = record->will_id.len > 0 ? str_dup(record->will_id) : str_of(NULL, 0);
+    record->will_rest = record->will_rest.len > 0 ? str_dup(record->will_rest) : str_of(NULL, 0);
     record->shares = record->shares.len > 0 ? str_dup(record->shares) : str_of(NULL, 0);
     session->is_ours = true;
     session->is_ending = session->is_imported = false;
@@ -229,17 +231,34 @@ static uint32_t will_delay_s(const struct mqtt_session *session)
     return mqtt_property_number(will.properties, MQTT_WILL_DELAY, 0);
 }
 
+/* A late will would end with this node. If the rest is too large for the record, all queues get the will again. */
+static void keep_will_for_next_start(struct mqtt_session *session, struct will_rest rest)
+{
+    str_free(session->record.will_rest);
+    session->record.will_rest = will_rest_pack(&rest, SESSION_WILL_REST_MAX);
+    session->is_will_kept = session->is_dirty = true;
+    mem_free(rest.queues);
+}
+
 static void on_will_published(struct operation *operation, struct broker_shard *here)
 {
-    mqtt_late_wills_add(operation->context, mqtt_will_take_rest(operation));
-    mqtt_session_drop_will(operation->context);
+    struct mqtt_session *session = operation->context;
+    struct will_rest rest = mqtt_will_take_rest(operation);
+
+    if (here->shard->stopping && !session->next && !will_rest_is_empty(&rest)) {
+        keep_will_for_next_start(session, rest);
+    } else {
+        mqtt_late_wills_add(session, rest);
+        mqtt_session_drop_will(session);
+    }
     on_done(operation, here);
 }
 
 static bool is_will_due(const struct mqtt_session *session)
 {
     return session->record.will.len > 0 &&
-           (session->is_ending || time_left_ms(session, will_delay_s(session)) == 0 ||
+           (session->is_ending || session->record.will_rest.len > 0 ||
+            time_left_ms(session, will_delay_s(session)) == 0 ||
             time_left_ms(session, session->record.expiry_s) == 0);
 }
 
@@ -307,11 +326,16 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
 static bool publish_will(struct mqtt_session *session)
 {
     const struct operation operation = operation_of(session, on_will_published);
+    struct will_attempt attempt = {.vhost = session->vhost,
+                                   .session_key = mqtt_session_stored_key(session),
+                                   .client_id = mqtt_will_client_id(session),
+                                   .packed = session->record.will};
 
     if (!is_will_due(session) || !mqtt_will_check_internal(session))
         return false;
-    mqtt_will_publish(session->shard, session->vhost, mqtt_will_client_id(session),
-                      session->record.will, NULL, &operation);
+    attempt.only = will_rest_unpack(session->record.will_rest);
+    mqtt_will_publish(session->shard, &attempt, &operation);
+    mem_free(attempt.only.queues);
     return true;
 }
 
@@ -457,6 +481,8 @@ static bool step_without_connection(struct mqtt_session *session)
     bool has_expired = time_left_ms(session, session->record.expiry_s) == 0;
     bool is_kept = has_expired && is_followed(session);
 
+    if (session->is_will_kept && !session->next)
+        return false;
     session->is_ending |=
         (has_expired && !is_kept) || (session->next && session->next->clean_start);
     if (mqtt_will_check_external(session))

@@ -11,6 +11,7 @@
 #include "io/call.h"
 #include "proto/mqtt/store/message.h"
 #include "proto/mqtt/store/quota.h"
+#include "proto/mqtt/store/session_record.h"
 
 #include <stdio.h>
 
@@ -193,17 +194,20 @@ static void put_pieces(struct broker_shard *here, const struct setting_change *h
     for (uint64_t i = piece_count(&facts); i-- > 0;) {
         struct setting_change change = *head;
         size_t from = i * PIECE_BYTES;
-        if (i > 0)
+        if (i > 0) {
             change.operation = (struct operation){0};
-        change.setting.second = piece_name(facts.version, i, text);
+            change.setting.second = piece_name(facts.version, i, text);
+        }
         put_piece(here, &change, &facts,
                   str_of(packed.data + from, MIN(packed.len - from, (size_t)PIECE_BYTES)));
     }
 }
 
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
-                  const struct mqtt_message *message, const struct operation *operation)
+                  const struct mqtt_message *message, struct str session_key,
+                  const struct operation *operation)
 {
+    char guard[SESSION_GUARD_BYTES];
     struct setting_change head = deletion_of(vhost, key, STR(""));
     struct mqtt_property expiry;
     bool expires = mqtt_property_find(message->properties, MQTT_MESSAGE_EXPIRY, &expiry);
@@ -211,6 +215,8 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
 
     head.operation = *operation;
     head.skips_disk = true;
+    if (session_key.len > 0)
+        head.setting.second = session_record_guard(here->node, session_key, guard);
     if (message->payload.len == 0) {
         setting_change_start(here, &head);
         return;
@@ -220,6 +226,14 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
                expires ? stage_wall_ms(&here->stage, clock_mono_ms()) + expiry.number * 1000ULL
                        : 0);
     str_free(packed);
+}
+
+bool retained_was_overtaken(const struct operation *operation)
+{
+    const struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
+
+    return operation->refusal.code == 0 && change->status == CATALOG_MISSING &&
+           !change->is_deletion;
 }
 
 /* For a message that has an expiry. Whoever knows the monotonic clock of the run that wrote it needs no date. A date would be

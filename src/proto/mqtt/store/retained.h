@@ -9,9 +9,14 @@
 /* May `message` replace what `key` has, within mqtt.max_retained_bytes? If not, expired messages are swept. */
 bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, struct str key,
                        const struct mqtt_message *message);
-/* Store `message` (borrowed); an empty payload deletes. `operation` ends before the change is durable. */
+/* Store `message` (borrowed); an empty payload deletes. `operation` ends before the change is durable.
+ * A change can wait in a partition, and must not replace what its client has retained through another node meanwhile.
+ * So it depends on the stored session `session_key`, unless that is empty. */
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
-                  const struct mqtt_message *message, const struct operation *operation);
+                  const struct mqtt_message *message, struct str session_key,
+                  const struct operation *operation);
+/* Returns whether that operation has stored no message because another node had taken the session. */
+bool retained_was_overtaken(const struct operation *operation);
 bool retained_exists(struct broker_shard *here, const struct vhost *vhost, struct str key);
 /* The packed message (message.h) on the heap, and its time left (0: no limit). No data: there is none. */
 MUST_CHECK struct str retained_get(struct broker_shard *here, const struct vhost *vhost,

@@ -11,8 +11,10 @@
 #include <stdio.h>
 
 #define GUARD_BYTES 16U
-#define FIELDS_BYTES 192U
-static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_SHARES_MAX <= SETTING_VALUE_MAX,
+#define FIELDS_BYTES 224U
+static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_WILL_REST_MAX +
+                      SESSION_SHARES_MAX <=
+                  SETTING_VALUE_MAX,
               "a record is one setting");
 
 bool session_record_read(const struct vhost_view *view, struct str session_key,
@@ -37,6 +39,7 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
     table_find_longstr(setting->value, STR("will"), &out->will);
     table_find_longstr(setting->value, STR("will-id"), &out->will_id);
+    table_find_longstr(setting->value, STR("will-rest"), &out->will_rest);
     table_find_longstr(setting->value, STR("shares"), &out->shares);
     return true;
 }
@@ -50,7 +53,7 @@ static void put_number(struct writer *w, struct str name, uint64_t number)
 static struct str encode(const struct session_record *record)
 {
     size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->will_id.len +
-                  record->shares.len;
+                  record->will_rest.len + record->shares.len;
     struct writer w = writer_of(mem_alloc(room), room);
 
     put_number(&w, STR("home"), record->home);
@@ -67,9 +70,27 @@ static struct str encode(const struct session_record *record)
         table_put_longstr(&w, STR("will"), record->will);
     if (record->will_id.len > 0)
         table_put_longstr(&w, STR("will-id"), record->will_id);
+    if (record->will_rest.len > 0)
+        table_put_longstr(&w, STR("will-rest"), record->will_rest);
     if (record->shares.len > 0)
         table_put_longstr(&w, STR("shares"), record->shares);
     return str_of(w.start, writer_len(&w));
+}
+
+static bool may_guard(const struct node *node)
+{
+    return node->agreed && !peers_have_older(node, PEER_VERSION_0_12);
+}
+
+/* A client id has no NUL character. */
+struct str session_record_guard(const struct node *node, struct str session_key,
+                                char text[SESSION_GUARD_BYTES])
+{
+    if (!may_guard(node))
+        return STR("");
+    (void)snprintf(text, SESSION_GUARD_BYTES, SESSION_GUARD_PREFIX "%u %.*s", node->home,
+                   STR_ARG(session_key));
+    return str_from_c(text);
 }
 
 /* `setting` borrows `text`. */
@@ -100,7 +121,7 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         .is_deletion = !record,
     };
 
-    if (here->node->agreed && !peers_have_older(here->node, PEER_VERSION_0_12))
+    if (may_guard(here->node))
         add_guard(here, vhost, is_own, &change.setting, guard);
     setting_change_start(here, &change);
     str_free(change.setting.value);

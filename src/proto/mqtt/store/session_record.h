@@ -24,7 +24,9 @@ struct session_record {
         has_internal_user; /* the catalog has that user's permissions; releases before 0.12 did not store this */
     struct str will;    /* packed (message.h); empty: none */
     struct str will_id; /* the will's client id; empty if it equals the key */
-    struct str shares;  /* table: "$share/group/filter" -> options (filters.h) */
+    struct str
+        will_rest;     /* what a stop of the node kept the will from reaching (will.h); or empty */
+    struct str shares; /* table: "$share/group/filter" -> options (filters.h) */
 };
 
 /* In `queues`: the record is from a release that did not store them. */
@@ -35,6 +37,7 @@ struct session_record {
 
 /* With these limits a record fits into a setting. The first is for `will` and `will_id` together. */
 #define SESSION_WILL_MAX (100U * 1024U)
+#define SESSION_WILL_REST_MAX (3U * 1024U)
 #define SESSION_SHARES_MAX (24U * 1024U)
 
 /* False: there is none. `out` borrows from the view. */
@@ -45,6 +48,11 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
                           struct str session_key, const struct session_record *record, bool is_own,
                           const struct operation *operation);
+/* Returns the second name that lets a retained message pass only while this node has the session (session_guard.h). It is
+ * empty if the node is in no cluster or an older node could not read it, and else borrows `text`. */
+#define SESSION_GUARD_BYTES (16U + SESSION_KEY_MAX)
+struct str session_record_guard(const struct node *node, struct str session_key,
+                                char text[SESSION_GUARD_BYTES]);
 /* Ask the other nodes to close their connection of this client id. The request is a setting with a second name, which
  * is deleted at once. It is not part of the record, since the home may be writing that. */
 void session_record_ask(struct broker_shard *here, const struct vhost *vhost,

@@ -19,10 +19,21 @@ static inline bool will_rest_is_empty(const struct will_rest *rest)
     return rest->count == 0 && !rest->must_retain;
 }
 
-/* `client_id` and `packed` (message.h) are copied. `operation` ends when all queues have answered, and is never refused.
- * `only` is NULL, or the rest of an earlier attempt, which must last until then. */
-void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
-                       struct str packed, const struct will_rest *only,
+/* Returns the stored form on the heap, or nothing if that would exceed `max_bytes`. */
+MUST_CHECK struct str will_rest_pack(const struct will_rest *rest, size_t max_bytes);
+/* The result is empty if `packed` is. */
+MUST_CHECK struct will_rest will_rest_unpack(struct str packed);
+
+struct will_attempt {
+    struct vhost *vhost;
+    struct str session_key; /* as for retained_put */
+    struct str client_id;
+    struct str packed;     /* message.h */
+    struct will_rest only; /* the rest of an earlier attempt; empty at the first one */
+};
+
+/* `attempt` is copied. `operation` ends when all queues have answered, and is never refused. */
+void mqtt_will_publish(struct mqtt_shard *shard, const struct will_attempt *attempt,
                        const struct operation *operation);
 /* The `done` of that operation must call this once, and owns the result. */
 MUST_CHECK struct will_rest mqtt_will_take_rest(const struct operation *operation);
