@@ -9,7 +9,7 @@ import mqtt_wire
 import stomp_client
 from harness import PATIENCE, check, eq, main, until
 from hosts import Network
-from replicated import QUORUM, bodies, empty, fill, numbers, tool
+from replicated import QUORUM, bodies, empty, fill, numbers, send, tool
 
 network = Network()
 a, b, c = network.cluster("abc", options=["--shards", "2"])
@@ -96,7 +96,7 @@ def wills_reach_a_node_that_falls_silent_at_that_moment():
     await_all_voters()
     for done in range(3):  # The link ends at a random moment of the second in which the will's first wait does.
         client = mqtt(a, f"silent-{done}", will=("silent", "gone", 1, False, {}))
-        a.publish("wills", b"the link's silence counts from this confirm")
+        send(a, "wills", [b"the link's silence counts from this confirm"])
         network.cut([c], [a, b])
         client.drop()
         time.sleep(7.3)
