@@ -316,6 +316,21 @@ def an_mqtt_3_publisher_resends_only_when_the_absent_queue_is_back():
 
 
 @check
+def a_client_that_is_back_at_once_keeps_its_retained_messages_and_has_no_will():
+    watcher = a.client().subscribe("hopper/#", 0)
+    topics = []
+    for number, node in enumerate([a, b, b, c, a]):
+        client = node.client("hopper", will=("hopper/will", "false", 0, False, {}))
+        topics += (burst := [f"hopper/{number}/{i}" for i in range(4)])
+        client.write(b"".join(client.publish_packet(topic, "x", retain=True) for topic in burst) + packet(DISCONNECT))
+        client.drop()
+    eq(sorted(watcher.receive().topic for _ in topics), topics)
+    watcher.quiet()
+    reader = c.client().subscribe("hopper/#", 0)
+    eq(sorted(reader.receive().topic for _ in topics), topics)
+
+
+@check
 def qos_2_is_exactly_once_when_nodes_are_killed():
     account([c, b, a], 2, int(os.environ.get("MQTT_KILLS", "2")))
 

@@ -71,8 +71,9 @@ struct mqtt_conn {
     bool has_retained;       /* the PUBLISH in work is stored, and not routed yet */
     bool met_full_queue;     /* with the publish whose acknowledgement is added next */
 
-    uint32_t held_bytes;    /* whole packets of the input that wait for an alarm to end */
-    size_t copied_in_alarm; /* bytes of retained messages */
+    uint32_t held_bytes;       /* whole packets of the input that wait for an alarm to end */
+    uint64_t retains_until_ms; /* Until then, more packets may wait behind a retained message. */
+    size_t copied_in_alarm;    /* bytes of retained messages */
     struct mqtt_filters filters;
     struct mqtt_aliases received_aliases;
     struct mqtt_aliases sent_aliases;

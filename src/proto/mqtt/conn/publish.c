@@ -45,11 +45,14 @@ const struct mqtt_fault *mqtt_check_message(const struct mqtt_conn *conn,
 
 /* ---- retaining ---- */
 
+/* In this time the connection reads the packets that have arrived while it waited. */
+#define NEXT_PACKET_MS 50U
+
 static void on_retained(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_conn *conn = mqtt_conn_of(operation->context);
 
-    (void)here;
+    conn->retains_until_ms = here->shard->now_ms + NEXT_PACKET_MS;
     if (operation->refusal.code != 0)
         mqtt_fail(conn, MQTT_UNAVAILABLE, "%s", operation->refusal.text);
     else if (retained_was_overtaken(operation))
@@ -70,6 +73,7 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
     if (!retained_has_room(conn->shard, vhost, key, message))
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
                       "retained messages have reached mqtt.max_retained_bytes");
+    conn->retains_until_ms = UINT64_MAX;
     operation = client_operation(&conn->client, on_retained);
     retained_put(conn->client.broker, vhost, key, message, mqtt_session_stored_key(conn->session),
                  &operation);

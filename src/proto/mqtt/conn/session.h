@@ -28,18 +28,20 @@ struct mqtt_session {
     uint64_t claim_until_ms; /* `next` waits so long for another node */
     uint64_t ask_again_ms;   /* when `asked_home` is asked once more; 0: no node was asked yet */
     uint64_t links_until_ms; /* a will from before this node's start waits so long for its links */
-    uint32_t asked_home;     /* the node that was last asked; the cluster's founder has number 0 */
-    bool is_wanted;          /* another node has asked for the end of `conn` */
-    bool is_ours;            /* this node is responsible, and `record` is valid */
-    bool exists;             /* it has begun and not ended */
-    bool is_ending;          /* its parts are being deleted */
-    bool is_stored;          /* the catalog has a record with this node as home */
-    bool is_dirty;           /* `record` has changed since then */
-    bool is_working;         /* a step is due or under way */
-    bool is_end_restored;    /* record.ended_ms was read from the catalog */
-    bool is_imported;        /* An import has begun it, and no client has had it since. */
-    bool is_will_kept;       /* The node stops, and its next start will finish the will. */
-    bool is_awaited;         /* `conn` waits until the record is stored */
+    uint64_t
+        takeover_ms; /* when `conn` is closed even if it still retains; 0: nobody has asked yet */
+    uint32_t asked_home;  /* the node that was last asked; the cluster's founder has number 0 */
+    bool is_wanted;       /* another node has asked for the end of `conn` */
+    bool is_ours;         /* this node is responsible, and `record` is valid */
+    bool exists;          /* it has begun and not ended */
+    bool is_ending;       /* its parts are being deleted */
+    bool is_stored;       /* the catalog has a record with this node as home */
+    bool is_dirty;        /* `record` has changed since then */
+    bool is_working;      /* a step is due or under way */
+    bool is_end_restored; /* record.ended_ms was read from the catalog */
+    bool is_imported;     /* An import has begun it, and no client has had it since. */
+    bool is_will_kept;    /* The node stops, and its next start will finish the will. */
+    bool is_awaited;      /* `conn` waits until the record is stored */
     char session_key[];
 };
 

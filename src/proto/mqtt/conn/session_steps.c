@@ -31,6 +31,8 @@
 #define CLAIM_POLL_MS 100U
 /* The home forgets a request when it gives the session to a newer connection of its own, so the request is repeated. */
 #define ASK_AGAIN_MS 1000U
+/* A connection may go on retaining for so long when its session is wanted. Another node waits longer than that. */
+#define RETAINING_MS 3000U
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
 /* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
@@ -172,13 +174,26 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
     return true;
 }
 
+/* Each retained message waits for the catalog. So a client can be back before its former connection has reached
+ * its last publishes, and the DISCONNECT that cancels its will. */
+static bool may_go_on_retaining(struct mqtt_session *session)
+{
+    uint64_t now_ms = session->shard->broker->shard->now_ms;
+
+    if (!session->is_ours || now_ms >= session->conn->retains_until_ms)
+        return false;
+    if (session->takeover_ms == 0)
+        session->takeover_ms = now_ms + RETAINING_MS;
+    return now_ms < session->takeover_ms;
+}
+
 /* The connection of a departed client stays for the publishes in its socket, which need no session. */
 static void take_from_connection(struct mqtt_session *session)
 {
     struct mqtt_conn *conn = session->conn;
     bool is_storing = conn->qos2 && conn->qos2->is_changed;
 
-    if (!conn->client.base.has_departed) {
+    if (!conn->client.base.has_departed && !may_go_on_retaining(session)) {
         mqtt_fail(conn, MQTT_TAKEN_OVER, "another connection has the same client id");
     } else if (client_only_publishes(&conn->client) && !is_storing) {
         conn->had_lasting_session = session->record.expiry_s > 0;
@@ -454,6 +469,7 @@ static void attach_next(struct mqtt_session *session)
     session->record.ended_ms = 0;
     session->exists = session->is_awaited = true;
     session->is_wanted = session->is_imported = false;
+    session->takeover_ms = 0;
     session->next = NULL;
     session->conn = conn;
     conn->session = session;
