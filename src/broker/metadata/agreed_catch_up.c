@@ -61,7 +61,8 @@ static bool is_late(const struct pulse *pulse, uint64_t now_ms)
     return pulse->timer.due_ms != 0 && now_ms > pulse->timer.due_ms + LATE_MS;
 }
 
-/* A node that reaches all others hears of their progress. If they make none, etcd is down for all. */
+/* Without etcd, this node may miss metadata changes if another node is unreachable or reports newer metadata.
+ * If neither is the case, no node has changed anything. */
 static bool may_miss_changes(const struct broker_shard *here)
 {
     return agreed_lacks_majority(here->node) &&

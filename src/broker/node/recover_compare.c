@@ -58,7 +58,8 @@ static const struct queue_record *find_agreed(const struct vhost *vhost,
     return queue && queue->ref.incarnation == declare->incarnation ? queue : NULL;
 }
 
-/* Would this node keep its messages of a queue that its log has? Those of a stream are not counted, so any stream may have some. */
+/* Returns whether the cluster's metadata lets this node keep its stored messages of the declared queue.
+ * A stream's entries are not counted at this point, so every stream is assumed to have some. */
 static bool is_kept(const struct comparison *self, struct str vhost_name,
                     const struct catalog_queue_declare *declare)
 {

@@ -87,7 +87,7 @@ bool caller_open_one(const struct membership *self, const char *url, const _Atom
 
 /* ---- membership_compare.c ---- */
 
-/* LIKENESS_DIFFERENT means that the own member differs from a majority of the voters. */
+/* LIKENESS_DIFFERENT means that this node's etcd has other contents than a majority of the etcd voters. */
 enum likeness { LIKENESS_UNKNOWN, LIKENESS_SAME, LIKENESS_DIFFERENT };
 enum likeness membership_compare(struct membership *self);
 

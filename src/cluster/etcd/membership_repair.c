@@ -14,7 +14,7 @@
 #include <sys/random.h>
 
 #define CHECK_MS 2000U
-/* A member can diverge while it runs, when it has been cut off. */
+/* The comparison is repeated, because another etcd voter can be restored from a snapshot while this one is cut off. */
 #define COMPARE_MS 10000U
 /* A member that has not served for so long may never do so. The others must have had a majority
  * for the same time again, since a healthy member waits just as long when they have none. */

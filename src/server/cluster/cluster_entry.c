@@ -188,8 +188,8 @@ void cluster_life_explain_past(const struct cluster_life *life, struct lines *er
 {
     const char *directory = life_directory(life);
 
-    lines_add(errors, "the cluster's metadata is older than this node's or has taken another "
-                      "course, so this node or others "
+    lines_add(errors, "the cluster's metadata is older than this node's or differs from it, "
+                      "so this node or others "
                       "were restored from a snapshot. This node's messages are untouched");
     if (cluster_state_exists(directory) && !life_has_external_etcd(life))
         lines_add(errors,

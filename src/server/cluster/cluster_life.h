@@ -17,7 +17,7 @@
 
 #define AWAITED_MAX 1000U
 
-/* What a start waits for. Both texts are names of nodes, separated by commas. */
+/* The nodes that a starting node waits for. Each field is a list of node names, separated by commas. */
 struct awaited_nodes {
     char names[AWAITED_MAX];
     char without_data[AWAITED_MAX]; /* These answer, but their disks know nothing of this node. */

@@ -63,7 +63,7 @@ static void on_attempted(struct operation *operation, struct broker_shard *here)
     calls_release(here->shard);
 }
 
-/* The will would say that a client is gone which is back, and might overtake what that client has published since. */
+/* Once the client has reconnected, its will would be false, and could arrive after the client's newer messages. */
 static bool is_client_back(const struct late_will *will)
 {
     struct broker_shard *here = will->shard->broker;

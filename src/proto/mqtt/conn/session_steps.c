@@ -31,7 +31,7 @@
 #define CLAIM_POLL_MS 100U
 /* The home forgets a request when it gives the session to a newer connection of its own, so the request is repeated. */
 #define ASK_AGAIN_MS 1000U
-/* A connection may go on retaining for so long when its session is wanted. Another node waits longer than that. */
+/* A takeover waits this long for the old connection's retained publishes. A claim from another node waits longer. */
 #define RETAINING_MS 3000U
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
@@ -246,7 +246,8 @@ static uint32_t will_delay_s(const struct mqtt_session *session)
     return mqtt_property_number(will.properties, MQTT_WILL_DELAY, 0);
 }
 
-/* A late will would end with this node. If the rest is too large for the record, all queues get the will again. */
+/* A will that waits in memory would be lost by the stop, so the session's record keeps it with the queues that it has not
+ * reached. If that list is too long for the record, all queues get the will again. */
 static void keep_will_for_next_start(struct mqtt_session *session, struct will_rest rest)
 {
     str_free(session->record.will_rest);

@@ -103,7 +103,8 @@ bool mqtt_shares_set(struct mqtt_session *session, struct str filter,
 
 /* ---- joining ---- */
 
-/* Returns a binding of the member that `bind` describes, or NULL. Its source may be a former mqtt.exchange. */
+/* Each client of a shared subscription has its own binding to the group's queue. This returns that of the client in `bind`,
+ * or NULL. With `has_any_source` it also finds one from an exchange that mqtt.exchange named earlier. */
 static const struct binding *find_member(const struct vhost_view *view,
                                          const struct queue_record *queue, const struct bind *bind,
                                          bool has_any_source)
