@@ -160,6 +160,7 @@ sources += files(
   'remote/restored.c',
   'remote/replicas.c',
   'remote/replicas_catalog.c',
+  'remote/replicas_founding.c',
   'remote/replicas_mail.c',
   'remote/replicas_order.c',
   'remote/replicas_plan.c',

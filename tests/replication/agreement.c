@@ -97,6 +97,24 @@ static bool swap_group(struct sim *sim, struct sim_queue *queue, struct replica_
     return true;
 }
 
+/* As broker/remote/replicas_founding.c. The founder may only seem to be lost, and its own proposal may be on its way. */
+static void found_without_founder(struct sim_node *node, const struct sim_queue *queue)
+{
+    struct entry entry = {.kind = ENTRY_GROUP, .node = node->id, .queue = queue->id};
+
+    if (queue->group.revision > 0 || queue->mode != MODE_QUORUM || queue->was_alone ||
+        queue->is_deleted || queue->settings.alterations.count > 0 || node->sim->has_older_nodes ||
+        !replica_host_misses(&node->replicas, queue->home))
+        return;
+    entry.group =
+        (struct replica_group){.revision = 1, .epoch = 1, .leader = queue->home, .is_new = true};
+    for (uint32_t i = 0; i < node->sim->node_count; i++)
+        if (i == queue->home || ((queue->wanted >> i & 1) && !(node->forgotten >> i & 1)))
+            (void)group_add(&entry.group, i, false);
+    say_group(node->sim, "proposed for its founder", queue->id, &entry.group);
+    submit(node->sim, entry);
+}
+
 void agreement_step(struct sim *sim)
 {
     for (uint32_t left = sim->proposals.count; left > 0; left--) {
@@ -147,7 +165,9 @@ void agreement_follow(struct sim_node *node)
         if (sim->is_calm || !is_outdated(sim, i) || one_in(sim, 2))
             apply(node, RING_AT(&sim->agreed, struct entry, i));
     }
-    for (uint32_t i = 0; i < sim->queue_count; i++)
+    for (uint32_t i = 0; i < sim->queue_count; i++) {
         if (sim->queues[i].is_deleted)
             copy_close(&node->copies[i]);
+        found_without_founder(node, &sim->queues[i]);
+    }
 }

@@ -34,11 +34,10 @@ static struct sim_copy *enter_leader(struct sim *sim, const struct sim_queue *qu
 
 /* ---- progress ---- */
 
-/* Invariant (d). A majority is enough unless disks were lost, or a later group than the first still awaits its majority. */
+/* Invariant (d). A majority is enough unless disks were lost, or a queue that is not new has never had one in sync. */
 static bool has_enough_nodes(const struct sim *sim, const struct sim_queue *queue)
 {
-    bool is_intact = queue->had_majority ||
-                     (queue->group.revision == 1 && queue->settings.alterations.count == 0);
+    bool is_intact = queue->had_majority || queue->group.is_new;
     bool has_candidate = false;
     uint32_t voters = 0;
 

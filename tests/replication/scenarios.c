@@ -356,6 +356,16 @@ static const struct scenario scenarios[] = {
     /* The founder dies before another member is in sync, and after a publish that it could not confirm. */
     {"lost-founder",
      .script = "stall 12, quorum 012; publish 0; kill 0, heal 12; serves; heal 0; serves"},
+    /* The founder dies before it has proposed a group, or is only cut off and proposes one late. */
+    {"lost-before-a-group",
+     .script = "ignore 0, quorum 012; publish 0; kill 0; leads 1; serves; heal 0; serves"},
+    {"late-first-group", .script =
+                             "mute 0, quorum 012 stream; publish 0; block 0 12, block 1 0, "
+                             "block 2 0; serves; heal 0, free 0 12, free 1 0, free 2 0; serves"},
+    /* The member that has replaced the founder dies too, and the founder returns. */
+    {"lost-successor", .script =
+                           "stall 12, quorum 012; mute 2, kill 0; leads 1; publish 1; kill 1, "
+                           "heal 02; serves; heal 1; serves"},
     {"lost-stream-founder",
      .script = "stall 12, quorum 012 stream; publish 0; kill 0, heal 12; serves; heal 0; serves"},
     /* The only copy in sync is wiped while the mirror is down. */

@@ -76,6 +76,8 @@ static int make_queue(struct recover *recover, struct str vhost,
     shard_current = broker->shard;
     rc = restore_queue(queue, &recover->recovery, recover->node->log, recover->error);
     recover->messages += queue_count(queue).ready + queue_count(queue).delayed;
+    if (declare->awaits_group)
+        queue->state = QUEUE_FOLLOWING; /* until its shard has given it a replica */
     return rc;
 }
 

@@ -290,6 +290,8 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .exclusive = declare->exclusive,
         .is_born_short = replicas_would_be_short(here, catalog_working_view(declare->vhost),
                                                  declare->name, declare->arguments),
+        .awaits_group =
+            declare->durable && replicas_will_form_group(here->node, declare->arguments),
         .level = level_of_new_queue(declare, here->node),
         .owner = declare->settings.owner,
         .home = declare->home,

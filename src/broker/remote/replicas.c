@@ -208,8 +208,10 @@ void replicas_turn(struct broker_shard *here)
     if (LIKELY(generation == 0))
         return; /* there is no cluster */
     version = atomic_load_explicit(&here->node->peers.lowest_version, memory_order_relaxed);
-    if (generation != replicas->nodes_generation || version != replicas->lowest_version)
+    if (generation != replicas->nodes_generation || version != replicas->lowest_version) {
         replicas_walk_again(replicas);
+        replicas_watch_founders(replicas);
+    }
     replicas->nodes_generation = generation;
     replicas->lowest_version = version;
     if (replicas->is_walking)
@@ -259,6 +261,7 @@ void replicas_init(struct broker_shard *here, rescue_queue_declare_fn declare_re
                                            .was_damaged = node->log && log_recovers(node->log)};
     replica_host_init(&replicas->host);
     list_init(&replicas->transactions);
+    replicas_founding_init(replicas);
     replicas->senders = senders_new(here);
 }
 
@@ -279,6 +282,7 @@ void replicas_free(struct broker_shard *here)
 {
     struct replicas *replicas = replicas_here(here);
 
+    timer_stop(&here->shard->timers, &replicas->founders);
     replicas_rescue_free(replicas);
     replica_host_fini(&replicas->host);
     mem_free(replicas->outboxes);

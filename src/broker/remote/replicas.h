@@ -85,6 +85,8 @@ uint32_t replicas_count_witnesses(const struct node *node, struct str queue);
 bool replicas_hear_majority(const struct node *node, const struct replicated_queue *queue);
 /* Do the hidden queues of durable exchanges get replicas? Thread: any shard. */
 bool replicas_serve_exchanges(const struct node *node);
+/* Will a durable queue that is declared now commit nothing before its first group is agreed? Thread: any shard. */
+bool replicas_will_form_group(const struct node *node, struct str arguments);
 /* Would a new queue of this name and with these arguments get copies? */
 bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *view,
                          const struct queue_record *queue);

@@ -162,17 +162,24 @@ struct queue *replicas_apply_group(struct broker_shard *writer,
 
 /* ---- asking the cluster ---- */
 
-/* Without a majority proposals would pile up. The replica asks again. */
-void replicas_propose(struct replica *replica, const struct replica_group *group)
+/* Without a majority proposals would pile up. The caller asks again. */
+void replicas_propose_group(struct broker_shard *here, struct str vhost,
+                            struct catalog_queue_id queue, const struct replica_group *group)
 {
-    struct agreed *agreed = replicas_of(replica->host)->here->node->agreed;
-    const struct queue *queue = replica->queue;
-    struct catalog_command command = {.kind = CATALOG_QUEUE_GROUP, .vhost = queue->vhost};
+    struct agreed *agreed = here->node->agreed;
+    struct catalog_command command = {.kind = CATALOG_QUEUE_GROUP, .vhost = vhost};
 
-    command.queue_group =
-        (struct catalog_queue_group){{queue->name, queue->ref.incarnation}, group};
+    command.queue_group = (struct catalog_queue_group){queue, group};
     if (agreed && !agreed_is_alone(agreed))
         agreed_tell(agreed, &command);
+}
+
+void replicas_propose(struct replica *replica, const struct replica_group *group)
+{
+    const struct queue *queue = replica->queue;
+
+    replicas_propose_group(replicas_of(replica->host)->here, queue->vhost,
+                           (struct catalog_queue_id){queue->name, queue->ref.incarnation}, group);
 }
 
 /* A request for a proof (rule 26). The catalog shard answers it, so the asking shard has seen all earlier groups by then. */

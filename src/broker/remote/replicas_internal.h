@@ -33,6 +33,7 @@ struct replicas {
     struct senders *senders;
     struct list transactions;        /* replicas_transaction.c */
     struct ring proofs;              /* the catalog shard's: replicas_catalog.c */
+    struct timer founders;           /* the catalog shard's: replicas_founding.c */
     struct rescue_publisher *rescue; /* replicas_rescue.c; NULL: nothing was rescued so far */
 };
 
@@ -66,12 +67,20 @@ void replicas_flush(struct replicas *replicas);
 
 /* ---- replicas_catalog.c ---- */
 
+void replicas_propose_group(struct broker_shard *here, struct str vhost,
+                            struct catalog_queue_id queue, const struct replica_group *group);
 void replicas_propose(struct replica *replica, const struct replica_group *group);
 void replicas_ask_proof(struct replica_host *host);
 /* On the catalog shard, after a commit. */
 void replicas_pass_proofs(struct replicas *replicas);
 /* Likewise: the link to `node` has come or gone, so sessions reach its queues in another way. */
 void replicas_place_queues_of(struct broker_shard *writer, uint32_t node);
+
+/* ---- replicas_founding.c ---- */
+
+void replicas_founding_init(struct replicas *replicas);
+/* A node may have become unreachable. The catalog shard then looks for its new queues until all nodes are up. */
+void replicas_watch_founders(struct replicas *replicas);
 
 /* ---- replicas_rescue.c ---- */
 
@@ -89,5 +98,8 @@ bool replicas_may_begin(const struct node *node);
 struct replica_policy replicas_policy(struct broker_shard *here, const struct vhost_view *view,
                                       const struct queue *queue);
 void replicas_plan(struct replica *replica, struct replica_group *next);
+/* The first group that the queue's node would plan, except that no member is in sync. */
+void replicas_plan_without_founder(struct broker_shard *here, const struct vhost_view *view,
+                                   const struct queue_record *queue, struct replica_group *out);
 
 #endif

@@ -148,6 +148,7 @@ static void receive_reach(struct broker_shard *here, void *moving)
             replicas_here(here)); /* it may have been the last node of an older version */
     if (here->shard->id == CATALOG_SHARD)
         replicas_place_queues_of(here, news->node);
+    replicas_watch_founders(replicas_here(here));
     mem_free(news);
 }
 

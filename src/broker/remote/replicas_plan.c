@@ -119,8 +119,8 @@ struct candidates {
     uint32_t nodes[PEERS_MAX + 1];
 };
 
-/* The other nodes that can have a copy. */
-static void find_candidates(const struct node *node, struct candidates *out)
+/* The nodes that can have a copy, beside the leader. */
+static void find_candidates(const struct node *node, uint32_t leader, struct candidates *out)
 {
     struct peer_facts facts;
     struct hamt_iter iter;
@@ -128,7 +128,7 @@ static void find_candidates(const struct node *node, struct candidates *out)
     out->count = 0;
     peers_iter_init(&iter, node);
     while (peer_next(&iter, &facts) && out->count < ARRAY_LEN(out->nodes))
-        if (facts.home != node->home && !facts.is_witness)
+        if (facts.home != leader && !facts.is_witness)
             out->nodes[out->count++] = facts.home;
 }
 
@@ -136,7 +136,7 @@ bool replicas_may_begin(const struct node *node)
 {
     struct candidates candidates;
 
-    find_candidates(node, &candidates);
+    find_candidates(node, node->home, &candidates);
     return candidates.count + !node->settings.is_witness > 1 &&
            !atomic_load(&node->peers.has_old_node);
 }
@@ -145,6 +145,13 @@ bool replicas_may_begin(const struct node *node)
 bool replicas_serve_exchanges(const struct node *node)
 {
     return node->agreed && !peers_have_older(node, PEER_VERSION_0_12) && replicas_may_begin(node);
+}
+
+/* An older node could not read such a declaration. */
+bool replicas_will_form_group(const struct node *node, struct str arguments)
+{
+    return node->agreed && queue_arguments_type(arguments) != QUEUE_CLASSIC &&
+           !peers_have_older(node, PEER_VERSION_0_12) && replicas_may_begin(node);
 }
 
 bool replicas_hear_majority(const struct node *node, const struct replicated_queue *queue)
@@ -168,6 +175,8 @@ bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *vie
 
     if (!here->node->agreed || queue->exclusive)
         return false;
+    if (queue->awaits_group)
+        return true;
     if (queue->is_hidden)
         return queue->durable && replicas_serve_exchanges(here->node);
     if (queue->ref.type != QUEUE_CLASSIC)
@@ -338,8 +347,11 @@ uint32_t replicas_count_missing(const struct node *node, struct policy_cache *po
 /* ---- plans ---- */
 
 struct plan {
-    struct replica *replica;
+    struct replica *replica; /* the leader; NULL for a first group that another node plans */
+    struct replica_host *host;
+    const struct queue_record *queue;
     struct replica_group *next;
+    bool is_first; /* of a new queue, which has committed nothing */
     const struct node *node;
     struct candidates candidates;
     struct zones zones;
@@ -349,7 +361,7 @@ enum node_fitness { NODE_IS_READY, NODE_IS_DRAINED, NODE_IS_DOWN };
 
 static enum node_fitness fitness(const struct plan *plan, uint32_t node)
 {
-    struct replica_host *host = plan->replica->host;
+    struct replica_host *host = plan->host;
 
     if (replica_host_misses(host, node))
         return NODE_IS_DOWN;
@@ -362,7 +374,7 @@ static struct replica_group lasting_members(const struct plan *plan)
     struct replica_group lasting = *plan->next;
 
     for (uint32_t i = 0; i < plan->next->count; i++)
-        if (plan->replica->queue->ref.type == QUEUE_CLASSIC &&
+        if (plan->queue->ref.type == QUEUE_CLASSIC &&
             fitness(plan, plan->next->members[i].node) == NODE_IS_DOWN)
             group_remove(&lasting, plan->next->members[i].node);
     return lasting;
@@ -374,7 +386,7 @@ static bool choose_node(const struct plan *plan, enum node_fitness worst, uint32
 {
     const struct replica_group lasting = lasting_members(plan);
     const struct candidates *candidates = &plan->candidates;
-    uint64_t start = plan->replica->queue->ref.incarnation;
+    uint64_t start = plan->queue->ref.incarnation;
     uint32_t best = UINT32_MAX;
 
     for (uint32_t i = 0; i < candidates->count; i++) {
@@ -407,7 +419,7 @@ static void warn_of_unknown_tag(const struct plan *plan)
     if (plan->zones.tag.len > 0 && plan->zones.count == 0)
         log_warn_rarely("no node has the tag that member-placement-tag names, so replicas are not "
                         "spread over zones. Set node_tags.NAME on each node",
-                        "queue='%.*s' tag='%.*s'", STR_ARG(plan->replica->queue->name),
+                        "queue='%.*s' tag='%.*s'", STR_ARG(plan->queue->name),
                         STR_ARG(plan->zones.tag));
 }
 
@@ -557,7 +569,7 @@ static void plan_mirrors(struct plan *plan, struct str definition)
  * be joining instead, or they could replace their founder (rule 48 of cluster/replica). */
 static void plan_quorum(struct plan *plan, struct str arguments, struct str definition)
 {
-    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+    if (plan->is_first)
         grow_to(plan, wanted_size(plan->node, arguments, definition), NODE_IS_DOWN, false);
     grow_to(plan, target_size(arguments, definition, configured_target_size(plan->node)),
             NODE_IS_READY, true);
@@ -566,14 +578,14 @@ static void plan_quorum(struct plan *plan, struct str arguments, struct str defi
 /* As in RabbitMQ, a new stream has a copy on every node unless it says otherwise. */
 static void plan_stream(struct plan *plan, struct str arguments, struct str definition)
 {
-    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+    if (plan->is_first)
         grow_to(plan, stream_size(arguments, definition, GROUP_PLANNED_MAX), NODE_IS_DOWN, false);
 }
 
 /* Nobody can choose the members of a hidden queue, so it has one on each node, and serves whenever a majority of them runs. */
 static void plan_hidden(struct plan *plan)
 {
-    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+    if (plan->is_first)
         grow_to(plan, GROUP_PLANNED_MAX, NODE_IS_DOWN, false);
     grow_to(plan, GROUP_PLANNED_MAX, NODE_IS_DRAINED, true);
 }
@@ -585,31 +597,58 @@ static void plan_growth(struct plan *plan, uint32_t size)
     plan->next->is_growing = plan->next->count < size;
 }
 
-void replicas_plan(struct replica *replica, struct replica_group *next)
+static void plan_members(struct plan *plan, struct broker_shard *here,
+                         const struct vhost_view *view)
 {
-    struct broker_shard *here = replicas_of(replica->host)->here;
-    const struct queue *queue = replica->queue;
-    const struct vhost_view *view = replicas_view(here, queue);
-    const struct queue_record *record = view ? view_find_any_queue(view, queue->name) : NULL;
-    struct plan plan = {.replica = replica, .next = next, .node = here->node};
+    const struct queue_record *queue = plan->queue;
     struct str definition;
 
-    if (!record)
-        return;
-    find_candidates(here->node, &plan.candidates);
-    zones_read(here->node, &here->policies, view, record, &plan.zones);
-    if (record->is_hidden) {
-        plan_hidden(&plan);
+    zones_read(here->node, &here->policies, view, queue, &plan->zones);
+    if (queue->is_hidden) {
+        plan_hidden(plan);
         return;
     }
     definition = find_definition(here->node, &here->policies, view, queue->name, queue->ref.type);
     if (queue->ref.type == QUEUE_STREAM)
-        plan_stream(&plan, record->arguments, definition);
+        plan_stream(plan, queue->arguments, definition);
     else if (queue->ref.type == QUEUE_QUORUM)
-        plan_quorum(&plan, record->arguments, definition);
+        plan_quorum(plan, queue->arguments, definition);
     else
-        plan_mirrors(&plan, definition);
-    if (is_growing(record, next))
-        plan_growth(&plan, wanted_size(here->node, record->arguments, definition));
+        plan_mirrors(plan, definition);
+    if (is_growing(queue, plan->next))
+        plan_growth(plan, wanted_size(here->node, queue->arguments, definition));
     free_definition(definition);
+}
+
+void replicas_plan(struct replica *replica, struct replica_group *next)
+{
+    struct broker_shard *here = replicas_of(replica->host)->here;
+    const struct vhost_view *view = replicas_view(here, replica->queue);
+    struct plan plan = {.replica = replica,
+                        .host = replica->host,
+                        .queue = view ? view_find_any_queue(view, replica->queue->name) : NULL,
+                        .next = next,
+                        .is_first = next->revision == 0 && replica_is_new(replica),
+                        .node = here->node};
+
+    if (!plan.queue)
+        return;
+    find_candidates(here->node, replica->host->node, &plan.candidates);
+    plan_members(&plan, here, view);
+}
+
+void replicas_plan_without_founder(struct broker_shard *here, const struct vhost_view *view,
+                                   const struct queue_record *queue, struct replica_group *out)
+{
+    struct plan plan = {.host = replicas_host(here),
+                        .queue = queue,
+                        .next = out,
+                        .is_first = true,
+                        .node = here->node};
+
+    *out = (struct replica_group){.epoch = 1, .leader = queue_home(queue), .is_new = true};
+    (void)group_add(out, out->leader, false);
+    find_candidates(here->node, out->leader, &plan.candidates);
+    plan_members(&plan, here, view);
+    out->revision = 1;
 }

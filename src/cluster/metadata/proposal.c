@@ -4,7 +4,8 @@
  *     proposal   | version u8 = 1 | flags u8 | vhost's incarnation u64 | owner u64 | home u32 | record |
  *     state      | version u8 = 1 | last incarnation u64 | proposals, each a longstr |
  *
- *     flags      bit 0 it gets a new incarnation (the record has 1), 1 exclusive, 2 must be new, 3 must exist
+ *     flags      bit 0 it gets a new incarnation (the record has 1), 1 exclusive, 2 must be new, 3 must exist,
+ *                4 the queue awaits its first group (since peer version 9)
  *     record     as in the log (core/catalog/command_codec.c) */
 #include "cluster/metadata/proposal.h"
 
@@ -16,7 +17,13 @@
 #define HEADER_BYTES 22U
 #define STATE_HEADER_BYTES 9U
 
-enum { FLAG_NEW = 1, FLAG_EXCLUSIVE = 2, FLAG_MUST_BE_NEW = 4, FLAG_MUST_EXIST = 8, FLAGS = 15 };
+enum {
+    FLAG_NEW = 1,
+    FLAG_EXCLUSIVE = 2,
+    FLAG_MUST_BE_NEW = 4,
+    FLAG_MUST_EXIST = 8,
+    FLAG_AWAITS_GROUP = 16
+};
 
 /* NULL: the command makes nothing that has one. */
 static uint64_t *incarnation_of(struct catalog_command *command)
@@ -54,6 +61,7 @@ static unsigned make_record(struct catalog_command *command)
         command->setting.condition = SETTING_ANY; /* a deletion has none */
     if (command->kind == CATALOG_QUEUE_DECLARE) {
         flags |= command->queue_declare.exclusive ? FLAG_EXCLUSIVE : 0U;
+        flags |= command->queue_declare.awaits_group ? FLAG_AWAITS_GROUP : 0U;
         command->queue_declare.exclusive = false;
         command->queue_declare.owner = 0;
         command->queue_declare.home = 0;
@@ -85,7 +93,8 @@ static int refine(struct catalog_command *out, unsigned flags, uint64_t owner, u
     unsigned possible = incarnation ? FLAG_NEW : 0U;
 
     if (out->kind == CATALOG_QUEUE_DECLARE) {
-        possible |= out->queue_declare.durable ? 0U : FLAG_EXCLUSIVE;
+        possible |= out->queue_declare.durable ? FLAG_AWAITS_GROUP : FLAG_EXCLUSIVE;
+        out->queue_declare.awaits_group = flags & FLAG_AWAITS_GROUP;
         out->queue_declare.exclusive = flags & FLAG_EXCLUSIVE;
         out->queue_declare.owner = owner;
         out->queue_declare.home = home;

@@ -253,18 +253,13 @@ static void claim(struct replica *replica, struct replica_group *next)
         replica_propose(replica, next);
 }
 
-/* Rule 48. Only the founder of a new queue makes a first group that lacks its majority, and it commits nothing under that
- * group. An altered queue may have been a classic one, and the cluster's agreement may have been restored from a backup. */
+/* Rule 48. This copy's history is asked too, because the cluster's agreement may have been restored from a backup. */
 static bool has_never_committed(const struct replica *replica)
 {
-    const struct replica_group *group = &replica->group;
-
-    return group->revision == 1 && replica_lacks_majority(replica) &&
-           replica->queue->settings.alterations.count == 0 &&
-           copy_history_of(replica->queue)->committed.round == 0;
+    return replica->group.is_new && copy_history_of(replica->queue)->committed.round == 0;
 }
 
-/* The founder can commit only after a change of the group, and that would make this proposal fail. So no claim is needed. */
+/* The leader can commit only after a change of the group, and that would make this proposal fail. So no claim is needed. */
 static void replace_founder(struct replica *replica, struct replica_group *next)
 {
     if (is_due(replica))

@@ -61,7 +61,8 @@ static bool may_commit(struct leader *leader)
 {
     struct replica *replica = leader->replica;
 
-    return !leader->is_new && !replica->may_be_old && !replica_lacks_majority(replica) &&
+    return !leader->is_new && !replica->group.is_new && !replica->may_be_old &&
+           !replica_lacks_majority(replica) &&
            (leader_is_alone(leader) || !OBEYS(replica, RULE_WAITOLD)) &&
            (!needs_proof(leader) || has_proof(replica));
 }

@@ -216,6 +216,7 @@ void members_look(struct leader *leader)
     change_set(leader, &next);
     if (leader->must_plan)
         change_list(leader, &next);
+    next.is_new &= group_in_sync_count(&next) < replica_majority(replica, &next); /* rule 48 */
     next.is_ending = leader->wants_end;
     next.has_expired = next.is_ending && must_tell_expiry(replica);
     next.is_moving = leader->handover >= HANDOVER_DRAINING;

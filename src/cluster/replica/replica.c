@@ -273,6 +273,8 @@ struct replica *replica_found(struct replica_host *host, struct queue *queue,
     replica->epoch = 1;
     replica->group =
         (struct replica_group){.epoch = 1, .leader = host->node, .leader_run = host->run};
+    replica->group.is_new =
+        is_new && replica_is_quorum(replica) && host->events->has_consumer_claims(host);
     (void)group_add(&replica->group, host->node, false);
     group_set_copy(&replica->group, host->node, queue->copy_id);
     leader_begin(replica);

@@ -175,9 +175,10 @@ struct catalog_queue_declare {
     bool auto_delete;
     bool exclusive;
     bool is_born_short;
-    uint8_t level;  /* enum compatibility_level, of a quorum queue; else 0 */
-    uint64_t owner; /* connection of an exclusive queue; else 0 */
-    uint32_t home;  /* queue_home; records of the log have none */
+    bool awaits_group; /* records of the log do not say this */
+    uint8_t level;     /* enum compatibility_level, of a quorum queue; else 0 */
+    uint64_t owner;    /* connection of an exclusive queue; else 0 */
+    uint32_t home;     /* queue_home; records of the log have none */
     struct str arguments;
     struct str declarer; /* the user's name; empty if the broker or a tool declares it */
     bool

@@ -228,6 +228,8 @@ void apply_queue_alter(struct catalog *catalog, struct vhost *vhost,
 /* Copies both strings into the queue's `altered_body`. */
 void queue_set_arguments(struct catalog *catalog, struct queue_record *queue, struct str arguments,
                          struct str former_arguments);
+/* The queue awaits no first group any more. `queue` must be the working view's own record. */
+void replicated_end_wait(struct catalog *catalog, struct vhost *vhost, struct queue_record *queue);
 /* If the queue is replicated, its group and placement follow the new type in `queue`. */
 void replicated_convert(struct catalog *catalog, struct vhost *vhost, struct queue_ref queue);
 void journal_queue_alter(const struct catalog *catalog, const struct vhost *vhost,

@@ -504,6 +504,7 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
     out->level = (uint8_t)((flags & FLAGS_OF_LEVEL) >> LEVEL_SHIFT);
     in->failed |= out->level >= COMPATIBILITY_LEVELS;
     out->is_born_short = flags & FLAG_BORN_SHORT;
+    out->awaits_group = false;
     out->durable = flags & FLAG_DURABLE;
     out->auto_delete = flags & FLAG_AUTO_DELETE;
     out->arguments = read_arguments(in);

@@ -5,7 +5,7 @@
  *     claim    | node u32 | term u64 | end u64 |
  *     member   | node u32 | u8: bit 0 is joining, 1 is unchecked (since 0.8.0) | copy u64 |
  *     flags    bit 0 allows unsynced, 1 is moving, 2 was handed over, 3 a claim is made, 4 is ending,
- *             5 is growing (since 0.8.0), 6 has expired (since 0.12.0) */
+ *             5 is growing (since 0.8.0), 6 has expired and 7 is new (both since 0.12.0) */
 #include "core/catalog/group.h"
 
 #define FIXED_BYTES 46U
@@ -19,7 +19,7 @@ enum {
     IS_ENDING = 16,
     IS_GROWING = 32,
     HAS_EXPIRED = 64,
-    FLAGS = 127
+    IS_NEW = 128
 };
 
 enum { IS_JOINING = 1, IS_UNCHECKED = 2, MEMBER_FLAGS = 3 };
@@ -103,6 +103,7 @@ void group_convert(struct replica_group *group, bool to_quorum)
 {
     group->revision++;
     group->is_growing = to_quorum;
+    group->is_new = false;
     group->allows_unsynced = false;
     group->claim = (struct group_claim){0};
     for (uint32_t i = 0; i < group->count; i++)
@@ -139,7 +140,7 @@ void group_write(struct writer *w, const struct replica_group *group)
                         (group->is_moving ? IS_MOVING : 0) |
                         (group->was_handed_over ? WAS_HANDED_OVER : 0) |
                         (group->is_ending ? IS_ENDING : 0) | (group->is_growing ? IS_GROWING : 0) |
-                        (group->has_expired ? HAS_EXPIRED : 0) |
+                        (group->has_expired ? HAS_EXPIRED : 0) | (group->is_new ? IS_NEW : 0) |
                         (group->claim.is_made ? HAS_CLAIM : 0)));
     writer_u32(w, group->claim.node);
     writer_u64(w, group->claim.term);
@@ -176,13 +177,13 @@ void group_read(struct cursor *in, struct replica_group *out)
     out->leader = cursor_u32(in);
     out->leader_run = cursor_u64(in);
     flags = cursor_u8(in);
-    in->failed |= flags > FLAGS;
     out->allows_unsynced = flags & ALLOWS_UNSYNCED;
     out->is_moving = flags & IS_MOVING;
     out->was_handed_over = flags & WAS_HANDED_OVER;
     out->is_ending = flags & IS_ENDING;
     out->has_expired = flags & HAS_EXPIRED;
     out->is_growing = flags & IS_GROWING;
+    out->is_new = flags & IS_NEW;
     out->claim.is_made = flags & HAS_CLAIM;
     out->claim.node = cursor_u32(in);
     out->claim.term = cursor_u64(in);

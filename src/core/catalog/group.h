@@ -41,6 +41,8 @@ struct replica_group {
     bool is_ending;       /* a leader has decided to delete the queue */
     bool has_expired;     /* x-expires is the cause, which its last dead letters must tell */
     bool is_growing;      /* it was born short, and gets a member on each node that arrives */
+    bool
+        is_new; /* no group of this quorum queue has had its majority in sync, so nothing is committed */
     struct group_claim claim;
     uint32_t count;
     struct group_member members[GROUP_MEMBERS_MAX];

@@ -101,6 +101,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
         .is_hidden = queue_name_is_hidden(command->name),
         .is_ephemeral = is_ephemeral,
         .is_born_short = command->is_born_short,
+        .awaits_group = command->awaits_group,
         .level = command->level,
         .alterations = command->alterations,
         .mark = marks_take(vhost->marks),
@@ -112,6 +113,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
         queue_set_arguments(catalog, queue, command->arguments, command->former_arguments);
     hamt_put(&view->queues, &catalog->edit, &queue->item);
     view->hidden_queues += queue->is_hidden;
+    view->queues_awaiting_group += queue->awaits_group;
     view->has_outbox |= str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->state_queues += mqtt_names_state_queue(queue->name);
     view->definition_bytes += queue_definition_bytes(queue);
@@ -147,6 +149,7 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
         (struct queue_record *)hamt_remove(&view->queues, &catalog->edit, name.hash, name.key);
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
+    view->queues_awaiting_group -= queue->awaits_group;
     view->has_outbox &= !str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->state_queues -= mqtt_names_state_queue(queue->name);
     view->definition_bytes -= queue_definition_bytes(queue);

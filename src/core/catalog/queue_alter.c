@@ -31,6 +31,7 @@ static void convert(struct catalog *catalog, struct vhost *vhost, struct queue_r
 {
     queue->ref.type = (uint8_t)type;
     queue->is_born_short = type == QUEUE_QUORUM;
+    replicated_end_wait(catalog, vhost, queue);
     replicated_convert(catalog, vhost, queue->ref);
     bindings_follow_queue(catalog, vhost, queue);
 }

@@ -47,6 +47,12 @@ void replicated_remove(struct catalog *catalog, struct vhost_view *view, uint64_
                     hamt_remove(&view->replicated, &catalog->edit, key.hash, key.key));
 }
 
+void replicated_end_wait(struct catalog *catalog, struct vhost *vhost, struct queue_record *queue)
+{
+    vhost_own(catalog, vhost)->queues_awaiting_group -= queue->awaits_group;
+    queue->awaits_group = false;
+}
+
 void apply_queue_group(struct catalog *catalog, struct vhost *vhost,
                        const struct catalog_queue_group *command, struct catalog_result *out)
 {
@@ -68,6 +74,7 @@ void apply_queue_group(struct catalog *catalog, struct vhost *vhost,
     }
     record = queue_own(catalog, vhost, &found->item);
     record->home = next.group.leader;
+    replicated_end_wait(catalog, vhost, record);
     next.name = record->name;
     next.placement = old ? old->placement : (struct replica_placement){.leader = record->ref};
     if (old && next.group.epoch > old->group.epoch &&

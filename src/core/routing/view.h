@@ -34,6 +34,7 @@ struct queue_record {
     bool is_hidden;     /* queue_name_is_hidden */
     bool is_ephemeral;  /* its node has told of it, and the cluster has not agreed on it */
     bool is_born_short; /* it was declared in a cluster with fewer nodes than it wants members */
+    bool awaits_group;  /* it has no group yet, and commits nothing without one */
     uint8_t level;      /* enum compatibility_level at which a quorum queue was declared; else 0 */
     uint32_t mark;      /* see struct destination */
     uint32_t home;      /* queue_home */
@@ -59,6 +60,7 @@ struct vhost_view {
     struct hamt exchanges;        /* struct exchange by name */
     struct hamt queues;           /* struct queue_record by name */
     size_t hidden_queues;         /* of them */
+    size_t queues_awaiting_group; /* of them */
     size_t state_queues;          /* likewise: those with packet ids of MQTT (core/mqtt_names.h) */
     size_t unswept_exchanges;     /* deleted ones that still have bindings (catalog_sweep) */
     uint64_t definition_bytes;    /* of its queues, exchanges, bindings, policies and parameters */
