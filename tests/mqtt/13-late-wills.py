@@ -31,7 +31,7 @@ def a_subscriber_whose_node_restarts_gets_the_wills_of_clients_that_stay_away():
         client.drop()
         live.gets(client.id)
     back = b.client("back")
-    a.await_log("its client came back while a node was down")
+    b.await_log("its client came back while a node was down")
     c.start()
     sleeper = c.lasting("sleeper")
     sleeper.gets("gone")
@@ -78,6 +78,42 @@ def a_stop_keeps_a_will_for_the_queues_that_it_has_not_reached():
         subscriber = node.lasting(name)
         subscriber.gets("stopped")
         subscriber.quiet()
+
+
+def leave_will_for_c(id):
+    """Returns when the will waits for the subscriber on c, which is down, and has reached the one on b."""
+    c.lasting(f"{id}-far").subscribe(f"{id}/#").disconnect()
+    near = b.lasting(f"{id}-near").subscribe(f"{id}/#")
+    client = with_will(id, f"{id}/will")
+    eq(c.halt(), [])
+    client.drop()
+    near.gets(id)
+    a.ctl("add_vhost", id)  # This gives the session's record time to be agreed.
+    return near
+
+
+@check
+def a_will_that_waits_outlives_a_stop_or_crash_of_its_node():
+    for id, end in ("halted", a.halt), ("killed", a.power_off):
+        near = leave_will_for_c(id)
+        end()
+        for node in c, a:
+            node.start(wait=False)
+        for node in c, a:
+            node.wait_ready()
+        far = c.lasting(f"{id}-far")
+        far.gets(id)
+        far.quiet()
+        if id == "halted":  # A crash may come before the record says which queues have the will.
+            near.quiet()
+
+
+@check
+def a_session_that_has_ended_is_not_resumed_for_its_will():
+    leave_will_for_c("ended")
+    assert not a.lasting("ended").connack.present
+    c.start()
+    c.lasting("ended-far").quiet()
 
 
 run(c, b, a)

@@ -44,8 +44,8 @@ static const struct {
                                  "a routing key is not a valid MQTT topic, so its message is "
                                  "dropped; publish with a key that is one"},
     [DROP_MQTT_WILL] = {"mqtt_will", "error",
-                        "an MQTT will message could not be published and is lost; check the "
-                        "user's permissions and the queues of its topic"},
+                        "an MQTT will message could not be published and is lost; check what "
+                        "the error names"},
     [DROP_DIRECT_REPLY] = {"direct_reply", "cause",
                            "a direct reply is dropped, because it has no queue to wait in; use a "
                            "reply queue for answers that must arrive"},

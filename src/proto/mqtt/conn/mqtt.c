@@ -7,7 +7,6 @@
 #include "broker/state/names.h"
 #include "core/catalog/session_guard.h"
 #include "io/call.h"
-#include "proto/mqtt/conn/late_wills.h"
 #include "proto/mqtt/conn/session.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/store/quota.h"
@@ -238,7 +237,6 @@ void mqtt_service_init(struct node *node, const struct mqtt_settings *settings)
             .last_token = token_generate() >> 1,
             .clock.stepped = on_clock_step,
         };
-        mqtt_late_wills_init(service->shards[i]);
         clock_watch_follow(node->brokers[i], &service->shards[i]->clock);
     }
     service->watcher.changed = on_changed;
@@ -253,7 +251,6 @@ void mqtt_service_fini(struct node *node)
     if (!service)
         return;
     for (uint16_t i = 0; i < service->shard_count; i++) {
-        mqtt_late_wills_free(service->shards[i]);
         mqtt_sessions_free(service->shards[i]);
         reclaim_free(service->shards[i]->edit.reclaim);
         mem_free(service->shards[i]);

@@ -6,6 +6,7 @@
 #include "broker/limits/share_overhead.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/late_wills.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/store/quota.h"
 #include "io/call.h"
@@ -33,6 +34,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     str_free(session->record.will_id);
     str_free(session->record.will_rest);
     str_free(session->record.shares);
+    mqtt_late_will_release(session);
     rights_unref(session->will_rights);
     mem_free(session);
 }
@@ -252,14 +254,6 @@ void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
     wake(session);
 }
 
-bool mqtt_session_is_connected(const struct mqtt_shard *shard, const struct vhost *vhost,
-                               struct str session_key)
-{
-    const struct mqtt_session *session = find(shard, vhost, session_key);
-
-    return session && session->conn;
-}
-
 void mqtt_session_revoke(struct mqtt_session *session)
 {
     mqtt_session_drop_will(session);
@@ -355,7 +349,7 @@ void mqtt_session_drop_will(struct mqtt_session *session)
     str_free(session->record.will_id);
     str_free(session->record.will_rest);
     session->record.will = session->record.will_id = session->record.will_rest = str_of(NULL, 0);
-    session->is_will_kept = false;
+    mqtt_late_will_release(session);
     rights_unref(session->will_rights);
     session->will_rights = NULL;
     session->links_until_ms = 0;

@@ -23,6 +23,8 @@ struct mqtt_session {
     struct session_record record; /* as it should be; the strs are on the heap */
     struct rights *will_rights;   /* of an external user, until the will is checked; or NULL */
     uint64_t counted_bytes;       /* towards mqtt.max_sessions_bytes */
+    uint64_t late_will_bytes; /* towards the limit of late_wills.c; 0: the will is not counted */
+    uint64_t will_retry_ms;   /* when a late will gets its next attempt */
     struct deferred step;
     struct timer timer;
     uint64_t claim_until_ms; /* `next` waits so long for another node */
@@ -40,7 +42,6 @@ struct mqtt_session {
     bool is_working;      /* a step is due or under way */
     bool is_end_restored; /* record.ended_ms was read from the catalog */
     bool is_imported;     /* An import has begun it, and no client has had it since. */
-    bool is_will_kept;    /* The node stops, and its next start will finish the will. */
     bool is_awaited;      /* `conn` waits until the record is stored */
     char session_key[];
 };
@@ -77,8 +78,6 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
 /* An import has made the binding of this member. A session that the cluster has already keeps its own subscriptions. */
 void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
                                struct str session_key, struct str filter);
-bool mqtt_session_is_connected(const struct mqtt_shard *shard, const struct vhost *vhost,
-                               struct str session_key);
 /* Revokes the sessions that this internal user had last. */
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);
 /* No thread runs any more. */

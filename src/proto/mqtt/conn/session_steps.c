@@ -246,39 +246,21 @@ static uint32_t will_delay_s(const struct mqtt_session *session)
     return mqtt_property_number(will.properties, MQTT_WILL_DELAY, 0);
 }
 
-/* A will that waits in memory would be lost by the stop, so the session's record keeps it with the queues that it has not
- * reached. If that list is too long for the record, all queues get the will again. */
-static void keep_will_for_next_start(struct mqtt_session *session, struct will_rest rest)
-{
-    str_free(session->record.will_rest);
-    session->record.will_rest = will_rest_pack(&rest, SESSION_WILL_REST_MAX);
-    session->is_will_kept = session->is_dirty = true;
-    mem_free(rest.queues);
-}
-
 static void on_will_published(struct operation *operation, struct broker_shard *here)
 {
-    struct mqtt_session *session = operation->context;
-    struct will_rest rest = mqtt_will_take_rest(operation);
-
-    if (here->shard->stopping && !session->next && !will_rest_is_empty(&rest)) {
-        keep_will_for_next_start(session, rest);
-    } else {
-        mqtt_late_wills_add(session, rest);
-        mqtt_session_drop_will(session);
-    }
+    mqtt_late_will_keep(operation->context, mqtt_will_take_rest(operation));
     on_done(operation, here);
 }
 
+/* This is about its first attempt. */
 static bool is_will_due(const struct mqtt_session *session)
 {
-    return session->record.will.len > 0 &&
-           (session->is_ending || session->record.will_rest.len > 0 ||
-            time_left_ms(session, will_delay_s(session)) == 0 ||
+    return session->record.will.len > 0 && !mqtt_will_is_late(session) &&
+           (session->is_ending || time_left_ms(session, will_delay_s(session)) == 0 ||
             time_left_ms(session, session->record.expiry_s) == 0);
 }
 
-/* A will is published only once, and the queues of a node that is not linked yet would miss it. */
+/* A node that has just started does not know the transient queues of a node that is not linked yet, so they would miss the will. */
 static bool awaits_links(const struct mqtt_session *session)
 {
     const struct broker_shard *broker = session->shard->broker;
@@ -339,6 +321,13 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     mqtt_session_drop_will(session);
 }
 
+/* A client that connects cannot wait, so its will gets a last attempt. */
+static bool is_late_will_due(const struct mqtt_session *session)
+{
+    return mqtt_will_is_late(session) &&
+           (session->next || (!mqtt_late_will_waits(session) && !awaits_links(session)));
+}
+
 static bool publish_will(struct mqtt_session *session)
 {
     const struct operation operation = operation_of(session, on_will_published);
@@ -347,7 +336,7 @@ static bool publish_will(struct mqtt_session *session)
                                    .client_id = mqtt_will_client_id(session),
                                    .packed = session->record.will};
 
-    if (!is_will_due(session) || !mqtt_will_check_internal(session))
+    if (!(is_will_due(session) || is_late_will_due(session)) || !mqtt_will_check_internal(session))
         return false;
     attempt.only = will_rest_unpack(session->record.will_rest);
     mqtt_will_publish(session->shard, &attempt, &operation);
@@ -416,7 +405,8 @@ static bool delete_parts(struct mqtt_session *session)
     }
     if (queue)
         return delete_queue(session, queue);
-    session->exists = session->is_ending = false;
+    if (!mqtt_will_is_late(session))
+        session->exists = session->is_ending = false;
     return false;
 }
 
@@ -498,8 +488,6 @@ static bool step_without_connection(struct mqtt_session *session)
     bool has_expired = time_left_ms(session, session->record.expiry_s) == 0;
     bool is_kept = has_expired && is_followed(session);
 
-    if (session->is_will_kept && !session->next)
-        return false;
     session->is_ending |=
         (has_expired && !is_kept) || (session->next && session->next->clean_start);
     if (mqtt_will_check_external(session))
@@ -513,6 +501,8 @@ static bool step_without_connection(struct mqtt_session *session)
         return true;
     if (session->next)
         attach_next(session);
+    else if (mqtt_will_is_late(session))
+        mqtt_late_will_plan(session);
     else if (is_kept)
         mqtt_session_wake_in(session, FOLLOWED_POLL_MS);
     else if (wait_s != MQTT_NEVER)

@@ -10,12 +10,6 @@
 
 struct mqtt_usage;
 
-/* See conn/late_wills.h. */
-struct late_wills {
-    struct list waiting;
-    struct timer timer;
-};
-
 /* Owner: the service. Thread: its shard. Freed by: mqtt_service_fini. */
 struct mqtt_shard {
     struct mqtt_service *service;
@@ -26,7 +20,7 @@ struct mqtt_shard {
     struct edit edit;     /* of that map, which has no other reader */
     uint64_t last_token;  /* mqtt_marks.qos2_token */
     struct clock_follower clock;
-    struct late_wills late_wills;
+    uint32_t late_wills;                /* how many of its sessions have one (conn/late_wills.h) */
     uint8_t details[1024 + UINT16_MAX]; /* of the connection that was described last */
 };
 

@@ -70,7 +70,8 @@ static struct str encode(const struct session_record *record)
         table_put_longstr(&w, STR("will"), record->will);
     if (record->will_id.len > 0)
         table_put_longstr(&w, STR("will-id"), record->will_id);
-    if (record->will_rest.len > 0)
+    /* Without its rest, the next home sends the will to all queues again. */
+    if (record->will_rest.len > 0 && record->will_rest.len <= SESSION_WILL_REST_MAX)
         table_put_longstr(&w, STR("will-rest"), record->will_rest);
     if (record->shares.len > 0)
         table_put_longstr(&w, STR("shares"), record->shares);

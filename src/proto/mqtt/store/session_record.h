@@ -22,11 +22,10 @@ struct session_record {
     struct str user;   /* of the last connection */
     bool
         has_internal_user; /* the catalog has that user's permissions; releases before 0.12 did not store this */
-    struct str will;    /* packed (message.h); empty: none */
-    struct str will_id; /* the will's client id; empty if it equals the key */
-    struct str
-        will_rest;     /* what a stop of the node kept the will from reaching (will.h); or empty */
-    struct str shares; /* table: "$share/group/filter" -> options (filters.h) */
+    struct str will;      /* packed (message.h); empty: none */
+    struct str will_id;   /* the will's client id; empty if it equals the key */
+    struct str will_rest; /* what a late will has not reached (will.h); or empty */
+    struct str shares;    /* table: "$share/group/filter" -> options (filters.h) */
 };
 
 /* In `queues`: the record is from a release that did not store them. */

@@ -39,14 +39,11 @@ struct will {
 
 /* ---- the stored form of a rest: must_retain u8 | replaces u64 | a u64 for each queue ---- */
 
-struct str will_rest_pack(const struct will_rest *rest, size_t max_bytes)
+struct str will_rest_pack(const struct will_rest *rest)
 {
     size_t bytes = 1 + (1 + (size_t)rest->count) * sizeof(uint64_t);
-    struct writer w;
+    struct writer w = writer_of(mem_alloc(bytes), bytes);
 
-    if (bytes > max_bytes)
-        return str_of(NULL, 0);
-    w = writer_of(mem_alloc(bytes), bytes);
     writer_u8(&w, rest->must_retain);
     writer_u64(&w, rest->replaces);
     for (uint32_t i = 0; i < rest->count; i++)

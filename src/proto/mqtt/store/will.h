@@ -19,8 +19,8 @@ static inline bool will_rest_is_empty(const struct will_rest *rest)
     return rest->count == 0 && !rest->must_retain;
 }
 
-/* Returns the stored form on the heap, or nothing if that would exceed `max_bytes`. */
-MUST_CHECK struct str will_rest_pack(const struct will_rest *rest, size_t max_bytes);
+/* Returns the stored form on the heap. */
+MUST_CHECK struct str will_rest_pack(const struct will_rest *rest);
 /* The result is empty if `packed` is. */
 MUST_CHECK struct will_rest will_rest_unpack(struct str packed);
 
