@@ -176,7 +176,8 @@ def a_bad_server_fails_only_its_shovel():
         (running + deliver + header(400 << 20), "larger than max_message_size"),
         (running + deliver + header(5) + frame(3, b"abc") * 2, "malformed message"),
         (running + deliver + header(0, 0x8000), "malformed content properties"),
-        (running + deliver + frame(2, struct.pack(">HHQ", 60, 0, 0) + bytes(300000)), "the headers of a message"),
+        (running + deliver + frame(2, struct.pack(">HHQ", 60, 0, 0) + bytes(600000)), "the headers of a message"),
+        (running + deliver + frame(3, bytes(600000)), "does not speak AMQP"),
     ):
         with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor(1) as thread:
             uri = here.uri_at(listener.getsockname()[1]) + ("?connection_timeout=700" if raw == opened else "")

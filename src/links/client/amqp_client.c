@@ -10,8 +10,6 @@
 #include <stdio.h>
 
 #define CLOSE_OK_MS 3000U
-/* Above any frame_max that we agree on: RabbitMQ sends a content header whole, however large it is. */
-#define PAYLOAD_MAX (512U * 1024U)
 /* Room for a method without a table. */
 #define SHORT_METHOD_BYTES 1024U
 /* So much waiting output may come from the shard's pool. */
@@ -78,7 +76,7 @@ void amqp_client_close(struct amqp_client *client)
 static COLD void send_long_method(struct amqp_client *client, uint16_t channel, uint32_t method,
                                   const void *args)
 {
-    struct writer w = writer_of(mem_alloc(PAYLOAD_MAX), PAYLOAD_MAX);
+    struct writer w = writer_of(mem_alloc(AMQP_CLIENT_PAYLOAD_MAX), AMQP_CLIENT_PAYLOAD_MAX);
 
     amqp_frame_method(&w, channel, method, args);
     BUG_ON(w.failed, "method %08x does not fit", method);
@@ -259,8 +257,9 @@ static void on_replay(struct client_reader *reader, struct str frames)
     struct amqp_frame frame;
 
     for (size_t at = 0, used = 0; at < frames.len && client->state == CLIENT_OPEN; at += used) {
-        enum amqp_frame_status status = amqp_frame_parse(
-            (const uint8_t *)frames.data + at, frames.len - at, PAYLOAD_MAX, &frame, &used);
+        enum amqp_frame_status status =
+            amqp_frame_parse((const uint8_t *)frames.data + at, frames.len - at,
+                             AMQP_CLIENT_PAYLOAD_MAX, &frame, &used);
         BUG_ON(status != AMQP_FRAME_OK, "a spooled frame has status %d", status);
         take_frame(client, &frame);
     }
@@ -273,6 +272,36 @@ static void on_spool_failed(struct client_reader *reader, const char *reason)
     amqp_client_fail(CONTAINER_OF(reader, struct amqp_client, reader), "%s", reason);
 }
 
+static void pass_on(struct amqp_client *client, const struct amqp_frame *frame, struct str bytes)
+{
+    if (UNLIKELY(client->reader.spool) && !skips_spool(client, frame))
+        frame_spool_add(client->reader.spool, bytes);
+    else
+        take_frame(client, frame);
+}
+
+/* To close the connection would return the link's whole prefetch, and disturb other links that share it. */
+static COLD void skip_header(struct amqp_client *client, uint16_t channel, size_t payload_bytes)
+{
+    const struct amqp_frame frame = {
+        .type = AMQP_FRAME_HEADER, .channel = channel, .payload = STR("")};
+    uint8_t bytes[AMQP_FRAME_OVERHEAD];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    amqp_frame_start(&w, AMQP_FRAME_HEADER, channel, 0);
+    writer_u8(&w, AMQP_FRAME_END);
+    client->skipped_bytes = payload_bytes + AMQP_FRAME_OVERHEAD;
+    pass_on(client, &frame, writer_text(&w));
+}
+
+static void skip_input(struct amqp_client *client)
+{
+    size_t count = MIN(client->skipped_bytes, (size_t)(client->input.end - client->input.start));
+
+    client->input.start += (uint32_t)count;
+    client->skipped_bytes -= count;
+}
+
 static void parse(struct amqp_client *client)
 {
     struct input *input = &client->input;
@@ -280,20 +309,26 @@ static void parse(struct amqp_client *client)
     size_t used;
 
     while (client->state != CLIENT_DONE) {
-        const uint8_t *bytes = input->block->data + input->start;
-        enum amqp_frame_status status =
-            amqp_frame_parse(bytes, input->end - input->start, PAYLOAD_MAX, &frame, &used);
+        const uint8_t *bytes;
+        enum amqp_frame_status status;
+
+        skip_input(client);
+        bytes = input->block->data + input->start;
+        status = amqp_frame_parse(bytes, input->end - input->start, AMQP_CLIENT_PAYLOAD_MAX, &frame,
+                                  &used);
         if (status == AMQP_FRAME_INCOMPLETE)
             return;
+        if (status == AMQP_FRAME_TOO_LARGE && frame.type == AMQP_FRAME_HEADER &&
+            client->state >= CLIENT_OPEN) {
+            skip_header(client, frame.channel, used);
+            continue;
+        }
         if (status != AMQP_FRAME_OK) {
             amqp_client_fail(client, "the server does not speak AMQP 0-9-1");
             break;
         }
         input->start += (uint32_t)used;
-        if (UNLIKELY(client->reader.spool) && !skips_spool(client, &frame))
-            frame_spool_add(client->reader.spool, str_of(bytes, used));
-        else
-            take_frame(client, &frame);
+        pass_on(client, &frame, str_of(bytes, used));
     }
     input->start = input->end;
 }

@@ -44,6 +44,10 @@ enum amqp_client_state {
     CLIENT_DONE
 };
 
+/* RabbitMQ and TokkiMQ send links a content header whole, even above frame_max. One above this size is skipped, and its owner
+ * gets a frame without a payload. */
+#define AMQP_CLIENT_PAYLOAD_MAX (512U * 1024U)
+
 /* Owner: who embeds it. Thread: its shard. Freed by: the owner, after `closed`. */
 struct amqp_client {
     const struct amqp_client_events *events;
@@ -58,7 +62,8 @@ struct amqp_client {
     struct timer timer; /* login, then heartbeats, then the wait for close-ok */
     struct deferred finish;
     uint32_t frame_max;
-    uint64_t paused_ms; /* when the heartbeat check last found the stream paused */
+    size_t skipped_bytes; /* So many are still to come of a content header that is too large. */
+    uint64_t paused_ms;   /* when the heartbeat check last found the stream paused */
 };
 
 /* Connect, in zeroed storage. `title` becomes the connection_name. ERR_USAGE: `why` says what is wrong, no event comes. */

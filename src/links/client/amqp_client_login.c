@@ -5,7 +5,6 @@
 #include "core/table.h"
 
 #define FRAME_MIN 4096U
-#define FRAME_MAX 131072U
 
 /* 0: the server offers none that the address allows. */
 static enum address_mechanism choose_mechanism(const struct address *address, struct str offered)
@@ -64,7 +63,8 @@ static uint32_t lower_limit(uint32_t a, uint32_t b)
 void amqp_client_tune(struct amqp_client *client, const struct amqp_connection_tune *tune)
 {
     struct address *address = &client->address;
-    uint32_t frame_max = lower_limit(lower_limit(tune->frame_max, address->frame_max), FRAME_MAX);
+    uint32_t frame_max =
+        lower_limit(lower_limit(tune->frame_max, address->frame_max), AMQP_CLIENT_PAYLOAD_MAX);
     const struct amqp_connection_open open = {.virtual_host = str_from_c(address->uri.vhost)};
     const struct amqp_connection_tune_ok reply = {
         .channel_max = (uint16_t)lower_limit(tune->channel_max, address->channel_max),

@@ -91,6 +91,8 @@ struct end_ops {
     void (*request)(struct end *end, uint32_t method, const union amqp_args *args);
     /* It is a destination from here on, so it must say when it is full. May be NULL. */
     void (*begin_publishing)(struct end *end);
+    /* False: the parcel is too large, so `publish` would fail the end. May be NULL. */
+    bool (*can_carry)(struct end *end, const struct parcel *parcel);
     void (*publish)(struct end *end, const struct parcel *parcel);
     /* Returns the size of a remote end's unsent output, or of the deliveries that wait in a local one. May be NULL. */
     uint64_t (*buffered_bytes)(struct end *end);

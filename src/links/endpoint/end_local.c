@@ -24,11 +24,12 @@
 #include "broker/ops/congestion.h"
 #include "broker/ops/session_close.h"
 #include "broker/stats/sampler.h"
+#include "core/image_limits.h"
 
 #include <sys/socket.h>
 
-/* Unless frame_max lets clients send more. In a loop of shovels x-shovelled grows with each round. */
-#define PROPERTIES_MAX (256U * 1024U)
+/* A body of up to 256 KiB counts too, but is left to the intake. In a loop of shovels x-shovelled grows with each round. */
+#define PROPERTIES_MAX IMAGE_PUBLISHED_MAX
 #define SHARING_ENDS_MAX 10000U
 
 struct arrived {
@@ -263,20 +264,25 @@ static int admit(struct session *session, const struct parcel *parcel, struct me
                : 0;
 }
 
-/* False: the end has failed. */
-static bool check_size(struct local_end *self, const struct message_draft *message)
+static uint64_t body_max(const struct end *end)
 {
-    const struct node *node = self->session.broker->node;
-    uint64_t body_max = node_limits(node)->message_max_bytes;
-    uint32_t properties_max = MAX(node_limits(node)->frame_max, PROPERTIES_MAX);
+    return node_limits(end->owner.site->broker->node)->message_max_bytes;
+}
 
-    if (message->body.len > body_max)
-        end_fail(&self->end, "message size %zu is larger than configured max size %llu",
-                 message->body.len, (unsigned long long)body_max);
-    else if (message->properties.len > properties_max)
-        end_fail(&self->end, "the headers of a message have %zu bytes, the limit is %u",
-                 message->properties.len, properties_max);
-    return !self->end.is_closed;
+static bool local_can_carry(struct end *end, const struct parcel *parcel)
+{
+    return parcel->message.body.len <= body_max(end) &&
+           parcel->message.properties.len <= PROPERTIES_MAX;
+}
+
+static void fail_for_size(struct end *end, const struct message_draft *message)
+{
+    if (message->body.len > body_max(end))
+        end_fail(end, "message size %zu is larger than configured max size %llu", message->body.len,
+                 (unsigned long long)body_max(end));
+    else
+        end_fail(end, "the headers of a message have %zu bytes, the limit is %u",
+                 message->properties.len, PROPERTIES_MAX);
 }
 
 /* With the mark, a queue that is being deleted refuses the message, which then stays at the source (closed_queues.h).
@@ -294,7 +300,9 @@ static void local_publish(struct end *end, const struct parcel *parcel)
     struct refusal refusal;
     struct message message;
 
-    if (!check_size(self, &parcel->message))
+    if (!local_can_carry(end, parcel))
+        fail_for_size(end, &parcel->message);
+    if (end->is_closed)
         return;
     message = image_new(end_shard(end), &session->broker->queues.descriptors, &parcel->message);
     if (admit(session, parcel, &message, &intake, &refusal) != 0) {
@@ -562,6 +570,7 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
     static const struct end_ops ops = {
         .request = local_end_request,
         .begin_publishing = local_begin_publishing,
+        .can_carry = local_can_carry,
         .publish = local_publish,
         .buffered_bytes = local_waiting_bytes,
         .settle = local_settle,

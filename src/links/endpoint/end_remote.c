@@ -91,6 +91,10 @@ static bool take_header(struct remote_end *self, struct str payload)
     struct amqp_content_header header;
     char *at;
 
+    if (payload.len == 0) {
+        end_set_stuck(&self->end, "the headers of a message exceed 512 KiB");
+        return true;
+    }
     if (amqp_content_header_decode(payload, &header) != 0 ||
         content_origin_len(header.properties) > 0)
         return false;
@@ -363,6 +367,19 @@ static void remote_request(struct end *end, uint32_t method, const union amqp_ar
         end_answer(end, &(struct end_reply){0});
 }
 
+/* The server would close the connection for a header above frame_max. It does not count the frame's own bytes. */
+static size_t header_bytes(const struct parcel *parcel)
+{
+    struct str properties = parcel->message.properties;
+
+    return MESSAGE_HEADER_FIXED + properties.len - content_origin_len(properties);
+}
+
+static bool remote_can_carry(struct end *end, const struct parcel *parcel)
+{
+    return end->is_closed || header_bytes(parcel) <= channel_of(end)->client->frame_max;
+}
+
 static void remote_publish(struct end *end, const struct parcel *parcel)
 {
     const struct message_draft *message = &parcel->message;
@@ -371,6 +388,11 @@ static void remote_publish(struct end *end, const struct parcel *parcel)
                                                .mandatory = parcel->is_mandatory};
     struct remote_channel *channel = channel_of(end);
 
+    if (!remote_can_carry(end, parcel))
+        end_fail(end,
+                 "the headers of a message have %zu bytes, and exceed the frame_max of %u; raise "
+                 "that at the destination",
+                 header_bytes(parcel), channel->client->frame_max);
     if (end->is_closed)
         return;
     amqp_client_send(channel->client, channel->number, AMQP_BASIC_PUBLISH, &publish);
@@ -432,6 +454,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
 {
     static const struct end_ops ops = {
         .request = remote_request,
+        .can_carry = remote_can_carry,
         .publish = remote_publish,
         .buffered_bytes = remote_unsent_bytes,
         .spooled_bytes = remote_spooled_bytes,

@@ -644,7 +644,11 @@ const char *bridge_trouble(const struct bridge *bridge)
         return "the destination accepts no messages at the moment";
     if (bridge->state == BRIDGE_PROBING || redelivery_is_waiting(bridge))
         return "the destination has not confirmed the oldest message yet";
-    return bridge->error[0] ? bridge->error : NULL;
+    if (bridge->error[0])
+        return bridge->error;
+    return mover_is_refused(&bridge->mover) ? "the destination keeps refusing the oldest message: "
+                                              "a queue is full or down, or the message is too large"
+                                            : NULL;
 }
 
 /* RabbitMQ adds a reason to the internal errors that it expects, such as a vhost that is down. */

@@ -14,12 +14,15 @@
 /* This limit holds above half of the memory watermark, because the copies of many links add up and cannot be paged out. */
 #define PENDING_BYTES_SCARCE (1024U * 1024U)
 #define ANSWERED UINT64_MAX
+/* A failover of the destination may cause a refusal or two. */
+#define REFUSALS_OF_NOTE 3U
 
 struct transfer {
     uint64_t tag;        /* of the delivery */
     struct parcel *copy; /* heap; NULL: it is settled */
     bool is_sent;
     bool is_returned;
+    uint8_t refusals; /* at most REFUSALS_OF_NOTE */
 };
 
 static struct transfer *transfer_at(const struct mover *mover, uint64_t number)
@@ -69,6 +72,12 @@ const struct parcel *mover_oldest(const struct mover *mover)
     return transfer_at(mover, mover->finished)->copy;
 }
 
+bool mover_is_refused(const struct mover *mover)
+{
+    return mover->transfers.count > 0 &&
+           transfer_at(mover, mover->finished)->refusals == REFUSALS_OF_NOTE;
+}
+
 static void keep_oldest(struct mover *mover, uint32_t count)
 {
     mover->gated = 0;
@@ -116,7 +125,18 @@ static void send_transfer(struct mover *mover, uint64_t number)
 
 static bool is_held(const struct mover *mover)
 {
-    return mover->holds > 0 || mover_lacks_credit(mover);
+    return mover->holds > 0 || mover_lacks_credit(mover) ||
+           (mover->awaits_confirms && mover_in_flight(mover) > 0);
+}
+
+/* A message that is too large goes only when all earlier ones are confirmed, because the failure would repeat those. */
+static bool must_await_confirms(struct mover *mover, const struct parcel *parcel)
+{
+    struct end *destination = mover->destination;
+
+    mover->awaits_confirms =
+        destination->ops->can_carry && !destination->ops->can_carry(destination, parcel);
+    return mover->awaits_confirms && mover_in_flight(mover) > 0;
 }
 
 static bool may_retry(const struct mover *mover)
@@ -141,9 +161,14 @@ static void on_retry(struct timer *timer)
 
     mover->retry_from = MAX(mover->retry_from, mover->finished);
     while (may_retry(mover)) {
-        uint64_t number = mover->retry_from++;
+        uint64_t number = mover->retry_from;
         const struct transfer *transfer = transfer_at(mover, number);
-        if (transfer->copy && !transfer->is_sent)
+        bool is_unsent = transfer->copy && !transfer->is_sent;
+
+        if (is_unsent && must_await_confirms(mover, transfer->copy))
+            break;
+        mover->retry_from++;
+        if (is_unsent)
             send_transfer(mover, number);
     }
     mover_update_flow(mover);
@@ -241,7 +266,7 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
     if (parcel->is_unroutable)
         (void)hand_over(mover, transfer_at(mover, number), MOVER_RETURNED);
     else if (mover->unsent == 1 && mover->gated == 0 && !is_held(mover) && mover->window > 0 &&
-             !mover->destination->is_blocked)
+             !mover->destination->is_blocked && !must_await_confirms(mover, parcel))
         send_transfer(mover, number);
     mover_update_flow(mover);
 }
@@ -268,6 +293,9 @@ static void take_back(struct mover *mover, uint64_t number)
 
 static void retry_later(struct mover *mover, uint64_t number)
 {
+    struct transfer *transfer = transfer_at(mover, number);
+
+    transfer->refusals = (uint8_t)MIN(transfer->refusals + 1U, REFUSALS_OF_NOTE);
     take_back(mover, number);
     mover->credit = 0;
     mover->window = 1;

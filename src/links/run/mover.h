@@ -24,6 +24,7 @@ struct mover {
     bool has_source;
     bool has_destination;
     bool is_finishing;
+    bool awaits_confirms; /* The next message will fail the destination. */
     /* The source gets its consumer only when the destination takes messages. */
     bool is_source_idle;
     /* While its owner sets this, the source is read even if the destination is full. */
@@ -97,6 +98,8 @@ void mover_ack_handed_over(struct mover *mover, const struct message_draft *mess
 
 /* Of those that are pending; there is one. */
 const struct parcel *mover_oldest(const struct mover *mover);
+/* Has the destination refused the oldest pending message several times? */
+bool mover_is_refused(const struct mover *mover);
 
 static inline bool mover_has_active_source(const struct mover *mover)
 {

@@ -95,11 +95,12 @@ struct amqp_conn {
     bool wants_cancel_notify; /* client capabilities */
     bool wants_blocked;
     bool wants_auth_close;
-    bool is_settled;      /* a queue operation was done: it stays on this shard */
-    bool is_moving;       /* leaves for another shard when this parse returns */
-    bool has_queue_end;   /* deletion of the exclusive queues has begun */
-    bool queues_are_gone; /* ... and ended */
-    bool is_counted;      /* among the clients of its port */
+    bool takes_large_headers; /* even if they exceed frame_max */
+    bool is_settled;          /* a queue operation was done: it stays on this shard */
+    bool is_moving;           /* leaves for another shard when this parse returns */
+    bool has_queue_end;       /* deletion of the exclusive queues has begun */
+    bool queues_are_gone;     /* ... and ended */
+    bool is_counted;          /* among the clients of its port */
     bool is_freeing;
     bool discards_input; /* frames are broken: nothing that follows can be read */
     bool is_parsing;

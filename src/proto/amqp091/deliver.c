@@ -5,6 +5,7 @@
 #include "proto/amqp091/deliver.h"
 
 #include "base/bug.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/mqtt_names.h"
@@ -219,12 +220,27 @@ static struct str copy_fitting(struct writer *w, struct str headers, size_t room
     return str_of(w->start, writer_len(w));
 }
 
+/* A link would publish a message with fewer headers, and then have this broker drop the whole one. */
+static uint32_t header_room(const struct amqp_conn *conn)
+{
+    return conn->takes_large_headers ? UINT32_MAX : conn->frame_max - AMQP_FRAME_OVERHEAD;
+}
+
+static void warn_of_cut(const struct amqp_conn *conn, size_t header_bytes)
+{
+    log_warn_rarely(
+        "a message is delivered without some of its headers, because they exceed the "
+        "client's frame_max; raise that in the client and the broker, or send smaller headers",
+        "vhost='%.*s' user='%.*s' header_bytes=%zu frame_max=%u", STR_ARG(conn->base.vhost->name),
+        STR_ARG(identity_name(&conn->base.identity)), header_bytes, conn->frame_max);
+}
+
 /* The properties have private headers, or do not fit into a frame of this consumer, and AMQP has no second frame for them. Headers have no limit
  * (dead letters list where they died, with all keys), everything else is short: so the largest headers stay
  * away. To send nothing would leave the message in its queue for good. */
 static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, struct str payload)
 {
-    uint32_t max = MIN(conn->frame_max - AMQP_FRAME_OVERHEAD, (uint32_t)payload.len);
+    uint32_t max = MIN(header_room(conn), (uint32_t)payload.len);
     uint8_t *bytes = mem_alloc(2 * (size_t)max);
     struct writer headers = writer_of(bytes, max);
     struct writer w = writer_of(bytes + max, max);
@@ -234,6 +250,8 @@ static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, stru
                str_of(payload.data + MESSAGE_HEADER_FIXED, payload.len - MESSAGE_HEADER_FIXED),
                &props) != 0,
            "a queued message has broken properties");
+    if (payload.len > max)
+        warn_of_cut(conn, payload.len);
     props.headers = copy_fitting(&headers, props.headers, max - (payload.len - props.headers.len));
     writer_bytes(&w, payload.data, MESSAGE_HEADER_FIXED);
     content_props_write(&w, &props);
@@ -250,7 +268,7 @@ static COLD void write_pieces(struct amqp_conn *conn, uint16_t channel, struct m
     struct body_run run = {.conn = conn, .message = message, .channel = channel};
 
     run.body_left = body_size_of(message);
-    if (sent.len + AMQP_FRAME_OVERHEAD <= conn->frame_max && !mqtt_names_may_be_private(sent))
+    if (sent.len <= header_room(conn) && !mqtt_names_may_be_private(sent))
         write_header_frame(&conn->stream, channel, sent);
     else
         write_cut_header(conn, channel, sent);

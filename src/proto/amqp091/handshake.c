@@ -114,11 +114,27 @@ void conn_on_header(struct amqp_conn *conn, const uint8_t *header)
 
 /* ---- login ---- */
 
+static bool says(struct str properties, struct str key, struct str wanted)
+{
+    struct str value;
+
+    return table_find_longstr(properties, key, &value) && str_equals(value, wanted);
+}
+
+/* The shovels and federation links of both brokers take a content header of any size. RabbitMQ's use its Erlang client. */
+static bool is_client_of_links(struct str properties)
+{
+    return says(properties, STR("product"), STR("TokkiMQ")) ||
+           (says(properties, STR("product"), STR("RabbitMQ")) &&
+            says(properties, STR("platform"), STR("Erlang")));
+}
+
 static void keep_client_properties(struct amqp_conn *conn, struct str properties)
 {
     struct table_value capabilities;
 
     conn->client_properties = str_dup(properties);
+    conn->takes_large_headers = is_client_of_links(properties);
     if (!table_find(properties, STR("capabilities"), &capabilities) || capabilities.tag != 'F')
         return;
     conn->wants_cancel_notify = table_is_true(capabilities.bytes, STR("consumer_cancel_notify"));
