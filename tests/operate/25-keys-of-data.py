@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import backups
@@ -82,6 +83,47 @@ def streams_have_a_directory_of_their_own():
         assert_stream_is_whole(broker)
         reset(broker)
         eq(stream_files(streams), [])
+
+
+@check
+def an_older_copy_of_the_data_directory_cuts_no_stream():
+    for end in "halt", "kill":
+        with Configured(starts=False) as broker:
+            streams, current, old = Path(broker.directory, "streams"), broker.data, f"{broker.directory}/old"
+            broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
+            broker.start()
+            eq(broker.halt(), [])
+            subprocess.run(["cp", "-a", "--sparse=always", current, old], check=True)
+            broker.start()
+            fill_stream(broker, streams)
+            getattr(broker, end)()
+            broker.data = old
+            assert "a newer copy of the data directory" in broker.refused()
+            broker.data = current
+            broker.start()
+            assert_stream_is_whole(broker)
+            eq(broker.halt(), [])
+            for directory in old, streams:
+                Path(directory, "stream-directory").unlink()
+            broker.data = old
+            broker.start()
+            until(lambda: stream_files(streams) == [], "the end of the newer stream")
+
+
+@check
+def a_start_on_an_empty_mount_point_does_not_lock_the_data_directory_out():
+    with Configured(starts=False) as broker:
+        streams, current = Path(broker.directory, "streams"), broker.data
+        broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
+        for broker.data in current, f"{broker.directory}/empty":
+            broker.start()
+            eq(broker.halt(), [])
+        broker.data = current
+        broker.start()
+        fill_stream(broker, streams)
+        eq(broker.halt(), [])
+        broker.data = f"{broker.directory}/empty"
+        assert "a newer copy of the data directory" in broker.refused()
 
 
 @check

@@ -364,7 +364,7 @@ void served_node_limit_waiting(const struct served_node *self)
         disk_limit_waiting(node->settings.stream_disk);
 }
 
-int served_node_stop(struct served_node *self, const char *directory)
+int served_node_stop(struct served_node *self, const struct settings *settings)
 {
     struct disk *stream_disk = self->node->settings.stream_disk;
     int rc;
@@ -376,7 +376,8 @@ int served_node_stop(struct served_node *self, const char *directory)
     bridges_stop(self->node);
     rc = node_stop(self->node);
     if (self->node->agreed)
-        cluster_state_save(directory, self->node);
+        cluster_state_save(settings->data_dir, self->node);
+    stream_directory_count(settings);
     agreed_close(self->node->agreed);
     fini_protocols(self->node);
     bridges_detach(self->node);

@@ -51,6 +51,6 @@ MUST_CHECK int served_node_start(const struct settings *settings, struct str nam
  * waits for them would hold up the stop. It does nothing while no node runs. */
 void served_node_limit_waiting(const struct served_node *self);
 /* `directory`: of its data. Returns the log's failure, or 0. */
-int served_node_stop(struct served_node *self, const char *directory);
+int served_node_stop(struct served_node *self, const struct settings *settings);
 
 #endif

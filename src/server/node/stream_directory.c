@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A start deletes the files that belong to no stream of its node, and takes missing ones for damage. So the two
- * directories must be known to belong together: each has a file with the same random number, and either may be moved. */
+ * directories must be known to belong together: each has a file with the same random number, and either may be moved.
+ * The start also cuts streams back to what the data directory knows, so that must not be an older copy. The file's second
+ * line therefore counts starts and stops. Releases before 0.12.0 have and read only the first line. */
 #include "server/node/stream_directory.h"
 
 #include "backup/directory.h"
@@ -14,6 +16,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -27,18 +30,38 @@ static const char *pair_file(const char *directory, char path[PATH_MAX])
     return path;
 }
 
-/* The number is empty if the file cannot be read. Returns an error only for a shortage, since then it may well be there. */
-static int read_number(const char *directory, char number[NUMBER_MAX])
+struct pairing {
+    char number[NUMBER_MAX]; /* with its line's end; empty if the file cannot be read */
+    uint64_t count;
+};
+
+/* Returns an error only for a shortage, since then the file may well be there. */
+static int read_pairing(const char *directory, struct pairing *out)
 {
     char path[PATH_MAX];
+    char count[NUMBER_MAX];
     FILE *file = fopen(pair_file(directory, path), "re");
     int rc = file ? 0 : -errno;
 
-    if (!file || !fgets(number, NUMBER_MAX, file))
-        number[0] = '\0';
-    if (file)
-        (void)fclose(file);
-    return err_is_shortage(rc) ? rc : 0;
+    *out = (struct pairing){0};
+    if (!file)
+        return err_is_shortage(rc) ? rc : 0;
+    if (!fgets(out->number, NUMBER_MAX, file))
+        out->number[0] = '\0';
+    else if (fgets(count, sizeof count, file))
+        out->count = strtoull(count, NULL, 10);
+    (void)fclose(file);
+    return 0;
+}
+
+static int write_pairing(const char *directory, const struct pairing *pairing)
+{
+    char text[2 * NUMBER_MAX];
+    char path[PATH_MAX];
+
+    (void)snprintf(text, sizeof text, "%s%llu\n", pairing->number,
+                   (unsigned long long)pairing->count);
+    return file_replace(pair_file(directory, path), str_from_c(text), 0640);
 }
 
 static bool has_files(const char *directory, const char *pattern)
@@ -83,38 +106,64 @@ static int lock_directory(const char *directory, struct disk **out)
     return rc;
 }
 
-/* The data directory gets its number last: only from then on does the node put streams elsewhere. */
+/* The data directory gets its number last: only from then on does the node put streams elsewhere. A number that is there
+ * already stays, because this may be an empty mount point in place of the data directory that has it. */
 static int pair(const struct settings *settings)
 {
-    char number[NUMBER_MAX];
-    char path[PATH_MAX];
+    struct pairing pairing;
     uint64_t random;
-    int rc;
+    int rc = read_pairing(settings->stream_dir, &pairing);
 
-    if (getrandom(&random, sizeof random, 0) != (ssize_t)sizeof random)
-        return -errno;
-    (void)snprintf(number, sizeof number, "%016llx\n", (unsigned long long)random);
-    rc = file_replace(pair_file(settings->stream_dir, path), str_from_c(number), 0640);
-    if (rc != 0)
-        return rc;
-    return file_replace(pair_file(settings->data_dir, path), str_from_c(number), 0640);
+    if (rc == 0 && !strchr(pairing.number, '\n')) {
+        if (getrandom(&random, sizeof random, 0) != (ssize_t)sizeof random)
+            return -errno;
+        (void)snprintf(pairing.number, NUMBER_MAX, "%016llx\n", (unsigned long long)random);
+        rc = write_pairing(settings->stream_dir, &pairing);
+    }
+    return rc == 0 ? write_pairing(settings->data_dir, &pairing) : rc;
+}
+
+/* The data directory counts first, so a crash in between does not make it look older. */
+void stream_directory_count(const struct settings *settings)
+{
+    struct pairing streams;
+    struct pairing own;
+
+    if (!is_separate(settings) || read_pairing(settings->data_dir, &own) != 0 ||
+        read_pairing(settings->stream_dir, &streams) != 0 || !strchr(own.number, '\n') ||
+        strcmp(own.number, streams.number) != 0)
+        return;
+    own.count = MAX(own.count, streams.count) + 1;
+    /* A full disk must not prevent the start or stop. */
+    if (write_pairing(settings->data_dir, &own) == 0)
+        (void)!write_pairing(settings->stream_dir, &own);
+}
+
+static const char *compare_pairings(const struct settings *settings, const struct pairing *own,
+                                    const struct pairing *streams)
+{
+    if (strcmp(streams->number, own->number) != 0)
+        return "this node has its streams in another directory: mount that one and name it in "
+               "stream.data_dir, or move its files stream-* to the data directory and delete "
+               "the file " PAIR_FILE " there";
+    if (streams->count > own->count && has_streams(settings->stream_dir))
+        return "it was used with a newer copy of the data directory, or by another node, so this "
+               "start would delete messages. Check that the right data directory is mounted. To "
+               "go on with this one, and lose what the streams have got since, delete the "
+               "file " PAIR_FILE " in both directories";
+    return NULL;
 }
 
 /* Returns why the node must not use the configured place, or NULL. */
-static const char *find_mismatch(const struct settings *settings, const char *own_number)
+static const char *find_mismatch(const struct settings *settings, const struct pairing *own)
 {
-    char number[NUMBER_MAX] = "";
-    int rc = is_separate(settings) ? read_number(settings->stream_dir, number) : 0;
+    struct pairing streams = {0};
+    int rc = is_separate(settings) ? read_pairing(settings->stream_dir, &streams) : 0;
 
     if (rc != 0)
         return err_text(rc);
-    if (own_number[0] != '\0')
-        return strcmp(number, own_number) == 0
-                   ? NULL
-                   : "this node has its streams in another directory: mount that one and name it "
-                     "in "
-                     "stream.data_dir, or move its files stream-* to the data directory and delete "
-                     "the file " PAIR_FILE " there";
+    if (own->number[0] != '\0')
+        return compare_pairings(settings, own, &streams);
     if (!is_separate(settings))
         return NULL;
     if (has_streams(settings->data_dir))
@@ -123,7 +172,7 @@ static const char *find_mismatch(const struct settings *settings, const char *ow
     if (has_files(settings->stream_dir, "segment-*"))
         return "it is a data directory, with the streams of another node: give each node a "
                "stream.data_dir of its own";
-    if (number[0] == '\0' || !has_streams(settings->stream_dir))
+    if (streams.number[0] == '\0' || !has_streams(settings->stream_dir))
         return NULL;
     /* The streams may well be this node's, so neither advice may be to delete them. */
     if (!directory_has(settings->data_dir, FORMAT_FILE))
@@ -137,9 +186,9 @@ static const char *find_mismatch(const struct settings *settings, const char *ow
 
 int stream_directory_check(const struct settings *settings, struct lines *errors)
 {
-    char number[NUMBER_MAX];
-    int rc = read_number(settings->data_dir, number);
-    const char *mismatch = rc == 0 ? find_mismatch(settings, number) : err_text(rc);
+    struct pairing own;
+    int rc = read_pairing(settings->data_dir, &own);
+    const char *mismatch = rc == 0 ? find_mismatch(settings, &own) : err_text(rc);
 
     if (mismatch)
         lines_add(errors, "cannot keep streams in '%s': %s",
@@ -150,23 +199,25 @@ int stream_directory_check(const struct settings *settings, struct lines *errors
 int stream_directory_open(const struct settings *settings, struct disk **out, struct lines *errors)
 {
     const char *directory = settings->stream_dir;
-    char number[NUMBER_MAX];
+    struct pairing own;
     int rc = stream_directory_check(settings, errors);
 
     *out = NULL;
     if (rc != 0 || !is_separate(settings))
         return rc;
-    rc = read_number(settings->data_dir, number);
+    rc = read_pairing(settings->data_dir, &own);
     if (rc == 0 && mkdir(directory, 0750) == 0)
         rc = file_sync_parent(directory);
     else if (rc == 0 && errno != EEXIST)
         rc = -errno;
     if (rc == 0)
         rc = lock_directory(directory, out);
-    if (rc == 0 && number[0] == '\0')
+    if (rc == 0 && own.number[0] == '\0')
         rc = pair(settings);
-    if (rc == 0)
+    if (rc == 0) {
+        stream_directory_count(settings);
         return 0;
+    }
     lines_add(errors, "cannot use stream.data_dir '%s': %s", directory, err_text(rc));
     disk_free(*out);
     *out = NULL;
@@ -175,12 +226,12 @@ int stream_directory_open(const struct settings *settings, struct disk **out, st
 
 int stream_directory_erase(const struct settings *settings)
 {
-    char number[NUMBER_MAX];
+    struct pairing own;
     struct disk *disk = NULL;
     int rc;
 
-    read_number(settings->data_dir, number);
-    if (number[0] == '\0' || find_mismatch(settings, number))
+    read_pairing(settings->data_dir, &own);
+    if (own.number[0] == '\0' || find_mismatch(settings, &own))
         return 0;
     rc = lock_directory(settings->stream_dir, &disk);
     if (rc == 0)

@@ -173,7 +173,7 @@ static int stop_node(struct program *program)
     log_exchange_set_node(&program->configuration->log_exchange, NULL, STR(""));
     cluster_cleanup_fini(&program->cleanup);
     cluster_stamp_stop(&program->cluster);
-    rc = served_node_stop(&program->served, program->configuration->settings.data_dir);
+    rc = served_node_stop(&program->served, &program->configuration->settings);
     door_set_peers(program->door, door_turn_away, NULL);
     cluster_life_stopped(&program->cluster, place);
     return rc;
