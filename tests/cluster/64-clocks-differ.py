@@ -89,6 +89,19 @@ def a_replica_whose_clock_was_set_while_it_was_down_gets_the_times_again():
 
 
 @check
+def a_node_that_starts_with_a_fast_clock_ends_no_session_before_most_clocks_do():
+    for name, hours in ("short", 1), ("long", 3):
+        b.lasting(name, session_expiry=hours * HOUR).subscribe(name).disconnect()
+    eq(b.halt(), [])
+    b.clock.set(5 * HOUR)
+    b.start()
+    if not OLD:  # c tells its time, which is two hours ahead.
+        until(lambda: not b.queues_with("subscription-short"), "the end of the short session")
+    assert b.lasting("long", session_expiry=3 * HOUR).connack.present
+    b.clock.step(0)
+
+
+@check
 def the_next_leader_has_the_times_that_were_left():
     use_times("before")
     b.clock.step(3 * HOUR)

@@ -313,7 +313,7 @@ void mqtt_session_release(struct mqtt_session *session)
     session->conn->session = NULL;
     session->conn = NULL;
     session->record.ended_ms = mqtt_session_now_ms(session);
-    session->is_end_restored = false;
+    session->is_end_restored = session->has_own_end = false;
     session->is_dirty = true;
 }
 

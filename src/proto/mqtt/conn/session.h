@@ -41,6 +41,7 @@ struct mqtt_session {
     bool is_dirty;        /* `record` has changed since then */
     bool is_working;      /* a step is due or under way */
     bool is_end_restored; /* record.ended_ms was read from the catalog */
+    bool has_own_end;     /* This node has stored that end before its start. */
     bool is_imported;     /* An import has begun it, and no client has had it since. */
     bool is_awaited;      /* `conn` waits until the record is stored */
     char session_key[];

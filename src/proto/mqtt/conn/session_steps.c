@@ -36,7 +36,7 @@
 /* How long the wills that a node finds at its start wait for its links to the other nodes. */
 #define WILL_LINK_WAIT_MS 30000U
 /* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
- * at the other broker. This is the interval at which the session looks for that shovel again. */
+ * at the other broker. This is the interval at which a kept session looks again. */
 #define FOLLOWED_POLL_MS 1000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
@@ -126,6 +126,7 @@ void mqtt_session_adopt(struct mqtt_session *session, const struct session_recor
         session->links_until_ms = session->shard->broker->shard->now_ms + WILL_LINK_WAIT_MS;
     session->is_dirty = !session->is_stored || record->ended_ms == 0;
     session->is_end_restored = record->ended_ms != 0;
+    session->has_own_end = session->is_end_restored && session->is_stored;
     record->ended_ms = end_by_own_clock(session, record);
     record->home = home;
     /* The user may have been deleted while the session's node was down. */
@@ -482,11 +483,21 @@ static bool is_followed(const struct mqtt_session *session)
     return false;
 }
 
+/* This node may have started with a clock that is ahead, and the session's queues may be those of the whole cluster. */
+static bool lasts_by_other_clocks(const struct mqtt_session *session)
+{
+    const struct session_record *record = &session->record;
+
+    return session->has_own_end && record->expiry_s > 0 &&
+           peers_common_date_ms(session->shard->broker->node) <
+               record->ended_ms + record->expiry_s * 1000ULL;
+}
+
 static bool step_without_connection(struct mqtt_session *session)
 {
     uint32_t wait_s = MIN(session->record.expiry_s, will_delay_s(session));
     bool has_expired = time_left_ms(session, session->record.expiry_s) == 0;
-    bool is_kept = has_expired && is_followed(session);
+    bool is_kept = has_expired && (is_followed(session) || lasts_by_other_clocks(session));
 
     session->is_ending |=
         (has_expired && !is_kept) || (session->next && session->next->clean_start);
