@@ -108,19 +108,18 @@ def a_restored_node_keeps_a_queue_that_only_looks_like_one_of_the_present():
     eq(a.stop() + b.stop(), [])
 
 
-@check
-def an_older_policy_drops_nothing():
-    a, b = map(Node, "pq")
+def refuses_older_policy(letters, older, newer):
+    a, b = map(Node, letters)
     b.join(a)
     stamp = stamp_of(b)
     b.declare("limited")
     until(lambda: stamp_of(b) != stamp, "the stamp of the declaration")
-    a.ctl("set_policy", "limit", "^limited$", '{"max-length": 1}')
+    a.ctl("set_policy", "limit", "^limited$", older)
     halt(b, a)
     subprocess.run(["cp", "-a", "--sparse=always", a.data, snapshot := f"{a.directory}/snapshot"], check=True)
     a.start()
     b.start()
-    a.ctl("set_policy", "limit", "^limited$", '{"max-length": 100}')
+    a.ctl("set_policy", "limit", "^limited$", newer)
     send(b, "limited", [b"kept", b"newest"])
     b.kill()
     a.kill()
@@ -128,6 +127,16 @@ def an_older_policy_drops_nothing():
     a.start()
     refuses_and_keeps(b, "limited", "lower limits could drop messages")
     eq(b.stop() + a.stop(), [])
+
+
+@check
+def an_older_policy_drops_nothing():
+    refuses_older_policy("pq", '{"max-length": 1}', '{"max-length": 100}')
+
+
+@check
+def nor_does_one_without_a_dead_letter_exchange():
+    refuses_older_policy("PQ", '{"max-length": 100}', '{"max-length": 100, "dead-letter-exchange": "amq.fanout"}')
 
 
 def diverge(letters, leave, come_back):

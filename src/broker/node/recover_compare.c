@@ -83,10 +83,12 @@ static bool is_kept(const struct comparison *self, struct str vhost_name,
 static bool keeps_less(const struct queue_effective *a, const struct queue_effective *b)
 {
     return a->max_length < b->max_length || a->max_bytes < b->max_bytes ||
-           a->stream.max_age_ms < b->stream.max_age_ms || a->expires_ms < b->expires_ms;
+           a->stream.max_age_ms < b->stream.max_age_ms || a->expires_ms < b->expires_ms ||
+           a->delivery_limit < b->delivery_limit ||
+           (!a->dead_letter_exchange.data && b->dead_letter_exchange.data);
 }
 
-/* An older policy may have limits that drop messages as soon as the queue runs. */
+/* An older policy may drop messages as soon as the queue runs, by lower limits or for lack of a dead-letter exchange. */
 static bool gets_lower_limits(struct comparison *self, struct str vhost_name,
                               const struct catalog_queue_declare *declare)
 {
