@@ -18,6 +18,8 @@
 #define MARK_AGAIN_MS 5000U
 /* A node that waits asks the others again so often. */
 #define ASK_AGAIN_MS 2000U
+/* A start that has waited so long looks for the cause, and again after the same time. */
+#define SEARCH_MS 6000U
 /* Links to this node's last run have timed out by then, even if its host lost power. */
 #define OLD_LINKS_MS 15000U
 
@@ -34,13 +36,14 @@ static int disagree(const struct cluster_life *life, const char *other, struct l
 
 struct waiting {
     struct cluster_life *life;
-    const struct roll *roll;
+    struct roll *roll;
     bool (*goes_on)(void *context);
     uint64_t round_ends_ms;
     uint32_t rounds_left;
     uint64_t ask_ms;
-    bool has_news; /* what it waits for will never come: the start has to begin again */
-    bool defers;   /* another node makes the forced start, so this one keeps its etcd out of it */
+    uint64_t search_ms; /* when it next looks for nodes at other ports */
+    bool has_news;      /* what it waits for will never come: the start has to begin again */
+    bool defers; /* another node makes the forced start, so this one keeps its etcd out of it */
     struct awaited_nodes awaited; /* as it was logged last */
 };
 
@@ -79,6 +82,18 @@ static void show_awaited(struct cluster_life *life, const struct awaited_nodes *
     pthread_mutex_unlock(&life->mutex);
 }
 
+/* The ports are saved when the node has the cluster's metadata. */
+static bool finds_moved_nodes(struct waiting *waiting)
+{
+    bool has_moved;
+
+    if (clock_mono_ms() < waiting->search_ms)
+        return false;
+    has_moved = life_look_for_others(waiting->life, waiting->roll);
+    waiting->search_ms = clock_mono_ms() + SEARCH_MS;
+    return has_moved;
+}
+
 static bool hears_news(struct waiting *waiting, const char *reason)
 {
     struct hearing heard;
@@ -89,7 +104,7 @@ static bool hears_news(struct waiting *waiting, const char *reason)
     waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;
     waiting->has_news = heard.cluster != waiting->roll->cluster || heard.forgotten_by[0] != '\0' ||
                         force_is_due(waiting->life, &heard) ||
-                        (waiting->defers && heard.does_any_run);
+                        (waiting->defers && heard.does_any_run) || finds_moved_nodes(waiting);
     if (waiting->has_news ||
         (strcmp(heard.awaited.names, waiting->awaited.names) == 0 &&
          strcmp(heard.awaited.without_data, waiting->awaited.without_data) == 0))
@@ -397,6 +412,7 @@ static int enter(struct cluster_life *life, struct roll *roll, bool (*goes_on)(v
                               .roll = roll,
                               .goes_on = goes_on,
                               .round_ends_ms = clock_mono_ms() + ROUND_MS,
+                              .search_ms = clock_mono_ms() + SEARCH_MS,
                               .rounds_left = ROUNDS - 1};
     int rc = check_role(life, roll, errors);
 

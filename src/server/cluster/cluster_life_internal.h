@@ -64,6 +64,10 @@ MUST_CHECK int life_compare_cookies(const struct cluster_life *life, const char 
 MUST_CHECK int life_try_door(const struct cluster_life *life, const struct neighbour *other,
                              char error[NEIGHBOUR_ERROR_MAX]);
 
+/* For a node that waits for its cluster. Asks the others where their port mappers say they are, and logs what keeps this node
+ * from them. Returns true if a running node has another port now, which `roll` then has. */
+bool life_look_for_others(const struct cluster_life *life, struct roll *roll);
+
 /* ---- cluster_history.c ---- */
 
 /* Make `roll` that of a new history. */
