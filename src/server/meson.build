@@ -8,6 +8,7 @@ server_sources += files(
   'cluster/cluster_etcd.c',
   'cluster/cluster_force.c',
   'cluster/cluster_formation.c',
+  'cluster/cluster_former.c',
   'cluster/cluster_founding.c',
   'cluster/cluster_history.c',
   'cluster/cluster_identity.c',

@@ -218,6 +218,31 @@ def etcd_loses_its_data():
 
 
 @check
+def a_node_without_its_disk_waits_for_the_one_that_has_the_data():
+    a.publish("first", b"survives")
+    home = Api(a.http_port()).get("/queues/%2F/first")["node"]
+    survivor, blank = (a, b) if home == a.name else (b, a)
+    eq(survivor.halt(), [])
+    blank.wipe()
+    blank.start(wait=False)
+    blank.await_log(f"for='{survivor.name}' reason='etcd has the metadata of a cluster with that node")
+    survivor.start()
+    await_cluster([a, b])
+    eq(blank.take("first"), b"survives")
+
+
+@check
+def nodes_that_have_all_lost_their_disks_begin_anew():
+    for node in a, b:
+        node.wipe()
+        node.configure(SETTINGS + "\ncluster_formation.target_cluster_size_hint = 2")
+    for node in a, b:
+        node.start(wait=False)
+    await_cluster([a, b])
+    eq(a.queues(), [])
+
+
+@check
 def without_etcd_no_node_goes_on_alone():
     eq(b.halt(), [])
     etcd.kill()

@@ -26,6 +26,7 @@ struct search {
     char reason[MEMBER_ERROR_MAX]; /* why it waits */
     uint64_t told;                 /* hash of the reason that was logged last */
     uint32_t refusals;
+    json_t *former; /* life_list_former_nodes; NULL until this node would begin a cluster */
 };
 
 enum sighting sighting_of(const char *name, const json_t *answer)
@@ -98,6 +99,47 @@ static struct next_step judge(struct search *search, const json_t *names)
     return step;
 }
 
+static void warn_of_absent(const struct search *search)
+{
+    log_warn("peer discovery: this node waits no longer; if that node has a cluster, add this "
+             "one to it with join_cluster",
+             "for=%s", search->node);
+}
+
+/* A node of an earlier cluster may still have its data, unless it says that it has none. Without a size hint, nodes may start
+ * one after the other, so such a node is awaited no longer than a listed one. */
+static bool awaits_former_node(struct search *search)
+{
+    bool is_patient = search->settings->size_hint > 0 || clock_mono_ms() < search->overdue_ms;
+    struct neighbour_reply *replies;
+    enum sighting *seen;
+    size_t count;
+    size_t at = 0;
+
+    if (!search->former)
+        search->former = life_list_former_nodes(search->life);
+    count = json_array_size(search->former);
+    replies = mem_alloc_zero((count + 1) * sizeof *replies);
+    seen = mem_alloc_zero((count + 1) * sizeof *seen);
+    ask_all(search->life, search->former, seen, replies);
+    while (at < count && seen[at] != SIGHTING_SILENT && seen[at] != SIGHTING_BUSY &&
+           seen[at] != SIGHTING_MEMBER)
+        at++;
+    mem_free(seen);
+    mem_free(replies);
+    if (at == count)
+        return false;
+    snprintf(search->node, sizeof search->node, "%s",
+             json_string_value(json_array_get(search->former, at)));
+    if (!is_patient)
+        warn_of_absent(search);
+    snprintf(search->reason, sizeof search->reason,
+             "etcd has the metadata of a cluster with that node, which may still have its data. "
+             "Start it. If that cluster is gone, delete its keys below %s, or use force_boot",
+             search->settings->etcd.prefix);
+    return is_patient;
+}
+
 static struct next_step look(struct search *search)
 {
     json_t *names = discovery_list(search->settings, life_name(search->life), search->reason);
@@ -137,6 +179,8 @@ static int try_once(struct search *search)
     struct cluster_life *life = search->life;
     struct next_step step = look(search);
 
+    if (step.action == NEXT_BEGIN && awaits_former_node(search))
+        step.action = NEXT_WAIT;
     if (step.action == NEXT_BEGIN) {
         life->seeking = SEEKING_NOT; /* next_step.h says why it looks twice */
         step = look(search);
@@ -148,9 +192,7 @@ static int try_once(struct search *search)
     if (step.action == NEXT_WAIT && (life->seeking == SEEKING_AS_WITNESS || !life_take_force(life)))
         return ERR_AGAIN;
     if (search->node[0] != '\0')
-        log_warn("peer discovery: this node waits no longer; if that node has a cluster, add this "
-                 "one to it with join_cluster",
-                 "for=%s", search->node);
+        warn_of_absent(search);
     log_info("peer discovery: this node is the first of a new cluster", "name=%s", life_name(life));
     return 0;
 }
@@ -192,6 +234,7 @@ int life_discover(struct cluster_life *life, bool (*goes_on)(void *context), str
             continue;
         life->seeking = SEEKING_NOT;
     }
+    json_decref(search.former);
     if (rc == 0)
         (void)life_take_force(life); /* it was meant for this start */
     else

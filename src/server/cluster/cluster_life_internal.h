@@ -48,6 +48,12 @@ MUST_CHECK int life_ask_admission(const struct cluster_life *life, const char *n
                                   const char *type, struct roll *roll,
                                   char error[NEIGHBOUR_ERROR_MAX]);
 
+/* ---- cluster_former.c ---- */
+
+/* For a blank node: the names of the nodes of those clusters whose metadata is in its external etcd. The array is the
+ * caller's, and empty if there is no such etcd or it does not answer. */
+json_t *life_list_former_nodes(struct cluster_life *life);
+
 /* ---- cluster_links.c ---- */
 
 /* Is the link of `node` to the node `name` up? */
