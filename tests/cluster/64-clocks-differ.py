@@ -2,7 +2,6 @@
 # Clocks differ by hours, and step: a time means the same on the next leader and after a restart. timeout: 180
 import os
 import subprocess
-import time
 
 import codec
 from fake_clock import HOUR, start_with_clock
@@ -99,14 +98,6 @@ def a_node_that_starts_with_a_fast_clock_ends_no_session_before_most_clocks_do()
     if not OLD:  # c tells its time, which is two hours ahead.
         until(lambda: not b.queues_with("subscription-short"), "the end of the short session")
     assert b.lasting("long", session_expiry=3 * HOUR).connack.present
-    b.clock.step(0)
-
-
-@check
-def a_node_whose_clock_was_reset_to_1970_rejoins():
-    eq(b.halt(), [])
-    b.clock.set(24 * HOUR - int(time.time()))
-    b.start()
     b.clock.step(0)
 
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Equal cookies give equal bytes, so nobody has to send a certificate round. It has no end in practice: nodes may disagree
- * about the time, and who has the cookie could make a new one anyway. */
+ * about the time, and who has the cookie could make a new one anyway.
+ * Nodes of different releases trust each other only while those bytes stay the same, including the dates. */
 #include "cluster/net/authority.h"
 
 #include "base/err.h"
@@ -54,7 +55,7 @@ static bool fill_certificate(X509 *certificate, const char *name, uint64_t seria
 
     return X509_set_version(certificate, X509_VERSION_3) == 1 &&
            ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial) == 1 &&
-           ASN1_TIME_set_string_X509(X509_getm_notBefore(certificate), "19700101000000Z") == 1 &&
+           ASN1_TIME_set_string_X509(X509_getm_notBefore(certificate), "20000101000000Z") == 1 &&
            ASN1_TIME_set_string_X509(X509_getm_notAfter(certificate), "99991231235959Z") == 1 &&
            X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)name, -1,
                                       -1, 0) == 1 &&
