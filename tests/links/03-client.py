@@ -151,6 +151,25 @@ def frame(kind, payload):
 
 
 @check
+def a_no_ack_shovel_drops_only_the_message_whose_headers_it_cannot_read():
+    method = codec.method_frame
+    raw = method(0, "connection.start", mechanisms="PLAIN") + method(0, "connection.tune") + method(0, "connection.open-ok")
+    raw += b"".join(method(1, f"{name}-ok") for name in ("channel.open", "queue.declare", "basic.qos", "basic.consume"))
+    for tag, padding in (1, 600000), (2, 0):
+        raw += method(1, "basic.deliver", delivery_tag=tag) + frame(2, struct.pack(">HHQH", 60, 0, 1, 0) + bytes(padding))
+        raw += frame(3, b"%d" % tag)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        here.queue("rest")
+        here.shovel(state=None, src_uri=here.uri_at(listener.getsockname()[1]), src_queue="in", dest_uri=here.local,
+                    dest_queue="rest", ack_mode="no-ack")
+        listener.settimeout(SLOW)
+        with listener.accept()[0] as peer:
+            peer.sendall(raw)
+            eq(here.bodies("rest", 1), ["2"])
+    here.delete_shovel()
+
+
+@check
 def a_bad_server_fails_only_its_shovel():
     method = codec.method_frame
     opened = (

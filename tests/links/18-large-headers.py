@@ -81,6 +81,15 @@ def a_shovel_that_cannot_push_it_repeats_and_loses_nothing():
         eq([message["payload"] for message in peek(source, 2)], ["letter", "behind"])
 
 
+@check
+def a_no_ack_shovel_that_cannot_push_it_loses_no_other():
+    source, target = with_letter(ours), Site(other)
+    source.fill("q", numbers(2000))
+    source.shovel(src_uri=source.local, src_queue="q", dest_uri=target.uri, dest_queue="q", ack_mode="no-ack")
+    eq(target.bodies("q", 2004), [*numbers(3), "behind", *numbers(2000)])
+    until(lambda: b"a no-ack link drops a message" in ours.log(), "the warning")
+
+
 if TOKKI:
     wide = start_ours(starts=False)
     wide.options += ["--config", f"{wide.directory}/rabbitmq.conf"]
@@ -113,6 +122,8 @@ if TOKKI:
         target.status(state="terminated", reason="the headers of a message exceed 512 KiB")
         eq(target.bodies("q", 1), ["before"])
         eq([message["payload"] for message in peek(source, 2)], ["letter", "behind"])
+        target.shovel(src_uri=source.uri, src_queue="q", dest_uri=target.local, dest_queue="q", ack_mode="no-ack")
+        eq(target.bodies("q", 2), ["letter", "behind"])
 
 
 @check

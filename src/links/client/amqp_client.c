@@ -76,7 +76,7 @@ void amqp_client_close(struct amqp_client *client)
 static COLD void send_long_method(struct amqp_client *client, uint16_t channel, uint32_t method,
                                   const void *args)
 {
-    struct writer w = writer_of(mem_alloc(AMQP_CLIENT_PAYLOAD_MAX), AMQP_CLIENT_PAYLOAD_MAX);
+    struct writer w = writer_of(mem_alloc(AMQP_LINK_PAYLOAD_MAX), AMQP_LINK_PAYLOAD_MAX);
 
     amqp_frame_method(&w, channel, method, args);
     BUG_ON(w.failed, "method %08x does not fit", method);
@@ -259,7 +259,7 @@ static void on_replay(struct client_reader *reader, struct str frames)
     for (size_t at = 0, used = 0; at < frames.len && client->state == CLIENT_OPEN; at += used) {
         enum amqp_frame_status status =
             amqp_frame_parse((const uint8_t *)frames.data + at, frames.len - at,
-                             AMQP_CLIENT_PAYLOAD_MAX, &frame, &used);
+                             AMQP_LINK_PAYLOAD_MAX, &frame, &used);
         BUG_ON(status != AMQP_FRAME_OK, "a spooled frame has status %d", status);
         take_frame(client, &frame);
     }
@@ -280,7 +280,8 @@ static void pass_on(struct amqp_client *client, const struct amqp_frame *frame, 
         take_frame(client, frame);
 }
 
-/* To close the connection would return the link's whole prefetch, and disturb other links that share it. */
+/* Brokers send links a content header whole, however large it is. The owner gets a frame without a payload in its place.
+ * To close the connection would return the link's whole prefetch, and disturb other links that share it. */
 static COLD void skip_header(struct amqp_client *client, uint16_t channel, size_t payload_bytes)
 {
     const struct amqp_frame frame = {
@@ -314,7 +315,7 @@ static void parse(struct amqp_client *client)
 
         skip_input(client);
         bytes = input->block->data + input->start;
-        status = amqp_frame_parse(bytes, input->end - input->start, AMQP_CLIENT_PAYLOAD_MAX, &frame,
+        status = amqp_frame_parse(bytes, input->end - input->start, AMQP_LINK_PAYLOAD_MAX, &frame,
                                   &used);
         if (status == AMQP_FRAME_INCOMPLETE)
             return;

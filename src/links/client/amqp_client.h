@@ -44,10 +44,6 @@ enum amqp_client_state {
     CLIENT_DONE
 };
 
-/* RabbitMQ and TokkiMQ send links a content header whole, even above frame_max. One above this size is skipped, and its owner
- * gets a frame without a payload. */
-#define AMQP_CLIENT_PAYLOAD_MAX (512U * 1024U)
-
 /* Owner: who embeds it. Thread: its shard. Freed by: the owner, after `closed`. */
 struct amqp_client {
     const struct amqp_client_events *events;

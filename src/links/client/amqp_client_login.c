@@ -64,7 +64,7 @@ void amqp_client_tune(struct amqp_client *client, const struct amqp_connection_t
 {
     struct address *address = &client->address;
     uint32_t frame_max =
-        lower_limit(lower_limit(tune->frame_max, address->frame_max), AMQP_CLIENT_PAYLOAD_MAX);
+        lower_limit(lower_limit(tune->frame_max, address->frame_max), AMQP_LINK_PAYLOAD_MAX);
     const struct amqp_connection_open open = {.virtual_host = str_from_c(address->uri.vhost)};
     const struct amqp_connection_tune_ok reply = {
         .channel_max = (uint16_t)lower_limit(tune->channel_max, address->channel_max),

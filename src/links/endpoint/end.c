@@ -2,6 +2,7 @@
 /* What all ends share: the queue of requests, and the rule that a closed end is silent. */
 #include "links/endpoint/end.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 
 #include <stdarg.h>
@@ -68,6 +69,15 @@ void end_set_stuck(struct end *end, const char *reason)
         return;
     end->is_stuck = true;
     end->owner.events->stuck(end->owner.context, reason);
+}
+
+void end_log_drop(const struct parcel *parcel, const char *reason)
+{
+    log_warn_rarely("a no-ack link drops a message that it cannot carry; with the ack mode "
+                    "on-confirm it would stay at the source",
+                    "exchange='%.*s' routing_key='%.*s' reason='%s'",
+                    STR_ARG(parcel->message.exchange), STR_ARG(parcel->message.routing_key),
+                    reason);
 }
 
 bool end_admits(struct end *end, uint64_t body_bytes)

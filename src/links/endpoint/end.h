@@ -246,6 +246,8 @@ void end_set_open(struct end *end);
 void end_answer(struct end *end, const struct end_reply *reply);
 void end_set_full(struct end *end, bool is_full);
 void end_set_stuck(struct end *end, const char *reason);
+/* A no-ack link drops this message, because it cannot carry it. */
+void end_log_drop(const struct parcel *parcel, const char *reason);
 /* May a source take a message of this size in? If not, it is stuck. */
 MUST_CHECK bool end_admits(struct end *end, uint64_t body_bytes);
 PRINTF_LIKE(2, 3) void end_fail(struct end *end, const char *format, ...);

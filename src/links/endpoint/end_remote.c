@@ -17,6 +17,7 @@
 /* A delivery or a return whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
     uint8_t expects; /* the type of the next frame */
+    bool is_dropped; /* Its body frames are ignored, until the next delivery. */
     uint64_t tag;
     uint64_t body_bytes;
     struct parcel parcel;
@@ -62,6 +63,7 @@ static void begin_arrival(struct arrival *arrival, const struct amqp_basic_deliv
     char *at = arrival->names;
 
     arrival->expects = AMQP_FRAME_HEADER;
+    arrival->is_dropped = false;
     arrival->tag = deliver->delivery_tag;
     arrival->parcel = (struct parcel){.is_redelivered = deliver->redelivered};
     arrival->parcel.message.exchange = str_place(deliver->exchange, &at);
@@ -85,6 +87,20 @@ static void finish_arrival(struct remote_end *self, struct str body)
     arrival->body_room = 0;
 }
 
+/* Without acknowledgements the source has given up this message and those behind it, so to stop would lose them all. */
+static void meet_unreadable_header(struct remote_end *self)
+{
+    static const char reason[] = "the headers of a message exceed 512 KiB";
+
+    if (!self->consumer.request.no_ack) {
+        end_set_stuck(&self->end, reason);
+        return;
+    }
+    end_log_drop(&self->arrival.parcel, reason);
+    self->arrival.is_dropped = true;
+    self->arrival.expects = AMQP_FRAME_METHOD;
+}
+
 static bool take_header(struct remote_end *self, struct str payload)
 {
     struct arrival *arrival = &self->arrival;
@@ -92,7 +108,7 @@ static bool take_header(struct remote_end *self, struct str payload)
     char *at;
 
     if (payload.len == 0) {
-        end_set_stuck(&self->end, "the headers of a message exceed 512 KiB");
+        meet_unreadable_header(self);
         return true;
     }
     if (amqp_content_header_decode(payload, &header) != 0 ||
@@ -140,7 +156,7 @@ static void on_content(struct remote_channel *channel, const struct amqp_frame *
 {
     struct remote_end *self = remote_of(channel);
 
-    if (self->end.is_stuck)
+    if (self->end.is_stuck || self->arrival.is_dropped)
         return;
     if (frame->type != self->arrival.expects ||
         !(frame->type == AMQP_FRAME_HEADER ? take_header(self, frame->payload)

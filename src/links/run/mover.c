@@ -109,6 +109,22 @@ static bool hand_over(struct mover *mover, struct transfer *transfer, enum mover
 
 /* ---- publishing ---- */
 
+static bool can_carry(const struct mover *mover, const struct parcel *parcel)
+{
+    struct end *destination = mover->destination;
+
+    return !destination->ops->can_carry || destination->ops->can_carry(destination, parcel);
+}
+
+/* Without acks, a failure of the destination would also lose all that the source has sent behind this message. */
+static void publish(const struct mover *mover, const struct parcel *parcel)
+{
+    if (mover->mode == ACK_NEVER && !can_carry(mover, parcel))
+        end_log_drop(parcel, "it is too large for the destination");
+    else
+        mover->destination->ops->publish(mover->destination, parcel);
+}
+
 static void send_transfer(struct mover *mover, uint64_t number)
 {
     struct transfer *transfer = transfer_at(mover, number);
@@ -117,7 +133,7 @@ static void send_transfer(struct mover *mover, uint64_t number)
     mover->unsent--;
     mover->credit -= mover->credit > 0;
     *RING_PUSH(&mover->publishes, uint64_t) = number;
-    mover->destination->ops->publish(mover->destination, transfer->copy);
+    publish(mover, transfer->copy);
     if (mover->mode != ACK_ON_CONFIRM) /* No confirm will come, so the publish counts as one. */
         end_confirm(mover->destination, mover->answered + mover->publishes.count, false,
                     QUEUE_SETTLE_ACK);
@@ -132,10 +148,7 @@ static bool is_held(const struct mover *mover)
 /* A message that is too large goes only when all earlier ones are confirmed, because the failure would repeat those. */
 static bool must_await_confirms(struct mover *mover, const struct parcel *parcel)
 {
-    struct end *destination = mover->destination;
-
-    mover->awaits_confirms =
-        destination->ops->can_carry && !destination->ops->can_carry(destination, parcel);
+    mover->awaits_confirms = !can_carry(mover, parcel);
     return mover->awaits_confirms && mover_in_flight(mover) > 0;
 }
 
@@ -244,7 +257,7 @@ static void forward_unconfirmed(struct mover *mover, const struct parcel *parcel
     bool has_turn = mover->window > 0 && mover->unsent == 0;
 
     if (has_turn)
-        mover->destination->ops->publish(mover->destination, parcel);
+        publish(mover, parcel);
     if (has_turn && mover->has_destination) {
         mover->forwarded++;
         mover_discard(mover, tag);

@@ -32,6 +32,9 @@ enum amqp_frame_status {
     AMQP_FRAME_BAD_END,    /* the byte behind the payload is not AMQP_FRAME_END */
 };
 
+/* The links of TokkiMQ read a content header of up to this size, whatever frame_max is. */
+#define AMQP_LINK_PAYLOAD_MAX (512U * 1024U)
+
 /* Parse the frame at `p` (`n` bytes there). `max_payload` = frame_max - AMQP_FRAME_OVERHEAD plus
  * the 8 bytes that RabbitMQ tolerates; UINT32_MAX for no limit.
  * OK: `*out` is filled, `*used` is the whole frame.

@@ -220,10 +220,13 @@ static struct str copy_fitting(struct writer *w, struct str headers, size_t room
     return str_of(w->start, writer_len(w));
 }
 
-/* A link would publish a message with fewer headers, and then have this broker drop the whole one. */
-static uint32_t header_room(const struct amqp_conn *conn)
+/* A link would publish a message with fewer headers, and then have this broker drop the whole one. Without acknowledgements
+ * that is gone already, so the link gets as much as it can read. */
+static uint32_t header_room(const struct amqp_conn *conn, bool no_ack)
 {
-    return conn->takes_large_headers ? UINT32_MAX : conn->frame_max - AMQP_FRAME_OVERHEAD;
+    if (!conn->takes_large_headers)
+        return conn->frame_max - AMQP_FRAME_OVERHEAD;
+    return no_ack ? AMQP_LINK_PAYLOAD_MAX : UINT32_MAX;
 }
 
 static void warn_of_cut(const struct amqp_conn *conn, size_t header_bytes)
@@ -238,9 +241,10 @@ static void warn_of_cut(const struct amqp_conn *conn, size_t header_bytes)
 /* The properties have private headers, or do not fit into a frame of this consumer, and AMQP has no second frame for them. Headers have no limit
  * (dead letters list where they died, with all keys), everything else is short: so the largest headers stay
  * away. To send nothing would leave the message in its queue for good. */
-static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, struct str payload)
+static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, struct str payload,
+                                  uint32_t room)
 {
-    uint32_t max = MIN(header_room(conn), (uint32_t)payload.len);
+    uint32_t max = MIN(room, (uint32_t)payload.len);
     uint8_t *bytes = mem_alloc(2 * (size_t)max);
     struct writer headers = writer_of(bytes, max);
     struct writer w = writer_of(bytes + max, max);
@@ -260,18 +264,20 @@ static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, stru
     mem_free(bytes);
 }
 
-static COLD void write_pieces(struct amqp_conn *conn, uint16_t channel, struct message *message)
+static COLD void write_pieces(struct amqp_conn *conn, uint16_t channel, struct message *message,
+                              bool no_ack)
 {
+    uint32_t room = header_room(conn, no_ack);
     struct str header = message_header_payload(message);
     struct str sent =
         str_of(header.data, header.len - content_origin_len(message_properties(message)));
     struct body_run run = {.conn = conn, .message = message, .channel = channel};
 
     run.body_left = body_size_of(message);
-    if (sent.len <= header_room(conn) && !mqtt_names_may_be_private(sent))
+    if (sent.len <= room && !mqtt_names_may_be_private(sent))
         write_header_frame(&conn->stream, channel, sent);
     else
-        write_cut_header(conn, channel, sent);
+        write_cut_header(conn, channel, sent, room);
     if (message->flags & MESSAGE_CHAINED)
         write_chain(&run);
     else
@@ -286,7 +292,7 @@ void content_write(struct amqp_conn *conn, uint16_t channel, struct message *mes
         copy_content(stream_reserve(&conn->stream, len), message_content(message), len, channel);
         stream_commit(&conn->stream, len);
     } else {
-        write_pieces(conn, channel, message);
+        write_pieces(conn, channel, message, false);
     }
 }
 
@@ -324,7 +330,7 @@ HOT void amqp_deliver(struct subscription *subscription, struct message *message
     } else {
         put_method(stream_reserve(stream, method_len), prefix, message, tag);
         stream_commit(stream, method_len);
-        write_pieces(conn, channel->number, message);
+        write_pieces(conn, channel->number, message, subscription->no_ack);
     }
     flow_note_output(&conn->flow, stream);
 }
