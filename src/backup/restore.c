@@ -7,6 +7,7 @@
 #include "backup/restore.h"
 
 #include "backup/cluster_name.h"
+#include "backup/lineage.h"
 #include "backup/owner.h"
 #include "backup/plan.h"
 #include "backup/view.h"
@@ -318,6 +319,8 @@ static int fill(struct restoring *restoring, const struct contents *contents, bo
         disk_free(work);
     if (rc == 0 && mends)
         *needs_recovery = !opens_without_recovery();
+    if (rc == 0)
+        lineage_note(WORK, restoring->part->manifest);
     if (rc == 0 && (rc = move_up(restoring)) != 0)
         (void)complain(restoring, rc);
     return rc;

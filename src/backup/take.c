@@ -10,9 +10,11 @@
 
 #include "backup/damage.h"
 #include "backup/leaders.h"
+#include "backup/lineage.h"
 #include "backup/plan.h"
 #include "backup/snapshot.h"
 #include "backup/view.h"
+#include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -35,6 +37,7 @@ struct taking {
 static int check_same_node(struct taking *taking)
 {
     const struct backup_directory *directory = &taking->directory;
+    const struct backup_order *order = taking->snapshot.order;
 
     for (size_t i = 0; i < directory->count; i++) {
         const struct manifest *old = &directory->manifests[i];
@@ -46,7 +49,10 @@ static int check_same_node(struct taking *taking)
                                "it away, or name another directory",
                                directory->path, manifest_text(old, "node"));
     }
-    return 0;
+    return taking->base && !taking->snapshot.node->agreed
+               ? lineage_check_writer(order->data_dir, order->node_name, taking->base,
+                                      directory->path, taking->failure)
+               : 0;
 }
 
 /* ---- what is new ---- */
@@ -332,6 +338,62 @@ static int take_state(struct taking *taking)
     return rc == 0 ? add_definitions(taking) : rc;
 }
 
+/* ---- the directory of a cluster's backup ---- */
+
+struct part_search {
+    const struct backup_order *order;
+    bool has_member;
+    char stranger[NODE_NAME_MAX]; /* the name of another part, or "" */
+};
+
+static bool lists_node(const json_t *nodes, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        if (str_equals(str_from_c(json_string_value(json_array_get(nodes, i))), str_from_c(name)))
+            return true;
+    return false;
+}
+
+static void note_part(void *context, const char *name)
+{
+    struct part_search *search = context;
+
+    if (lists_node(search->order->nodes, name))
+        search->has_member = true;
+    else if (strchr(name, '@'))
+        (void)snprintf(search->stranger, sizeof search->stranger, "%s", name);
+}
+
+/* Readers take the newest set of parts, so a second cluster would hide the backup of the first. A machine of a renamed node
+ * has only its former part, but that names the other nodes. */
+static int check_same_cluster(const struct backup_order *order, struct backup_failure *failure)
+{
+    struct part_search search = {.order = order};
+    struct backup_directory part;
+    struct backup_failure ignored;
+    struct arena arena = {0};
+    bool is_foreign = false;
+
+    if (directory_each(order->path, note_part, &search) == 0 && !search.has_member &&
+        search.stranger[0] != '\0' &&
+        directory_open(arena_print(&arena, "%s/%s", order->path, search.stranger).data, false,
+                       &part, &ignored) == 0) {
+        const json_t *nodes =
+            part.count > 0 ? json_object_get(part.manifests[0].about, "nodes") : NULL;
+
+        is_foreign = json_array_size(nodes) > 1;
+        for (size_t i = 0; i < json_array_size(nodes); i++)
+            is_foreign &= !lists_node(order->nodes, json_string_value(json_array_get(nodes, i)));
+        directory_close(&part);
+    }
+    arena_fini(&arena);
+    return is_foreign ? backup_fail(failure, ERR_EXISTS,
+                                    "'%s' holds a backup of another cluster (with node %s); move "
+                                    "it away, or name another directory",
+                                    order->path, search.stranger)
+                      : 0;
+}
+
 static int open_directory(const struct backup_order *order, bool claims,
                           struct backup_directory *out, struct backup_failure *failure)
 {
@@ -340,6 +402,8 @@ static int open_directory(const struct backup_order *order, bool claims,
         order->set ? arena_print(&arena, "%s/%s", order->path, order->node_name).data : order->path;
     int rc = claims && order->set ? directory_claim(order->path, CLUSTER_MARKER, failure) : 0;
 
+    if (rc == 0 && claims && order->set)
+        rc = check_same_cluster(order, failure);
     if (rc == 0 && claims)
         rc = directory_claim(path, NODE_MARKER, failure);
     if (rc == 0)
@@ -364,6 +428,8 @@ static int take_into(struct taking *taking, json_t **claims)
     if (rc == 0 && must_check_messages(taking))
         rc = snapshot_check_messages(&taking->snapshot, view_new(directory->disk, DISK_READ_ONLY,
                                                                  &taking->snapshot.manifest));
+    if (rc == 0)
+        lineage_note(taking->snapshot.order->data_dir, &taking->snapshot.manifest);
     if (rc == 0)
         rc = directory_add(directory, &taking->snapshot.manifest, taking->failure);
     if (rc != 0)

@@ -3,6 +3,7 @@
 #include "admin/jobs/backup_repository.h"
 
 #include "admin/json/json.h"
+#include "backup/lineage.h"
 #include "backup/owner.h"
 #include "backup/repository/ownership.h"
 #include "backup/repository/prune.h"
@@ -25,6 +26,31 @@ static int find_owner(struct node *node, const struct backup_order *order, uint6
     *out =
         str_hash(str_from_c(order->node_name), atomic_load(&node->peers.history) ^ node->home) >> 1;
     return 0;
+}
+
+/* A copy of a data directory has the owner's identity too. Other troubles of the place are left to the backup. */
+static int check_is_no_copy(const struct claim *claim, const struct backup_order *order,
+                            struct backup_failure *failure)
+{
+    struct backup_index index = {0};
+    struct manifest manifest = {0};
+    struct backup_failure ignored;
+    const struct kept_backup *newest = NULL;
+    int rc = 0;
+
+    if (lineage_is_renamed(order->data_dir, order->node_name) &&
+        index_read(claim->repository, &index, &ignored) == 0 && index.owner == claim->owner)
+        newest = index_newest(&index);
+    if (newest && json_object_size(newest->parts) == 1 &&
+        repository_get_manifest(
+            claim->repository,
+            kept_manifest(newest, json_object_iter_value(json_object_iter(newest->parts))),
+            &manifest, &ignored) == 0)
+        rc = lineage_check_writer(order->data_dir, order->node_name, &manifest, order->path,
+                                  failure);
+    manifest_fini(&manifest);
+    index_fini(&index);
+    return rc;
 }
 
 static int commit(struct claim *claim, const json_t *parts, uint64_t time_ms,
@@ -79,6 +105,8 @@ int backup_into_repository(struct node *node, struct backup_order *order,
         rc = find_owner(node, order, &claim.owner, failure);
     if (rc == 0)
         rc = standby_complete_promotion(order->data_dir, &claim, failure);
+    if (rc == 0 && !node->agreed)
+        rc = check_is_no_copy(&claim, order, failure);
     if (rc == 0)
         rc = claim_begin_backup(&claim, failure);
     order->number = rc == 0 ? claim.index.number : 0;

@@ -11,7 +11,7 @@
 #include "backup/owner.h"
 #include "backup/plan.h"
 #include "backup/repository/index.h"
-#include "backup/repository/lineage.h"
+#include "backup/lineage.h"
 #include "backup/repository/sender.h"
 #include "backup/snapshot.h"
 #include "backup/view.h"

@@ -2,7 +2,7 @@
 /* The order in which a node comes to life. */
 #include "server/node/served_node.h"
 
-#include "backup/repository/lineage.h"
+#include "backup/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
 #include "base/err.h"
