@@ -141,6 +141,17 @@ static int wait_for_others(const struct cluster_life *life, struct waiting *wait
     return 0;
 }
 
+static void explain_missing_data(const struct cluster_life *life, char reason[MEMBER_ERROR_MAX])
+{
+    snprintf(
+        reason, MEMBER_ERROR_MAX,
+        "etcd has no data of this cluster; %sif it has lost its data, use force_boot on the "
+        "node that stopped last",
+        life_has_external_etcd(life)
+            ? "check the endpoints, key_prefix and cluster_name of cluster_formation.etcd. Only "
+            : "");
+}
+
 static int wait_for_catalog(struct agreed *agreed, struct waiting *waiting,
                             char reason[MEMBER_ERROR_MAX])
 {
@@ -163,9 +174,7 @@ static int wait_for_catalog(struct agreed *agreed, struct waiting *waiting,
             return rc;
     }
     if (rc == ERR_NOT_FOUND)
-        snprintf(reason, MEMBER_ERROR_MAX,
-                 "etcd has no data of this cluster; if it has lost its data, use force_boot on the "
-                 "node that stopped last");
+        explain_missing_data(waiting->life, reason);
     else if (rc != 0)
         snprintf(reason, MEMBER_ERROR_MAX, "%s; see the log for details", err_text(rc));
     return rc;
@@ -379,17 +388,23 @@ static int try_to_enter(struct cluster_life *life, struct roll *roll, struct wai
     return rc == 0 ? take_seat(life, roll, waiting, seat, errors) : rc;
 }
 
-/* Is the node started as what it was when it joined? */
+/* Is the node started as what it was when it joined? Under another member's name it would drop the directory's queues. */
 static int check_role(const struct cluster_life *life, const struct roll *roll,
                       struct lines *errors)
 {
     const struct roll_node *own = roll_find(roll, life_name(life));
+    const struct roll_node *owner = cluster_stamp_find_owner(life_directory(life), roll);
 
     if (!own)
         lines_add(errors,
                   "the cluster of this data directory has no node %s: start it under its old name, "
-                  "or use 'rabbitmqctl rename_cluster_node'",
+                  "or use 'rabbitmqctl rename_cluster_node', unless it is a copy of a running node",
                   life_name(life));
+    else if (owner && owner != own)
+        lines_add(errors,
+                  "the data directory %s belongs to node %s, not to %s; nothing was changed. Give "
+                  "each node its own directory or volume",
+                  life_directory(life), owner->name, own->name);
     else if (own->is_witness != life->configuration->settings.node.is_witness)
         lines_add(errors,
                   "this node joined its cluster %s --witness and has to start that way; to change "

@@ -38,6 +38,19 @@ static bool lists_us(const struct roll *theirs, const struct roll *ours,
                      strcmp(found->name, own->name) == 0);
 }
 
+/* Does the node `who` have the data of a cluster that only has the same names? Its generation then means nothing here. */
+static bool is_foreign(const struct roll *theirs, const struct roll *ours, const char *who)
+{
+    const struct roll_node *told = roll_find(theirs, who);
+
+    if (theirs->cluster == ours->cluster || !told || told->home == roll_find(ours, who)->home)
+        return false;
+    for (uint32_t i = 0; i < theirs->count; i++)
+        if (theirs->nodes[i].home != 0 && roll_find_home(ours, theirs->nodes[i].home))
+            return false;
+    return true;
+}
+
 /* Returns whether the other node is of this cluster, and lists this one. */
 static bool hear(const struct roll *ours, const struct roll_node *own, const char *who,
                  const json_t *answer, struct hearing *heard)
@@ -50,7 +63,11 @@ static bool hear(const struct roll *ours, const struct roll_node *own, const cha
     if (sighting_of(who, answer) != SIGHTING_SILENT && theirs.cluster != ours->cluster &&
         !lists_us(&theirs, ours, own))
         awaited_add(heard->awaited.without_data, who);
-    if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
+    if (is_foreign(&theirs, ours, who)) {
+        log_warn_rarely("a node with the name of a member has the data of another cluster; check "
+                        "that it and this node have the right data directories",
+                        "node=%s", who);
+    } else if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
         /* Places of different histories cannot be compared, and older versions tell none. */
         uint64_t place = theirs.cluster == ours->cluster
                              ? (uint64_t)json_integer_value(json_object_get(answer, "place"))

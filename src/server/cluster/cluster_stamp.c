@@ -127,6 +127,19 @@ static int begin_run(const struct cluster_life *life, uint64_t history, uint32_t
     return 0;
 }
 
+/* Homes outlast a forced start. They are random, except that the first node of every cluster has 0. */
+const struct roll_node *cluster_stamp_find_owner(const char *directory, const struct roll *roll)
+{
+    json_t *json;
+    bool has_stamp = json_file_load(directory, CLUSTER_STAMP_FILE, &json) == 0 &&
+                     json_is_integer(json_object_get(json, "home"));
+    uint32_t home = (uint32_t)number_in(json, "home");
+    bool is_known = has_stamp && (home != 0 || number_in(json, "cluster") == roll->cluster);
+
+    json_decref(json);
+    return is_known ? roll_find_home(roll, home) : NULL;
+}
+
 int cluster_stamp_forget(const char *directory)
 {
     return json_file_save(directory, CLUSTER_STAMP_FILE, NULL);

@@ -22,6 +22,9 @@ void cluster_stamp_stop(struct cluster_life *life);
 void cluster_stamp_read(const char *directory, uint64_t history, uint64_t *last_incarnation,
                         uint64_t *place);
 
+/* Returns the node of `roll` that has last stamped this data directory, or NULL if that is not known. */
+const struct roll_node *cluster_stamp_find_owner(const char *directory, const struct roll *roll);
+
 /* Removes the file. Errors: -errno. */
 MUST_CHECK int cluster_stamp_forget(const char *directory);
 
