@@ -5,7 +5,7 @@
 #include "backup/lineage.h"
 
 #include "backup/directory.h"
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "storage/format/summed_json.h"

@@ -3,7 +3,7 @@
 #include "backup/objects/object_store.h"
 
 #include "backup/directory.h"
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "base/mem.h"

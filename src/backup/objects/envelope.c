@@ -3,7 +3,7 @@
  * several times faster than zlib and runs beside clients. */
 #include "backup/objects/envelope.h"
 
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 #include "backup/objects/object_store.h"
 #include "base/bug.h"
 #include "base/cursor.h"

@@ -2,7 +2,7 @@
 /* Errors never quote a value that may be a secret. */
 #include "backup/objects/s3_access.h"
 
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 #include "base/err.h"
 #include "base/text.h"
 

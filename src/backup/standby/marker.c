@@ -2,7 +2,7 @@
 /* The file is JSON with a checksum, since a misread stage could have a broker's data erased. */
 #include "backup/standby/marker.h"
 
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "storage/format/summed_json.h"

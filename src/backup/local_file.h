@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The files that object stores read: objects, credentials and keys. */
-#ifndef TOKKI_BACKUP_OBJECTS_LOCAL_FILE_H
-#define TOKKI_BACKUP_OBJECTS_LOCAL_FILE_H
+/* The small files that backups read: objects, credentials, keys and the lineage. */
+#ifndef TOKKI_BACKUP_LOCAL_FILE_H
+#define TOKKI_BACKUP_LOCAL_FILE_H
 
 #include "backup/failure.h"
 #include "base/arena.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Links are not resolved ahead, because Kubernetes renews a mounted secret by changing one. */
-#include "backup/objects/local_file.h"
+#include "backup/local_file.h"
 
 #include "base/err.h"
 
