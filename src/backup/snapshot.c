@@ -168,6 +168,9 @@ int snapshot_take(struct snapshot *snapshot, uint64_t generation)
         TOKKIMQ_VERSION, "run", hex_text(snapshot->node->run), "time_ms",
         (json_int_t)clock_wall_ms(), "end", (json_int_t)end, "set", order->set, "nodes",
         order->nodes, "duties", duties, "cluster_name", cluster_name_describe(snapshot->node));
+    if (order->set)
+        json_object_set_new(snapshot->manifest.about, "history",
+                            json_integer((json_int_t)atomic_load(&snapshot->node->peers.history)));
     if (rc == 0)
         rc = measure_whole_files(snapshot, &pinned);
     if (rc == 0)

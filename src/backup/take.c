@@ -364,9 +364,22 @@ static void note_part(void *context, const char *name)
         (void)snprintf(search->stranger, sizeof search->stranger, "%s", name);
 }
 
-/* Readers take the newest set of parts, so a second cluster would hide the backup of the first. A machine of a renamed node
- * has only its former part, but that names the other nodes. */
-static int check_same_cluster(const struct backup_order *order, struct backup_failure *failure)
+/* A cluster may have renamed or replaced all its nodes, or have begun a new history by a forced start, but hardly both. */
+static bool is_of_other_cluster(const struct manifest *part, const json_t *own_nodes,
+                                uint64_t own_history)
+{
+    uint64_t history = (uint64_t)json_integer_value(json_object_get(part->about, "history"));
+    const json_t *nodes = json_object_get(part->about, "nodes");
+    bool is_other = history != 0 && history != own_history;
+
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        is_other &= !lists_node(own_nodes, json_string_value(json_array_get(nodes, i)));
+    return is_other;
+}
+
+/* Readers take the newest set of parts, so a second cluster would hide the backup of the first. */
+static int check_same_cluster(const struct node *node, const struct backup_order *order,
+                              struct backup_failure *failure)
 {
     struct part_search search = {.order = order};
     struct backup_directory part;
@@ -378,12 +391,8 @@ static int check_same_cluster(const struct backup_order *order, struct backup_fa
         search.stranger[0] != '\0' &&
         directory_open(arena_print(&arena, "%s/%s", order->path, search.stranger).data, false,
                        &part, &ignored) == 0) {
-        const json_t *nodes =
-            part.count > 0 ? json_object_get(part.manifests[0].about, "nodes") : NULL;
-
-        is_foreign = json_array_size(nodes) > 1;
-        for (size_t i = 0; i < json_array_size(nodes); i++)
-            is_foreign &= !lists_node(order->nodes, json_string_value(json_array_get(nodes, i)));
+        is_foreign = part.count > 0 && is_of_other_cluster(&part.manifests[0], order->nodes,
+                                                           atomic_load(&node->peers.history));
         directory_close(&part);
     }
     arena_fini(&arena);
@@ -402,8 +411,6 @@ static int open_directory(const struct backup_order *order, bool claims,
         order->set ? arena_print(&arena, "%s/%s", order->path, order->node_name).data : order->path;
     int rc = claims && order->set ? directory_claim(order->path, CLUSTER_MARKER, failure) : 0;
 
-    if (rc == 0 && claims && order->set)
-        rc = check_same_cluster(order, failure);
     if (rc == 0 && claims)
         rc = directory_claim(path, NODE_MARKER, failure);
     if (rc == 0)
@@ -448,6 +455,8 @@ int backup_take(struct node *node, const struct backup_order *order,
     int rc = snapshot_init(&taking.snapshot, node, order, progress, failure);
 
     *claims = NULL;
+    if (rc == 0 && order->set)
+        rc = check_same_cluster(node, order, failure);
     if (rc == 0)
         rc = open_directory(order, true, &taking.directory, failure);
     if (rc == 0) {

@@ -77,6 +77,23 @@ def a_second_cluster_does_not_hide_the_backup_of_the_first():
     halt(*others)
 
 
+@check
+def a_cluster_whose_nodes_were_all_replaced_keeps_its_backup_directory():
+    old = cluster_of("fg")
+    path = f"{old[0].directory}/backup"
+    back_up(old[0], path)
+    new = [Node(letter, options=["--shards=1"]) for letter in "hi"]
+    for node in new:
+        node.join(old[0])
+    for node in old:
+        halt(node)
+        new[0].ctl("forget_cluster_node", node.name)
+    new[0].declare("later")
+    back_up(new[0], path)
+    eq(counts(path), {"later": 0})
+    halt(*new)
+
+
 def with_backups(letter, is_scheduled):
     node = Node(letter, starts=False)
     node.place = f"{node.directory}/backups"
