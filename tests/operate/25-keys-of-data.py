@@ -93,12 +93,20 @@ def an_older_copy_of_the_data_directory_cuts_no_stream():
             broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
             broker.start()
             eq(broker.halt(), [])
-            subprocess.run(["cp", "-a", "--sparse=always", current, old], check=True)
+            for source, copy in (current, old), (streams, f"{old}-streams"):
+                subprocess.run(["cp", "-a", "--sparse=always", source, copy], check=True)
+            broker.data = old
+            broker.write("rabbitmq.conf", f"stream.data_dir = {old}-streams\n")
+            for _ in range(2 * (end == "halt")):  # The copy has had more starts than the original.
+                broker.start()
+                eq(broker.halt(), [])
+            broker.data = current
+            broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
             broker.start()
             fill_stream(broker, streams)
             getattr(broker, end)()
             broker.data = old
-            assert "a newer copy of the data directory" in broker.refused()
+            assert "another copy of the data directory" in broker.refused()
             broker.data = current
             broker.start()
             assert_stream_is_whole(broker)
@@ -108,6 +116,22 @@ def an_older_copy_of_the_data_directory_cuts_no_stream():
             broker.data = old
             broker.start()
             until(lambda: stream_files(streams) == [], "the end of the newer stream")
+
+
+@check
+def a_refused_start_on_older_streams_does_not_lock_the_right_ones_out():
+    with Configured(starts=False) as broker:
+        streams, old = Path(broker.directory, "streams"), f"{broker.directory}/old"
+        broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
+        broker.start()
+        shutil.copytree(streams, old)
+        fill_stream(broker, streams)
+        eq(broker.halt(), [])
+        broker.write("rabbitmq.conf", f"stream.data_dir = {old}\n")
+        assert "nothing was changed" in broker.refused()
+        broker.write("rabbitmq.conf", f"stream.data_dir = {streams}\n")
+        broker.start()
+        assert_stream_is_whole(broker)
 
 
 @check
@@ -123,7 +147,7 @@ def a_start_on_an_empty_mount_point_does_not_lock_the_data_directory_out():
         fill_stream(broker, streams)
         eq(broker.halt(), [])
         broker.data = f"{broker.directory}/empty"
-        assert "a newer copy of the data directory" in broker.refused()
+        assert "another copy of the data directory" in broker.refused()
 
 
 @check

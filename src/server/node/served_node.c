@@ -377,7 +377,7 @@ int served_node_stop(struct served_node *self, const struct settings *settings)
     rc = node_stop(self->node);
     if (self->node->agreed)
         cluster_state_save(settings->data_dir, self->node);
-    stream_directory_count(settings);
+    stream_directory_mark(settings);
     agreed_close(self->node->agreed);
     fini_protocols(self->node);
     bridges_detach(self->node);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A start deletes the files that belong to no stream of its node, and takes missing ones for damage. So the two
  * directories must be known to belong together: each has a file with the same random number, and either may be moved.
- * The start also cuts streams back to what the data directory knows, so that must not be an older copy. The file's second
- * line therefore counts starts and stops. Releases before 0.12.0 have and read only the first line. */
+ * The start also cuts streams back to what the data directory knows, so that must not be an older copy. Each start and stop therefore
+ * puts a random mark before the earlier ones, from the file's second line on, and the data directory must know the newest
+ * mark of the streams. Releases before 0.12.0 have and read only the first line. */
 #include "server/node/stream_directory.h"
 
 #include "backup/directory.h"
+#include "backup/owner.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "base/shortage.h"
@@ -23,6 +25,7 @@
 /* A reset erases this file with the files of streams, because its name begins like theirs. */
 #define PAIR_FILE "stream-directory"
 #define NUMBER_MAX 32U
+#define MARKS_MAX 64U
 
 static const char *pair_file(const char *directory, char path[PATH_MAX])
 {
@@ -32,14 +35,15 @@ static const char *pair_file(const char *directory, char path[PATH_MAX])
 
 struct pairing {
     char number[NUMBER_MAX]; /* with its line's end; empty if the file cannot be read */
-    uint64_t count;
+    uint64_t marks[MARKS_MAX];
+    uint32_t mark_count;
 };
 
 /* Returns an error only for a shortage, since then the file may well be there. */
 static int read_pairing(const char *directory, struct pairing *out)
 {
     char path[PATH_MAX];
-    char count[NUMBER_MAX];
+    char line[NUMBER_MAX];
     FILE *file = fopen(pair_file(directory, path), "re");
     int rc = file ? 0 : -errno;
 
@@ -48,19 +52,21 @@ static int read_pairing(const char *directory, struct pairing *out)
         return err_is_shortage(rc) ? rc : 0;
     if (!fgets(out->number, NUMBER_MAX, file))
         out->number[0] = '\0';
-    else if (fgets(count, sizeof count, file))
-        out->count = strtoull(count, NULL, 10);
+    while (out->mark_count < MARKS_MAX && fgets(line, sizeof line, file))
+        out->marks[out->mark_count++] = strtoull(line, NULL, 16);
     (void)fclose(file);
     return 0;
 }
 
 static int write_pairing(const char *directory, const struct pairing *pairing)
 {
-    char text[2 * NUMBER_MAX];
+    char text[(1 + MARKS_MAX) * NUMBER_MAX];
     char path[PATH_MAX];
+    size_t len = (size_t)snprintf(text, NUMBER_MAX, "%s", pairing->number);
 
-    (void)snprintf(text, sizeof text, "%s%llu\n", pairing->number,
-                   (unsigned long long)pairing->count);
+    for (uint32_t i = 0; i < pairing->mark_count; i++)
+        len += (size_t)snprintf(text + len, NUMBER_MAX, "%016llx\n",
+                                (unsigned long long)pairing->marks[i]);
     return file_replace(pair_file(directory, path), str_from_c(text), 0640);
 }
 
@@ -123,8 +129,17 @@ static int pair(const struct settings *settings)
     return rc == 0 ? write_pairing(settings->data_dir, &pairing) : rc;
 }
 
-/* The data directory counts first, so a crash in between does not make it look older. */
-void stream_directory_count(const struct settings *settings)
+static bool knows_mark(const struct pairing *own, const struct pairing *streams)
+{
+    for (uint32_t i = 0; i < own->mark_count; i++)
+        if (own->marks[i] == streams->marks[0])
+            return true;
+    return streams->mark_count == 0;
+}
+
+/* The data directory gets the mark first, and keeps the streams' present one. So neither a crash nor a failed write in
+ * between makes it look older, and a full disk need not prevent the start or stop. */
+void stream_directory_mark(const struct settings *settings)
 {
     struct pairing streams;
     struct pairing own;
@@ -133,8 +148,11 @@ void stream_directory_count(const struct settings *settings)
         read_pairing(settings->stream_dir, &streams) != 0 || !strchr(own.number, '\n') ||
         strcmp(own.number, streams.number) != 0)
         return;
-    own.count = MAX(own.count, streams.count) + 1;
-    /* A full disk must not prevent the start or stop. */
+    own.mark_count = MIN(own.mark_count + 1, MARKS_MAX);
+    memmove(own.marks + 1, own.marks, (own.mark_count - 1) * sizeof *own.marks);
+    own.marks[0] = backup_random_id();
+    if (own.mark_count == MARKS_MAX && !knows_mark(&own, &streams))
+        own.marks[MARKS_MAX - 1] = streams.marks[0];
     if (write_pairing(settings->data_dir, &own) == 0)
         (void)!write_pairing(settings->stream_dir, &own);
 }
@@ -146,9 +164,9 @@ static const char *compare_pairings(const struct settings *settings, const struc
         return "this node has its streams in another directory: mount that one and name it in "
                "stream.data_dir, or move its files stream-* to the data directory and delete "
                "the file " PAIR_FILE " there";
-    if (streams->count > own->count && has_streams(settings->stream_dir))
-        return "it was used with a newer copy of the data directory, or by another node, so this "
-               "start would delete messages. Check that the right data directory is mounted. To "
+    if (!knows_mark(own, streams) && has_streams(settings->stream_dir))
+        return "it was used with another copy of the data directory, or by another node, so this "
+               "start could delete messages. Check that the right data directory is mounted. To "
                "go on with this one, and lose what the streams have got since, delete the "
                "file " PAIR_FILE " in both directories";
     return NULL;
@@ -177,7 +195,8 @@ static const char *find_mismatch(const struct settings *settings, const struct p
     /* The streams may well be this node's, so neither advice may be to delete them. */
     if (!directory_has(settings->data_dir, FORMAT_FILE))
         return "it holds streams, but the data directory is empty. Check that the data directory "
-               "is mounted. If these are the streams of another node, give each node a "
+               "is mounted. If that is lost, move the files stream-* aside. If these are the "
+               "streams of another node, give each node a "
                "stream.data_dir of its own";
     return "it holds streams, but belongs to another data directory. If you have restored or moved "
            "this node's files stream-* there, delete the file " PAIR_FILE " beside them. If they "
@@ -215,7 +234,7 @@ int stream_directory_open(const struct settings *settings, struct disk **out, st
     if (rc == 0 && own.number[0] == '\0')
         rc = pair(settings);
     if (rc == 0) {
-        stream_directory_count(settings);
+        stream_directory_mark(settings);
         return 0;
     }
     lines_add(errors, "cannot use stream.data_dir '%s': %s", directory, err_text(rc));

@@ -14,8 +14,8 @@ int stream_directory_check(const struct settings *settings, struct lines *errors
 MUST_CHECK int stream_directory_open(const struct settings *settings, struct disk **out,
                                      struct lines *errors);
 
-/* Makes all earlier copies of the data directory count as older. Call it when the node has stopped, and holds both locks. */
-void stream_directory_count(const struct settings *settings);
+/* From now on, earlier copies of the data directory are refused. Call it when the node has stopped, and holds both locks. */
+void stream_directory_mark(const struct settings *settings);
 
 /* Deletes the node's files there, before its data directory is erased. Errors: -errno, ERR_IN_USE. */
 MUST_CHECK int stream_directory_erase(const struct settings *settings);
