@@ -232,6 +232,24 @@ def a_node_without_its_disk_waits_for_the_one_that_has_the_data():
 
 
 @check
+def a_copy_that_forgets_the_running_nodes_needs_keys_of_its_own():
+    a.publish("first", b"copied")
+    home, other = (a, b) if Api(a.http_port()).get("/queues/%2F/first")["node"] == a.name else (b, a)
+    copy = Node("r", starts=False)
+    eq(home.halt(), [])
+    subprocess.run(["cp", "-aT", "--sparse=always", home.data, copy.data], check=True)
+    home.start()
+    copy.ctl("--data-dir", copy.data, "forget_cluster_node", "--offline", other.name)
+    copy.ctl("--data-dir", copy.data, "rename_cluster_node", home.name, copy.name)
+    copy.configure(SETTINGS)
+    assert "give it another cluster_formation.etcd.cluster_name" in copy.refused()
+    copy.configure(SETTINGS + "\ncluster_formation.etcd.cluster_name = rescue")
+    copy.start()
+    eq((copy.take("first"), copy.halt()), (b"copied", []))
+    eq((a.nodes(), other.take("first")), (("ab", "ab"), b"copied"))
+
+
+@check
 def nodes_that_have_all_lost_their_disks_begin_anew():
     for node in a, b:
         node.wipe()

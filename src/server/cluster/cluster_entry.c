@@ -267,6 +267,18 @@ static int check_not_behind(struct cluster_life *life, struct waiting *waiting,
     return ERR_REFUSED;
 }
 
+static int check_forced_is_alone(const struct cluster_life *life, const struct cluster_seat *seat,
+                                 struct lines *errors)
+{
+    struct roll listed = {0};
+    int rc;
+
+    roll_from_catalog(agreed_first(seat->agreed), &listed);
+    rc = force_check_none_runs(life, &listed, seat->history, errors);
+    roll_fini(&listed);
+    return rc;
+}
+
 static int take_seat(struct cluster_life *life, const struct roll *roll, struct waiting *waiting,
                      struct cluster_seat *seat, struct lines *errors)
 {
@@ -287,6 +299,8 @@ static int take_seat(struct cluster_life *life, const struct roll *roll, struct 
         tell_failure(waiting, reason, errors);
     seat->home = roll_find(roll, life_name(life))->home;
     seat->history = roll->cluster;
+    if (rc == 0 && life->begins_again && roll->has_external_etcd)
+        rc = check_forced_is_alone(life, seat, errors);
     if (rc == 0)
         rc = check_not_behind(life, waiting, seat, errors);
     return rc == 0 ? check_listed(life, seat, errors) : rc;

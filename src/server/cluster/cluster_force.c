@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "cluster/metadata/proposal.h"
 #include "server/node/cluster_state.h"
 
@@ -185,6 +186,40 @@ int force_take_newest(struct cluster_life *life, struct roll *roll, const struct
     remove_forgotten(life, roll, forgotten);
     json_decref(reply.body);
     json_decref(forgotten);
+    return rc;
+}
+
+/* The node's own list may lack them, because they were forgotten offline. */
+int force_check_none_runs(const struct cluster_life *life, const struct roll *listed,
+                          uint64_t cluster, struct lines *errors)
+{
+    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
+    struct neighbour_reply *replies = mem_alloc_zero((listed->count + 1) * sizeof *replies);
+    uint32_t count;
+    struct neighbour *others = cluster_life_others(life, listed, &count);
+    int rc = 0;
+
+    if (life->neighbours)
+        neighbours_ask(life->neighbours, others, count, &request, replies);
+    for (uint32_t i = 0; i < count; i++) {
+        struct roll theirs;
+
+        roll_read(replies[i].body, &theirs);
+        if (rc == 0 && sighting_of(others[i].name, replies[i].body) == SIGHTING_MEMBER &&
+            theirs.cluster == cluster) {
+            lines_add(
+                errors,
+                "node %s runs with the same external etcd, so this forced start would remove it "
+                "from its cluster. To start a copy as a separate broker, give it another "
+                "cluster_formation.etcd.cluster_name",
+                others[i].name);
+            rc = ERR_REFUSED;
+        }
+        roll_fini(&theirs);
+        json_decref(replies[i].body);
+    }
+    mem_free(others);
+    mem_free(replies);
     return rc;
 }
 

@@ -125,6 +125,10 @@ bool life_take_force(const struct cluster_life *life);
 bool force_is_due(const struct cluster_life *life, const struct hearing *heard);
 /* The node serves, so its next start is not forced. Errors: -errno. */
 MUST_CHECK int force_clear(const struct cluster_life *life);
+/* A forced start in an external etcd changes the metadata of all nodes there. ERR_REFUSED: one of `listed` runs, which
+ * `errors` says. */
+MUST_CHECK int force_check_none_runs(const struct cluster_life *life, const struct roll *listed,
+                                     uint64_t cluster, struct lines *errors);
 /* Before a forced start: get the newest metadata that was heard of, and make `roll` fit it. ERR_AGAIN: the node that has it starts
  * first, in place of this one. Other errors are told. */
 MUST_CHECK int force_take_newest(struct cluster_life *life, struct roll *roll,
