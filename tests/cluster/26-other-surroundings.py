@@ -50,6 +50,17 @@ def all_ports_change_during_a_stop_of_the_cluster():
 
 
 @check
+def both_others_change_their_ports_while_a_voter_is_down():
+    eq(a.halt(), [])
+    for node in b, c:
+        eq(node.halt(), [])
+        node.far_port = free_port()
+        start_together(node)
+    start_together(a)
+    await_all_in_sync(a, "q")
+
+
+@check
 def after_a_crash_of_all_the_log_asks_for_the_former_ports():
     ports = [node.far_port for node in nodes]
     for node in nodes:

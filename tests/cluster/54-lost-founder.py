@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A quorum queue or stream serves without the node that it was declared on, even if that node never acted on the declaration.
+# A quorum queue or stream serves without the node that it was declared on, even if that node never learnt of it.
 # timeout: 180
 from harness import check, eq, main, until
 from replicated import QUORUM, Api, await_all_in_sync, bodies, empty, in_sync, numbers, send, three_nodes

@@ -57,7 +57,7 @@ def a_federated_queue_pulls_it_whole():
     channel.c.frame_max = 0  # RabbitMQ sends its consumers the whole header.
     channel.rpc("basic.qos", prefetch_count=10)
     channel.consume("q")
-    until(lambda: source.ch.count("q") == 0 and target.api.get(f"/queues/{target.vhost}/q").get("messages") == 5, "all five", 60)
+    channel.deliveries(5)
     channel.c.end()
     has_all(target)
 
@@ -73,8 +73,8 @@ def a_consumer_gets_the_headers_that_fit_and_the_log_says_so():
 def a_shovel_that_cannot_push_it_repeats_and_loses_nothing():
     for mode in "on-confirm", "on-publish":
         source, target = with_letter(ours, before=300), Site(other)
-        source.shovel(state=None, src_uri=source.local, src_queue="q", dest_uri=target.uri, dest_queue="q", ack_mode=mode,
-                      reconnect_delay=1)
+        source.shovel(state=None, src_uri=source.local, src_queue="q", dest_uri=target.uri, dest_queue="q",
+                      ack_mode=mode, reconnect_delay=1)
         source.status(reason="exceed the frame_max of 131072")
         source.delete_shovel()
         eq(target.bodies("q", 300), numbers(300))
