@@ -38,7 +38,7 @@ static bool lists_us(const struct roll *theirs, const struct roll *ours,
                      strcmp(found->name, own->name) == 0);
 }
 
-/* Does the node `who` have the data of a cluster that only has the same names? Its generation then means nothing here. */
+/* Does the node `who` have the data of a cluster that only has the same names? Its metadata then says nothing of this node. */
 static bool is_foreign(const struct roll *theirs, const struct roll *ours, const char *who)
 {
     const struct roll_node *told = roll_find(theirs, who);
@@ -67,6 +67,9 @@ static bool hear(const struct roll *ours, const struct roll_node *own, const cha
         log_warn_rarely("a node with the name of a member has the data of another cluster; check "
                         "that it and this node have the right data directories",
                         "node=%s", who);
+        /* Any running member that lists this node overrules that (history_ask). */
+        if (runs && theirs.generation > ours->generation && heard->forgotten_by[0] == '\0')
+            snprintf(heard->forgotten_by, sizeof heard->forgotten_by, "%s", who);
     } else if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
         /* Places of different histories cannot be compared, and older versions tell none. */
         uint64_t place = theirs.cluster == ours->cluster
