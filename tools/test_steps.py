@@ -158,6 +158,9 @@ STEPS = [
     # In this history a message that a claim has lost comes back with an old disk, and is the original of a duplicate.
     background("replication-returned", "test-full", "$BUILD/asan/replication --seed 1798969979521001025 --histories 1",
                "build-asan-tests"),
+    # In this history a new queue's leader crashes twice before it has stored a round, and must keep its ids.
+    background("replication-new", "test-full", "$BUILD/asan/replication --seed 1799074473064001137 --histories 1",
+               "build-asan-tests"),
     background("simulator", "test-full", simulate("asan", 1, 40), "build-asan-tests"),
     background("simulator-many", "test-full", simulate("release", 41, 300), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),

@@ -81,8 +81,8 @@ void keys_check_confirm(const struct sim_copy *copy, const struct fate *fate)
                   (fate->number & ~NUMBER_BITS) <= earlier->converted_at ||
                   body_id(earlier->number) != body_id(fate->number) ||
                   fate->published_ms > earlier->published_ms + window_ms / 2,
-              "(i) an id is taken twice: q%u n%u m%u", copy->of->id, copy->node->id,
-              fate->number & ~NUMBER_BITS);
+              "(i) an id is taken twice: q%u n%u m%u, and by m%u", copy->of->id, copy->node->id,
+              fate->number & ~NUMBER_BITS, earlier->number & ~NUMBER_BITS);
 }
 
 /* `newest` has the index of the newest message of each key if that is committed. Dead and unacknowledged messages may stay. */

@@ -134,10 +134,12 @@ static bool names_this_run(const struct replica *replica, const struct replica_g
 }
 
 /* A node may crash after its claim has won, and is then elected as a copy in sync. A mirror that was not sent some
- * messages still shows that, because it has no round in its history. */
+ * messages still shows that, because it has no round in its history. So may the leader of a new queue, which
+ * has missed nothing. */
 static bool may_have_holes(const struct replica *replica)
 {
-    return replica->may_be_old && copy_history_of(replica->queue)->reached.epoch == 0;
+    return replica->may_be_old && copy_history_of(replica->queue)->reached.epoch == 0 &&
+           !replica->group.is_new;
 }
 
 static void take_lead(struct replica *replica, bool was_claimed)
