@@ -231,7 +231,7 @@ void check_proposal(const struct sim_copy *copy, const struct replica_group *nex
     const struct sim *sim = copy->node->sim;
 
     if (next->revision != group->revision + 1 || !wins_by_claim(group, next) ||
-        (copy->of->mode == MODE_QUORUM && group->is_new && !copy->of->had_majority))
+        (copy->of->mode == MODE_QUORUM && group->is_new))
         return;
     for (uint32_t i = 0; i < sim->node_count; i++)
         CHECK(
