@@ -161,6 +161,9 @@ STEPS = [
     # In this history a new queue's leader crashes twice before it has stored a round, and must keep its ids.
     background("replication-new", "test-full", "$BUILD/asan/replication --seed 1799074473064001137 --histories 1",
                "build-asan-tests"),
+    # In this history a message is dropped while its body is being read, and the one before it must still be delivered.
+    background("replication-read", "test-full", "$BUILD/asan/replication --seed 1799075732909004627 --histories 1",
+               "build-asan-tests"),
     background("simulator", "test-full", simulate("asan", 1, 40), "build-asan-tests"),
     background("simulator-many", "test-full", simulate("release", 41, 300), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),

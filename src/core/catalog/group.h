@@ -41,8 +41,7 @@ struct replica_group {
     bool is_ending;       /* a leader has decided to delete the queue */
     bool has_expired;     /* x-expires is the cause, which its last dead letters must tell */
     bool is_growing;      /* it was born short, and gets a member on each node that arrives */
-    bool
-        is_new; /* nothing is committed until a leader with a majority in sync has cleared this */
+    bool is_new; /* nothing is committed until a leader with a majority in sync has cleared this */
     struct group_claim claim;
     uint32_t count;
     struct group_member members[GROUP_MEMBERS_MAX];

@@ -32,6 +32,8 @@ void note_out_gone(const struct lane *lane, uint64_t position, const struct mess
 {
     struct entry_chunk *chunk = entry_chunk_of(&lane->entries, position);
 
+    /* A request that stayed behind would be counted for another message, which would then never be read. */
+    bits_clear(&chunk->expected, (uint32_t)(position % ENTRIES_PER_CHUNK));
     chunk->out--;
     chunk->out_bytes -= MIN(chunk->out_bytes, queue_out_bytes(message));
 }
