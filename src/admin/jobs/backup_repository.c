@@ -28,7 +28,7 @@ static int find_owner(struct node *node, const struct backup_order *order, uint6
     return 0;
 }
 
-/* A copy of a data directory has the owner's identity too. Other troubles of the place are left to the backup. */
+/* A copied data directory has the original's owner id, so the ownership check passes it. The backup itself reports read errors. */
 static int check_is_no_copy(const struct claim *claim, const struct backup_order *order,
                             struct backup_failure *failure)
 {

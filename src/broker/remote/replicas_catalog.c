@@ -162,7 +162,7 @@ struct queue *replicas_apply_group(struct broker_shard *writer,
 
 /* ---- asking the cluster ---- */
 
-/* Without a majority proposals would pile up. The caller asks again. */
+/* Without an etcd majority the proposal is dropped, so that none pile up. The caller proposes again later. */
 void replicas_propose_group(struct broker_shard *here, struct str vhost,
                             struct catalog_queue_id queue, const struct replica_group *group)
 {

@@ -253,7 +253,7 @@ static void claim(struct replica *replica, struct replica_group *next)
         replica_propose(replica, next);
 }
 
-/* Rule 48. This copy's history is asked too, because the cluster's agreement may have been restored from a backup. */
+/* Rule 48. An etcd that was restored from a backup may wrongly say is_new, so this replica's own commit point is checked too. */
 static bool has_never_committed(const struct replica *replica)
 {
     return replica->group.is_new && copy_history_of(replica->queue)->committed.round == 0;

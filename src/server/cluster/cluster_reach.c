@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks that two nodes can work together. A join makes them before it erases anything, and so does a start that has to wait. */
+/* Checks the cookies and ports of other nodes, before a join erases this node's data and while a start waits for its cluster. */
 #include "server/cluster/cluster_life_internal.h"
 
 #include "base/err.h"

@@ -35,7 +35,7 @@ static bool take_room(struct mqtt_session *session, size_t rest_bytes)
 
     if (session->late_will_bytes > 0)
         return true;
-    /* A node that stops needs no memory for long, and all its clients leave at once. */
+    /* The limit does not apply while the node stops, because all wills come at once and must be stored. */
     if (!session->shard->broker->shard->stopping &&
         !mqtt_quota_allows(service->node, usage->late_will_bytes + bytes,
                            service->late_will_bytes + bytes, LATE_BYTES_MAX))
