@@ -90,12 +90,17 @@ def a_no_ack_shovel_that_cannot_push_it_loses_no_other():
     until(lambda: b"a no-ack link drops a message" in ours.log(), "the warning")
 
 
+def start_with(setting):
+    broker = start_ours(starts=False)
+    broker.options += ["--config", f"{broker.directory}/rabbitmq.conf"]
+    with open(broker.options[-1], "w") as file:
+        file.write(f"{setting}\n")
+    broker.start()
+    return broker
+
+
 if TOKKI:
-    wide = start_ours(starts=False)
-    wide.options += ["--config", f"{wide.directory}/rabbitmq.conf"]
-    with open(wide.options[-1], "w") as file:
-        file.write("frame_max = 524288\n")
-    wide.start()
+    wide = start_with("frame_max = 524288")
 
     @check
     def a_higher_frame_max_at_the_destination_lets_it_pass():
@@ -124,6 +129,19 @@ if TOKKI:
         eq([message["payload"] for message in peek(source, 2)], ["letter", "behind"])
         target.shovel(src_uri=source.uri, src_queue="q", dest_uri=target.local, dest_queue="q", ack_mode="no-ack")
         eq(target.bodies("q", 2), ["letter", "behind"])
+
+    @check
+    def a_no_ack_link_drops_only_the_bodies_above_its_own_limit():
+        narrow = start_with("max_message_size = 100000")
+        behind = numbers(2000)
+        for keys in {"src_queue": "q"}, {"src_protocol": "amqp10", "src_address": "/queues/q"}:
+            source, target = Site(ours), Site(narrow)
+            source.queue("q")
+            target.queue("q")
+            source.fill("q", [b"before", bytes(100_001), b"between", bytes(3_000_000), *behind])
+            target.shovel(src_uri=source.uri, dest_uri=target.local, dest_queue="q", ack_mode="no-ack", **keys)
+            eq(target.bodies("q", 2002), ["before", "between", *behind])
+        assert b"larger than max_message_size 100000" in narrow.log()
 
 
 @check

@@ -73,14 +73,25 @@ void end_set_stuck(struct end *end, const char *reason)
 
 void end_log_drop(const struct parcel *parcel, const char *reason)
 {
+    const struct message_draft message =
+        parcel ? parcel->message
+               : (struct message_draft){.exchange = STR(""), .routing_key = STR("")};
+
     log_warn_rarely("a no-ack link drops a message that it cannot carry; with the ack mode "
                     "on-confirm it would stay at the source",
-                    "exchange='%.*s' routing_key='%.*s' reason='%s'",
-                    STR_ARG(parcel->message.exchange), STR_ARG(parcel->message.routing_key),
-                    reason);
+                    "exchange='%.*s' routing_key='%.*s' reason='%s'", STR_ARG(message.exchange),
+                    STR_ARG(message.routing_key), reason);
 }
 
-bool end_admits(struct end *end, uint64_t body_bytes)
+void end_refuse(struct end *end, const struct parcel *parcel, const char *reason)
+{
+    if (end->has_no_acks)
+        end_log_drop(parcel, reason);
+    else
+        end_set_stuck(end, reason);
+}
+
+bool end_admits(struct end *end, const struct parcel *parcel, uint64_t body_bytes)
 {
     uint64_t most = node_limits(end->owner.site->broker->node)->message_max_bytes;
     char reason[END_ERROR_MAX];
@@ -88,9 +99,9 @@ bool end_admits(struct end *end, uint64_t body_bytes)
     if (body_bytes > most) {
         snprintf(reason, sizeof reason, "message size %llu is larger than max_message_size %llu",
                  (unsigned long long)body_bytes, (unsigned long long)most);
-        end_set_stuck(end, reason);
+        end_refuse(end, parcel, reason);
     }
-    return !end->is_stuck;
+    return body_bytes <= most && !end->is_stuck;
 }
 
 const struct vhost_view *end_local_view(const struct end *end)
@@ -138,6 +149,8 @@ static void start_request(struct end *end, const struct end_request *request)
         end_fail(end, "a name in %s is not UTF-8", amqp_method_find(method)->name);
         return;
     }
+    if (method == AMQP_BASIC_CONSUME)
+        end->has_no_acks = args.basic_consume.no_ack;
     if (request->mode == REQUEST_PASSIVE_FIRST && method == AMQP_QUEUE_DECLARE)
         args.queue_declare.passive = true;
     else if (request->mode == REQUEST_PASSIVE_FIRST)

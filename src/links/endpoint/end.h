@@ -152,6 +152,7 @@ struct end {
     bool is_closed; /* the owner hears nothing more */
     bool is_paused;
     bool is_stuck;
+    bool has_no_acks;     /* A source consumes without acknowledgements. */
     bool owes_deliveries; /* More may come, even after a cancel or a drain. */
     bool reports_returns; /* The owner of a remote AMQP 0-9-1 end may set this. */
     bool is_full;         /* publish no more than is at hand */
@@ -246,10 +247,13 @@ void end_set_open(struct end *end);
 void end_answer(struct end *end, const struct end_reply *reply);
 void end_set_full(struct end *end, bool is_full);
 void end_set_stuck(struct end *end, const char *reason);
-/* A no-ack link drops this message, because it cannot carry it. */
+/* A no-ack link drops this message, because it cannot carry it. `parcel` is NULL if its address is not known. */
 void end_log_drop(const struct parcel *parcel, const char *reason);
-/* May a source take a message of this size in? If not, it is stuck. */
-MUST_CHECK bool end_admits(struct end *end, uint64_t body_bytes);
+/* The link cannot carry a message of this source. With acknowledgements the source is stuck, and keeps the message. Without
+ * them it has given up those behind it too, so only this one is dropped. `parcel` as for end_log_drop. */
+void end_refuse(struct end *end, const struct parcel *parcel, const char *reason);
+/* Returns whether a source may take in a message of this size. Otherwise it is stuck, or has refused the message. */
+MUST_CHECK bool end_admits(struct end *end, const struct parcel *parcel, uint64_t body_bytes);
 PRINTF_LIKE(2, 3) void end_fail(struct end *end, const char *format, ...);
 
 static inline struct shard *end_shard(const struct end *end)

@@ -22,6 +22,7 @@ struct amqp10_end {
     uint64_t settled;      /* deliveries before these */
     uint32_t prefetch;
     bool is_pinging;
+    bool is_skipping; /* The message whose frames are arriving is too large. */
     char *partial; /* This heap buffer has the end.partial_bytes of a message of several frames. */
     size_t partial_room;
     uint64_t last_large_bytes;

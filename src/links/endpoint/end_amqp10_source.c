@@ -17,7 +17,7 @@ static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sec
         self->end.owner.events->delivered(self->end.owner.context, &made.parcel,
                                           self->settled + self->unsettled.count);
     else
-        end_set_stuck(&self->end, "the properties of a message are too large");
+        end_refuse(&self->end, &made.parcel, "the properties of a message are too large");
     amqp10_parcel_fini(&made);
 }
 
@@ -27,10 +27,12 @@ static void take_whole(struct amqp10_end *self, pn_delivery_t *delivery, struct 
 
     pn_link_advance(self->link);
     *RING_PUSH(&self->unsettled, pn_delivery_t *) = delivery;
-    if (amqp10_sections_parse(bytes, &sections) == 0)
+    if (self->is_skipping)
+        self->is_skipping = false;
+    else if (amqp10_sections_parse(bytes, &sections) == 0)
         hand_over(self, &sections);
     else
-        end_set_stuck(&self->end, "a message is malformed");
+        end_refuse(&self->end, NULL, "a message is malformed");
     if (self->is_presettled)
         amqp10_end_settle(&self->end, self->settled + 1, false, QUEUE_SETTLE_ACK);
 }
@@ -69,19 +71,22 @@ void amqp10_end_receive(struct amqp10_end *self, struct str payload)
 {
     pn_delivery_t *delivery = pn_link_current(self->link);
 
-    if (!end_admits(&self->end, self->end.partial_bytes + payload.len)) {
-        /* The message is too large. Reading stops, because Proton would keep each later delivery in memory. */
+    if (!self->is_skipping)
+        self->is_skipping = !end_admits(&self->end, NULL, self->end.partial_bytes + payload.len);
+    if (self->end.is_stuck) {
+        /* Reading stops, because Proton would keep each later delivery in memory. */
         client_reader_pause(&self->client.reader, true);
     } else if (!delivery || pn_link_credit(self->link) <= -EXCESS_MAX) {
         amqp10_client_fail(&self->client, "the server sent a message without credit");
     } else if (pn_delivery_aborted(delivery)) {
+        self->is_skipping = false;
         pn_delivery_settle(delivery);
-    } else if (pn_delivery_partial(delivery)) {
+    } else if (!pn_delivery_partial(delivery)) {
+        take_whole(self, delivery, self->partial ? add_to_partial(self, payload) : payload);
+    } else if (!self->is_skipping) {
         add_to_partial(self, payload);
         announce_if_large(self);
         return;
-    } else {
-        take_whole(self, delivery, self->partial ? add_to_partial(self, payload) : payload);
     }
     drop_partial(self);
 }

@@ -87,18 +87,11 @@ static void finish_arrival(struct remote_end *self, struct str body)
     arrival->body_room = 0;
 }
 
-/* Without acknowledgements the source has given up this message and those behind it, so to stop would lose them all. */
-static void meet_unreadable_header(struct remote_end *self)
+static bool skip_arrival(struct arrival *arrival)
 {
-    static const char reason[] = "the headers of a message exceed 512 KiB";
-
-    if (!self->consumer.request.no_ack) {
-        end_set_stuck(&self->end, reason);
-        return;
-    }
-    end_log_drop(&self->arrival.parcel, reason);
-    self->arrival.is_dropped = true;
-    self->arrival.expects = AMQP_FRAME_METHOD;
+    arrival->is_dropped = true;
+    arrival->expects = AMQP_FRAME_METHOD;
+    return true;
 }
 
 static bool take_header(struct remote_end *self, struct str payload)
@@ -108,14 +101,14 @@ static bool take_header(struct remote_end *self, struct str payload)
     char *at;
 
     if (payload.len == 0) {
-        meet_unreadable_header(self);
-        return true;
+        end_refuse(&self->end, &arrival->parcel, "the headers of a message exceed 512 KiB");
+        return skip_arrival(arrival);
     }
     if (amqp_content_header_decode(payload, &header) != 0 ||
         content_origin_len(header.properties) > 0)
         return false;
-    if (!end_admits(&self->end, header.body_size))
-        return true;
+    if (!end_admits(&self->end, &arrival->parcel, header.body_size))
+        return skip_arrival(arrival);
     end_announce(&self->end, header.body_size);
     if (payload.len > arrival->properties_room) {
         arrival->properties_room = payload.len;

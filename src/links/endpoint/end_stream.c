@@ -68,7 +68,8 @@ static void deliver_entry(struct stream_end *self)
     self->offset += entry.records;
     if (self->entries.failed) {
         end_set_stuck(&self->end, "a chunk of the stream is malformed");
-    } else if ((int64_t)self->offset > self->start && end_admits(&self->end, entry.bytes.len)) {
+    } else if ((int64_t)self->offset > self->start &&
+               end_admits(&self->end, NULL, entry.bytes.len)) {
         amqp10_parcel_of_entry(&made, &self->end, &entry, offset);
         self->end.owner.events->delivered(self->end.owner.context, &made.parcel,
                                           ++self->deliveries);

@@ -328,7 +328,7 @@ bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel, si
 {
     if (rewrite_begin(&bridge->rewrite, parcel->message.properties, BRIDGE_TABLE_MAX + more_bytes))
         return true;
-    end_set_stuck(bridge->mover.source, "a message has malformed properties");
+    end_refuse(bridge->mover.source, parcel, "a message has malformed properties");
     return false;
 }
 
