@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/log/pin.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -364,11 +365,17 @@ static void note_part(void *context, const char *name)
         (void)snprintf(search->stranger, sizeof search->stranger, "%s", name);
 }
 
+/* Returns 0 for a part of a release before 0.12.0. */
+static uint64_t history_of(const struct manifest *part)
+{
+    return (uint64_t)json_integer_value(json_object_get(part->about, "history"));
+}
+
 /* A cluster may have renamed or replaced all its nodes, or have begun a new history by a forced start, but hardly both. */
 static bool is_of_other_cluster(const struct manifest *part, const json_t *own_nodes,
                                 uint64_t own_history)
 {
-    uint64_t history = (uint64_t)json_integer_value(json_object_get(part->about, "history"));
+    uint64_t history = history_of(part);
     const json_t *nodes = json_object_get(part->about, "nodes");
     bool is_other = history != 0 && history != own_history;
 
@@ -419,6 +426,41 @@ static int open_directory(const struct backup_order *order, bool claims,
     return rc;
 }
 
+/* A member that has lost its disk must not stop its cluster's backups. But its last part may have the only copy of its
+ * unreplicated queues, so that gets another name, under which readers still find it. */
+static int keep_part_of_lost_disk(struct taking *taking)
+{
+    const struct node *node = taking->snapshot.node;
+    struct backup_directory *directory = &taking->directory;
+    const struct manifest *last = directory_newest(directory);
+    struct arena arena = {0};
+    const char *kept;
+    int rc;
+
+    if (!last || history_of(last) != atomic_load(&node->peers.history) ||
+        strtoull(manifest_text(last, "directory"), NULL, 16) == log_directory_id(node->log))
+        return 0;
+    kept =
+        arena_print(
+            &arena, "%s.replaced-%llu", directory->path,
+            (unsigned long long)json_integer_value(json_object_get(last->about, "time_ms")) / 1000)
+            .data;
+    if (rename(directory->path, kept) == 0) {
+        log_warn(
+            "this node has a new data directory, so its part of the previous backup was moved "
+            "aside. Restore its unreplicated queues from there with restore --queue, or delete it",
+            "path='%s'", kept);
+        directory_close(directory);
+        rc = open_directory(taking->snapshot.order, true, directory, taking->failure);
+    } else {
+        rc = -errno;
+        (void)backup_fail(taking->failure, rc, "cannot rename '%s' to '%s': %s", directory->path,
+                          kept, err_text(rc));
+    }
+    arena_fini(&arena);
+    return rc;
+}
+
 static int take_into(struct taking *taking, json_t **claims)
 {
     struct backup_directory *directory = &taking->directory;
@@ -451,7 +493,7 @@ static int take_into(struct taking *taking, json_t **claims)
 int backup_take(struct node *node, const struct backup_order *order,
                 struct backup_progress *progress, json_t **claims, struct backup_failure *failure)
 {
-    struct taking taking = {.failure = failure};
+    struct taking taking = {.failure = failure, .directory.lock_fd = -1};
     int rc = snapshot_init(&taking.snapshot, node, order, progress, failure);
 
     *claims = NULL;
@@ -459,10 +501,11 @@ int backup_take(struct node *node, const struct backup_order *order,
         rc = check_same_cluster(node, order, failure);
     if (rc == 0)
         rc = open_directory(order, true, &taking.directory, failure);
-    if (rc == 0) {
+    if (rc == 0 && order->set)
+        rc = keep_part_of_lost_disk(&taking);
+    if (rc == 0)
         rc = take_into(&taking, claims);
-        directory_close(&taking.directory);
-    }
+    directory_close(&taking.directory);
     mem_free(taking.is_due);
     snapshot_fini(&taking.snapshot);
     return rc;

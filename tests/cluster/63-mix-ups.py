@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 300
 # A node on the wrong data directory, or a copy that backs up to the original's place, destroys nothing.
+import glob
 import subprocess
 
-from backups import back_up, counts, ctl
+from backups import back_up, backs_up, counts, ctl
 from cluster import Node
-from harness import check, eq, main
+from harness import check, eq, main, until
 from replicated import bodies, empty, fill, numbers
 
 
@@ -92,6 +93,31 @@ def a_cluster_whose_nodes_were_all_replaced_keeps_its_backup_directory():
     back_up(new[0], path)
     eq(counts(path), {"later": 0})
     halt(*new)
+
+
+@check
+def backups_go_on_after_a_lost_disk_and_keep_its_last_part():
+    first, second, lost = nodes = cluster_of("jlm")
+    path = f"{first.directory}/backup"
+    lost.declare("only-there")
+    fill(lost, "only-there", numbers(0, 10))
+    back_up(first, path)
+    lost.wipe()
+    lost.start()
+    lost.join(first)
+    until(lambda: backs_up(second, path), "a backup")
+    back_up(first, path)
+    eq(counts(path), {"only-there": 0})
+    (kept,) = glob.glob(f"{path}/{lost.name}.replaced-*")
+    ctl(first.data, "restore", kept, "--queue", "only-there")
+    eq(bodies(empty(first, "only-there")), numbers(0, 10))
+    for node in nodes:
+        node.wipe()
+        node.start()
+    for node in nodes[1:]:
+        node.join(first)
+    assert "a backup of another data directory" in ctl(first.data, "backup", path, code=69)
+    halt(*nodes)
 
 
 def with_backups(letter, is_scheduled):
