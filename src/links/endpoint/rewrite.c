@@ -101,15 +101,21 @@ bool rewrite_begin(struct rewrite *rewrite, struct str properties, size_t more_b
 
 bool rewrite_remove_headers(struct rewrite *rewrite, struct str names)
 {
+    struct str written = writer_text(&rewrite->headers);
     struct table_value value;
+    struct table_value newer;
     struct table_iter iter;
     struct str name;
+    bool has_any = false;
 
     table_iter_init(&iter, rewrite->props.headers);
-    while (table_next(&iter, &name, &value))
-        if (!str_has_word(names, name))
+    while (table_next(&iter, &name, &value)) {
+        if (str_has_word(names, name))
+            has_any = true;
+        else if (!table_find(written, name, &newer))
             table_put(&rewrite->headers, name, &value);
-    if (writer_len(&rewrite->headers) == rewrite->props.headers.len)
+    }
+    if (!has_any)
         return false;
     rewrite->props.headers = STR("");
     rewrite->props.flags &= (uint16_t)~CONTENT_HAS_HEADERS;

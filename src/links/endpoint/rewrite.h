@@ -16,7 +16,7 @@ struct rewrite {
 
 /* `properties` are borrowed until the finish, and grow by `more_bytes` at most. False: they are malformed. */
 MUST_CHECK bool rewrite_begin(struct rewrite *rewrite, struct str properties, size_t more_bytes);
-/* Call this before adding headers. `names` have spaces between them. Returns false if the message has none of them. */
+/* Headers that are added later replace none. `names` have spaces between them. Returns false if the message has none of them. */
 bool rewrite_remove_headers(struct rewrite *rewrite, struct str names);
 /* The new properties, valid until the next begin. */
 struct str rewrite_finish(struct rewrite *rewrite);

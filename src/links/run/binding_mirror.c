@@ -43,17 +43,20 @@ static int64_t hops_left(const struct bridge *bridge, struct str arguments)
     return MIN(MAX(definition_number(value.bytes, "hops", 0), (int64_t)1) - 1, most);
 }
 
-static struct str add_hop(struct arena *arena, const struct bridge *bridge, struct str arguments,
-                          int64_t hops)
+/* RabbitMQ does not count equal bindings that it passes on. So those of the two collectors must differ, or the deletion of
+ * the old collector would unbind the new one's messages at the next upstream. */
+static struct str add_hop(struct arena *arena, const struct bridge *bridge, struct str collector,
+                          struct str arguments, int64_t hops)
 {
     const struct end *here = bridge->mover.destination;
     char entry[BRIDGE_TABLE_MAX];
-    char exchange[2 * 256];
+    char exchange[2 * 256 + 2];
     struct writer hop = writer_of(entry, sizeof entry);
     struct writer w;
     size_t room;
 
-    snprintf(exchange, sizeof exchange, "%s:%.*s", here->vhost, STR_ARG(bridge->plan.name));
+    snprintf(exchange, sizeof exchange, "%s:%.*s %c", here->vhost, STR_ARG(bridge->plan.name),
+             collector.data[collector.len - 1]);
     table_put_longstr(&hop, STR("cluster-name"), str_from_c(here->cluster_name));
     table_put_longstr(&hop, STR("vhost"), str_from_c(here->vhost));
     table_put_longstr(&hop, STR("exchange"), str_from_c(exchange));
@@ -67,7 +70,7 @@ static struct str add_hop(struct arena *arena, const struct bridge *bridge, stru
 }
 
 static void collect(struct binding_mirror *out, const struct bridge *bridge,
-                    const struct exchange *exchange)
+                    const struct exchange *exchange, struct str collector)
 {
     const struct binding *binding;
     struct hamt_iter iter;
@@ -78,9 +81,9 @@ static void collect(struct binding_mirror *out, const struct bridge *bridge,
     while ((binding = view_next_binding(&iter))) {
         int64_t hops = hops_left(bridge, binding->arguments);
         if (hops > 0)
-            out->all[count++] =
-                (struct mirrored_binding){arena_copy(&out->arena, binding->routing_key),
-                                          add_hop(&out->arena, bridge, binding->arguments, hops)};
+            out->all[count++] = (struct mirrored_binding){
+                arena_copy(&out->arena, binding->routing_key),
+                add_hop(&out->arena, bridge, collector, binding->arguments, hops)};
     }
     qsort(out->all, count, sizeof *out->all, compare);
     for (size_t i = 0; i < count; i++)
@@ -122,7 +125,7 @@ void binding_mirror_update(struct binding_mirror *mirror, struct federation_link
 
     if (mirror->all && mirror->generation == exchange->generation)
         return;
-    collect(&wanted, bridge, exchange);
+    collect(&wanted, bridge, exchange, collector);
     ask_for_difference(&wanted, mirror, bridge->mover.source, AMQP_EXCHANGE_BIND, bind);
     ask_for_difference(mirror, &wanted, bridge->mover.source, AMQP_EXCHANGE_UNBIND, bind);
     binding_mirror_clear(mirror);

@@ -51,6 +51,18 @@ static void act_for_author(const struct bridge_plan *plan, struct address *addre
     address->acts_for_author = true;
 }
 
+bool bridge_source_address(const struct bridge *bridge, struct address *out)
+{
+    char why[URI_ERROR_MAX];
+
+    if (address_parse(bridge_uri(bridge, true), out, why) != 0)
+        return false;
+    out->uri.query = STR(""); /* It lies in the bridge's definition. */
+    act_for_author(&bridge->plan, out);
+    address_add_defaults(out, &bridge->host->site.settings->amqp091_tls);
+    return true;
+}
+
 /* A broker in an alarm stops reading from publishers, so acks need a connection of their own. */
 static uint64_t sharing_key(const struct bridge *bridge, const struct address *address,
                             bool is_source)

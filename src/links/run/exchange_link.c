@@ -12,33 +12,15 @@
  *
  * A binding that reaches the upstream late misses messages, so bindings never wait for the destination. A paused source
  * reads no replies, and therefore every request behind basic.consume has `nowait`. */
-#include "core/routing/hops.h"
-#include "links/run/binding_mirror.h"
+#include "links/run/exchange_link.h"
+
 #include "links/run/component.h"
 #include "links/run/host.h"
+#include "links/run/queue_cleanup.h"
 
 #include <stdio.h>
 
-/* Leaves room for the suffix of a collector. */
-#define QUEUE_NAME_MAX 253
 #define CHECK_MS 30000U
-
-struct exchange_link {
-    struct federation_link link;
-    struct binding_mirror mirror;
-    struct hop_target here;
-    char cluster_name[CLUSTER_NAME_MAX + 1]; /* of `here` */
-    bool uses_fanout;                        /* the upstream lacks the type x-federation-upstream */
-    char queue[QUEUE_NAME_MAX + 1];
-    char collector[256];
-    char old_collector[256];
-    char lock[256];
-};
-
-static struct exchange_link *exchange_link_of(struct bridge *bridge)
-{
-    return CONTAINER_OF(bridge, struct exchange_link, link.bridge);
-}
 
 static const struct exchange *find_exchange(const struct bridge *bridge)
 {
@@ -52,6 +34,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
     char entry[BRIDGE_TABLE_MAX];
     struct writer hop = writer_of(entry, sizeof entry);
 
+    self->queue.delivered_ms = bridge_broker(bridge)->shard->now_ms;
     if (!federation_begin_hop(&self->link, "exchange", parcel, &hop))
         return;
     if (!hops_allow(rewrite->props.headers, STR(HOPS_OF_MESSAGE), &self->here)) {
@@ -76,12 +59,19 @@ static void mirror_bindings(struct bridge *bridge)
         binding_mirror_update(&self->mirror, &self->link, exchange, str_from_c(self->collector));
 }
 
+static void on_consuming(void *bridge, const struct end_reply *reply)
+{
+    exchange_link_of(bridge)->queue.started_ms = bridge_broker(bridge)->shard->now_ms;
+    bridge_activate(bridge, reply);
+}
+
 static void consume(struct bridge *bridge)
 {
-    const struct amqp_basic_consume request = {.queue = str_from_c(exchange_link_of(bridge)->queue),
-                                               .no_ack = bridge->mover.mode == ACK_NEVER};
+    const struct amqp_basic_consume request = {
+        .queue = upstream_queue_source(&exchange_link_of(bridge)->queue),
+        .no_ack = bridge->mover.mode == ACK_NEVER};
 
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_activate);
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, on_consuming);
 }
 
 /* ---- setting up, last step first ---- */
@@ -91,7 +81,8 @@ static void on_bound(void *context, const struct end_reply *reply)
     struct bridge *bridge = context;
     bool is_idle = bridge->mover.is_source_idle;
 
-    redelivery_await_destination(bridge, str_from_c(exchange_link_of(bridge)->queue), consume);
+    redelivery_await_destination(bridge, upstream_queue_source(&exchange_link_of(bridge)->queue),
+                                 consume);
     if (is_idle)
         bridge_run(bridge, reply);
 }
@@ -102,17 +93,32 @@ static void delete_collector(struct end *upstream, const char *name)
             &(struct amqp_exchange_delete){.exchange = str_from_c(name)}, NULL);
 }
 
+static void delete_former_collectors(struct exchange_link *self)
+{
+    char name[sizeof self->queue.former + 2];
+
+    for (const char *suffix = "AB"; *suffix; suffix++) {
+        snprintf(name, sizeof name, "%s %c", self->queue.former, *suffix);
+        delete_collector(self->link.bridge.mover.source, name);
+    }
+}
+
+/* Beside a former queue the new one is bound last, because both get each message until the old collector is gone. */
 static void bind_and_consume(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
     struct exchange_link *self = exchange_link_of(bridge);
     struct end *upstream = bridge->mover.source;
-    const struct amqp_queue_bind bind = {.queue = str_from_c(self->queue),
+    const struct amqp_queue_bind bind = {.queue = str_from_c(self->queue.bound),
                                          .exchange = str_from_c(self->collector)};
 
     (void)reply;
+    if (self->queue.former[0] != '\0')
+        mirror_bindings(bridge);
     end_ask(upstream, AMQP_QUEUE_BIND, &bind, NULL);
     mirror_bindings(bridge);
+    if (self->queue.is_renamed)
+        delete_former_collectors(self);
     delete_collector(upstream, self->old_collector);
     end_ask(upstream, AMQP_QUEUE_DELETE,
             &(struct amqp_queue_delete){.queue = str_from_c(self->lock)}, NULL);
@@ -127,8 +133,8 @@ static void declare_collector(void *context, const struct end_reply *probe)
     struct writer w = writer_of(arguments, sizeof arguments);
     struct amqp_exchange_declare declare = {.durable = true, .auto_delete = true, .internal = true};
 
-    snprintf(self->collector, sizeof self->collector, "%s %c", self->queue, has_b ? 'A' : 'B');
-    snprintf(self->old_collector, sizeof self->old_collector, "%s %c", self->queue,
+    snprintf(self->collector, sizeof self->collector, "%s %c", self->queue.name, has_b ? 'A' : 'B');
+    snprintf(self->old_collector, sizeof self->old_collector, "%s %c", self->queue.name,
              has_b ? 'B' : 'A');
     table_put_longstr(&w, STR("x-internal-purpose"), STR("federation"));
     table_put_i64(&w, STR("x-max-hops"), self->here.max_hops);
@@ -141,58 +147,45 @@ static void declare_collector(void *context, const struct end_reply *probe)
     end_ensure(self->link.bridge.mover.source, AMQP_EXCHANGE_DECLARE, &declare, bind_and_consume);
 }
 
-static void on_queue_declared(void *context, const struct end_reply *reply)
+static void find_collector(void *context, const struct end_reply *reply)
+{
+    struct exchange_link *self = exchange_link_of(context);
+    struct amqp_exchange_declare probe = {.type = STR("fanout"), .passive = true};
+
+    (void)reply;
+    snprintf(self->collector, sizeof self->collector, "%s B", self->queue.name);
+    probe.exchange = str_from_c(self->collector);
+    end_try(self->link.bridge.mover.source, AMQP_EXCHANGE_DECLARE, &probe, declare_collector);
+}
+
+/* A policy of RabbitMQ may have federated the lock of an earlier release, which has left an ordinary queue of that name.
+ * Unlike a lock that is held, that queue can be counted. It is deleted in the lock's place. */
+static void on_locked(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    if (reply->code == AMQP_RESOURCE_LOCKED)
+        end_count(bridge->mover.source, str_from_c(exchange_link_of(bridge)->lock), NULL);
+    else if (reply->code != 0)
+        end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
+    upstream_queue_declare(bridge, find_collector);
+}
+
+static void take_lock(void *context, const struct end_reply *reply)
 {
     struct exchange_link *self = exchange_link_of(context);
     struct end *upstream = self->link.bridge.mover.source;
-    struct amqp_exchange_declare probe = {.type = STR("fanout"), .passive = true};
-
-    if (reply->code == AMQP_PRECONDITION_FAILED) /* to replace it would lose its messages */
-        log_to(LOG_FEDERATION, LOG_WARN,
-               "The upstream's queue keeps its old arguments until it is deleted: %.*s",
-               STR_ARG(reply->text));
-    else if (reply->code != 0)
-        end_fail(upstream, "%.*s", STR_ARG(reply->text));
-    snprintf(self->lock, sizeof self->lock, "%s L", self->queue);
-    end_ask(upstream, AMQP_QUEUE_DECLARE,
-            &(struct amqp_queue_declare){.queue = str_from_c(self->lock), .exclusive = true}, NULL);
-    snprintf(self->collector, sizeof self->collector, "%s B", self->queue);
-    probe.exchange = str_from_c(self->collector);
-    end_try(upstream, AMQP_EXCHANGE_DECLARE, &probe, declare_collector);
-}
-
-static void declare_queue(struct exchange_link *self)
-{
-    static const char *const keys[][2] = {{"expires", "x-expires"},
-                                          {"message-ttl", "x-message-ttl"},
-                                          {"queue-type", "x-queue-type"},
-                                          {"ha-policy", "x-ha-policy"}};
-    struct amqp_queue_declare declare = {.queue = str_from_c(self->queue), .durable = true};
-    char arguments[BRIDGE_TABLE_MAX];
+    struct amqp_queue_declare declare = {.exclusive = true};
+    char arguments[64];
     struct writer w = writer_of(arguments, sizeof arguments);
-    struct table_value value;
 
+    (void)reply;
+    memcpy(self->upstream_cluster, upstream->cluster_name, sizeof self->upstream_cluster);
+    snprintf(self->lock, sizeof self->lock, "%s L", self->queue.name);
     table_put_longstr(&w, STR("x-internal-purpose"), STR("federation"));
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (definition_find(self->link.bridge.plan.definition, keys[i][0], &value))
-            table_put(&w, str_from_c(keys[i][1]), &value);
+    declare.queue = str_from_c(self->lock);
     declare.arguments = writer_text(&w);
-    end_try(self->link.bridge.mover.source, AMQP_QUEUE_DECLARE, &declare, on_queue_declared);
-}
-
-/* "federation: there -> cluster:vhost:exchange", without what is equal on both sides. False: it is too long. */
-static bool name_queue(struct exchange_link *self)
-{
-    const struct bridge *bridge = &self->link.bridge;
-    bool has_vhost = !str_equals(self->here.vhost, str_from_c(bridge->mover.source->vhost));
-    bool has_name = has_vhost || !str_equals(bridge->plan.name, self->link.upstream_name);
-    struct str vhost = has_vhost ? self->here.vhost : STR("");
-    struct str name = has_name ? bridge->plan.name : STR("");
-
-    return snprintf(self->queue, sizeof self->queue, "federation: %.*s -> %.*s%s%.*s%s%.*s",
-                    STR_ARG(self->link.upstream_name), STR_ARG(self->here.cluster),
-                    has_vhost ? ":" : "", STR_ARG(vhost), has_name ? ":" : "",
-                    STR_ARG(name)) <= QUEUE_NAME_MAX;
+    end_try(upstream, AMQP_QUEUE_DECLARE, &declare, on_locked);
 }
 
 static void ensure_exchange(struct exchange_link *self, const struct exchange *like)
@@ -222,44 +215,98 @@ static void prepare(struct bridge *bridge)
                                      definition_number(bridge->plan.definition, "max-hops", 1)};
     /* A RabbitMQ without the plugin has closed the last connection for it. */
     self->uses_fanout |= strstr(bridge->error, "exchange type 'x-federation-upstream'") != NULL;
-    if (!exchange || !name_queue(self)) {
-        end_fail(here, "%s",
-                 exchange ? "the name of the upstream's queue would be too long"
-                          : "the exchange is gone");
+    if (!exchange) {
+        end_fail(here, "the exchange is gone");
         return;
     }
+    self->next_check_ms = 0;
     ensure_exchange(self, exchange);
-    declare_queue(self);
+    upstream_queue_name(bridge, take_lock);
 }
 
 /* ---- watching and leaving ---- */
 
 /* Nothing tells a consumer that its queue gets no messages any more. A missing exchange fails the link, which then
  * builds everything anew. One that was declared again since the last check only lacks its bindings. */
-static void tick(struct bridge *bridge)
+static void check_upstream(struct bridge *bridge)
 {
     struct exchange_link *self = exchange_link_of(bridge);
     struct amqp_exchange_declare check = {.exchange = self->link.upstream_name,
                                           .type = STR("fanout"),
                                           .passive = true,
                                           .nowait = true};
-    uint32_t check_ms = bridge->host->site.settings->exchange_check_ms;
 
-    bridge_tick_in(bridge, check_ms != 0 ? check_ms : CHECK_MS);
-    mirror_bindings(bridge); /* those that came while it was starting */
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     check.exchange = str_from_c(self->collector);
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     binding_mirror_renew(&self->mirror, &self->link, str_from_c(self->collector));
 }
 
-/* The collector is auto-delete, so it goes with the queue. */
+static void tick(struct bridge *bridge)
+{
+    struct exchange_link *self = exchange_link_of(bridge);
+    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+    uint32_t set_ms = bridge->host->site.settings->exchange_check_ms;
+    uint32_t check_ms = set_ms != 0 ? set_ms : CHECK_MS;
+    bool is_changing = upstream_queue_is_changing(bridge);
+
+    bridge_tick_in(bridge, is_changing ? UPSTREAM_QUEUE_TICK_MS : check_ms);
+    mirror_bindings(bridge); /* those that came while it was starting */
+    if (!is_changing || now_ms >= self->next_check_ms) {
+        self->next_check_ms = now_ms + check_ms;
+        check_upstream(bridge);
+    }
+    if (is_changing && bridge->state == BRIDGE_RUNNING)
+        upstream_queue_tick(bridge);
+}
+
+static void catalog_changed(struct bridge *bridge)
+{
+    mirror_bindings(bridge);
+    if (upstream_queue_is_changing(bridge))
+        bridge_tick_in(bridge, UPSTREAM_QUEUE_TICK_MS);
+}
+
+static void delete_queue(struct exchange_link *self, const char *name)
+{
+    end_ask(self->link.bridge.mover.source, AMQP_QUEUE_DELETE,
+            &(struct amqp_queue_delete){.queue = str_from_c(name)}, NULL);
+}
+
+/* A collector is auto-delete, so it goes with its queue. */
+static void remove_queues(struct exchange_link *self,
+                          void (*remove)(struct exchange_link *self, const char *name))
+{
+    const struct upstream_queue *queue = &self->queue;
+
+    if (federation_keeps_resources(&self->link.bridge) || queue->name[0] == '\0')
+        return;
+    remove(self, queue->bound[0] != '\0' ? queue->bound : queue->name);
+    if (queue->former[0] != '\0')
+        remove(self, queue->former);
+}
+
+static void on_cleaned_up(void *bridge, const struct end_reply *reply)
+{
+    (void)reply;
+    exchange_link_of(bridge)->has_cleaned_up = true;
+}
+
 static void clean_up(struct bridge *bridge)
 {
-    const struct amqp_queue_delete request = {.queue = str_from_c(exchange_link_of(bridge)->queue)};
+    if (queue_cleanup_must_wait(exchange_link_of(bridge)))
+        return;
+    remove_queues(exchange_link_of(bridge), delete_queue);
+    end_then(bridge->mover.source, on_cleaned_up);
+}
 
-    if (!definition_says(bridge->plan.definition, "resource-cleanup-mode", "never"))
-        end_ask(bridge->mover.source, AMQP_QUEUE_DELETE, &request, NULL);
+/* A link that leaves for another definition may get another upstream with it. */
+static void stopping(struct bridge *bridge)
+{
+    struct exchange_link *self = exchange_link_of(bridge);
+
+    if (bridge->stop >= BRIDGE_LEAVES && !bridge->host->is_stopping && !self->has_cleaned_up)
+        remove_queues(self, queue_cleanup_start);
 }
 
 static void describe(const struct bridge *bridge, struct writer *row)
@@ -283,7 +330,8 @@ const struct bridge_kind exchange_link_kind = {
     .forward = forward,
     .describe = describe,
     .tick = tick,
-    .catalog_changed = mirror_bindings,
+    .catalog_changed = catalog_changed,
     .clean_up = clean_up,
+    .stopping = stopping,
     .fini = fini,
 };

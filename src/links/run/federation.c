@@ -29,6 +29,11 @@ bool federation_begin_hop(struct federation_link *link, const char *type,
     return true;
 }
 
+bool federation_keeps_resources(const struct bridge *bridge)
+{
+    return definition_says(bridge->plan.definition, "resource-cleanup-mode", "never");
+}
+
 static struct str status_of(const struct bridge *bridge)
 {
     if (bridge->state >= BRIDGE_RUNNING)

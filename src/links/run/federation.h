@@ -18,6 +18,8 @@ void federation_prepare(struct federation_link *link, const char *type);
 /* bridge_begin_rewrite, and begin `hop`, the message's new entry in x-received-from. */
 MUST_CHECK bool federation_begin_hop(struct federation_link *link, const char *type,
                                      const struct parcel *parcel, struct writer *hop);
+/* Returns whether the link must leave its queues at the upstream. */
+bool federation_keeps_resources(const struct bridge *bridge);
 void federation_describe(const struct bridge *bridge, const char *type, struct writer *row);
 
 #endif

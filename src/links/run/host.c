@@ -3,6 +3,7 @@
 #include "links/run/host.h"
 
 #include "broker/state/names.h"
+#include "links/run/queue_cleanup.h"
 #include "links/run/stream_offset.h"
 
 #define SCAN_PAUSE_MS 10U
@@ -119,6 +120,7 @@ void host_stop(struct bridge_host *host)
     timer_stop(&host->site.broker->shard->timers, &host->timer);
     host->scan++;
     stop_unwanted(host, BRIDGE_LEAVES);
+    queue_cleanups_stop(host);
 }
 
 void host_init(struct bridge_host *host, struct broker_shard *broker,
@@ -127,6 +129,7 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     host->site.broker = broker;
     host->site.settings = settings;
     host->site.spools = (struct spool_site){.broker = broker, .space = spool_space};
+    list_init(&host->cleanups);
     list_init(&host->site.waiting_links);
     list_init(&host->site.turns);
     list_init(&host->site.local_connections);

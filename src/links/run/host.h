@@ -13,6 +13,7 @@ struct bridge_host {
     struct end_site site;
     struct list buckets[HOST_BUCKETS]; /* struct bridge, by id */
     uint32_t count;
+    struct list cleanups; /* queue_cleanup.h */
     uint32_t storing; /* stream offsets on their way to the catalog: a stop waits for them ... */
     uint32_t storing_last; /* ... and a scan for those of shovels that have stopped */
     uint32_t amqp10_moves; /* migrating queues that have an AMQP 1.0 connection */
@@ -46,6 +47,10 @@ void host_want(struct bridge_host *host, const struct bridge_plan *plan, uint64_
 
 /* Call host_want for each bridge that should exist. */
 void plans_walk(struct bridge_host *host);
+typedef void plan_visitor(void *context, const struct bridge_plan *plan, uint64_t id);
+/* Calls `visit` for each link that this exchange should have, on any node. */
+void plans_visit_exchange(struct bridge_host *host, struct vhost *vhost, struct str name,
+                          plan_visitor *visit, void *context);
 /* The same on all nodes. The vhost of a static shovel is "". */
 uint64_t shovel_id(struct str vhost, struct str name);
 

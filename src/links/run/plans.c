@@ -109,6 +109,8 @@ struct federated {
     struct bridge_host *host;
     const struct vhost_view *view;
     struct bridge_plan plan; /* without the upstream */
+    plan_visitor *visit;     /* It gets each link. */
+    void *context;
 };
 
 /* A member of an upstream set. Its texts are empty for a link that is of no set. */
@@ -157,8 +159,7 @@ static void want_link(const struct federated *object, struct str upstream, struc
         plan.objection = "A policymaker's upstream set needs its own 'uri' to override the queue "
                          "or exchange of another user's upstream";
     id = str_hash(definition_text(plan.definition, key, plan.name), id);
-    host_want(object->host, &plan, id,
-              is_queue || is_of_this_node(object->host->site.broker->node, id, 0));
+    object->visit(object->context, &plan, id);
     mem_free(w.start);
 }
 
@@ -229,6 +230,19 @@ static void walk_exchanges(struct federated object)
             is_of_this_shard(object.host, exchange->name_hash))
             follow_policy(&object, TYPE_EXCHANGE);
     }
+}
+
+void plans_visit_exchange(struct bridge_host *host, struct vhost *vhost, struct str name,
+                          plan_visitor *visit, void *context)
+{
+    const struct federated object = {host,
+                                     catalog_view(vhost),
+                                     {.kind = &exchange_link_kind, .vhost = vhost, .name = name},
+                                     visit,
+                                     context};
+
+    if (!object.view->deleted && view_find_exchange(object.view, name))
+        follow_policy(&object, TYPE_EXCHANGE);
 }
 
 /* A queue's link runs on the queue's shard, where it sees the consumers. The queue of an exchange's link has none. */
@@ -340,9 +354,18 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
                   !vhost || is_of_this_node(node, id, shovel_needed_version(definition)));
 }
 
+static void want_federated(void *context, const struct bridge_plan *plan, uint64_t id)
+{
+    struct bridge_host *host = context;
+
+    host_want(host, plan, id,
+              plan->kind == &queue_link_kind || is_of_this_node(host->site.broker->node, id, 0));
+}
+
 static void walk_vhost(struct bridge_host *host, struct vhost *vhost)
 {
-    const struct federated object = {host, catalog_view(vhost), {.vhost = vhost}};
+    const struct federated object = {
+        host, catalog_view(vhost), {.vhost = vhost}, want_federated, host};
     const struct setting *parameter;
     bool has_upstreams = false;
     struct hamt_iter iter;

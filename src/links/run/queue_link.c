@@ -127,6 +127,17 @@ static void add_headers(struct rewrite *rewrite, const struct parcel *parcel, st
     put_hops(&rewrite->headers, STR(""), hop);
 }
 
+/* The keys were meant for the upstream's exchange. Here they would route the message's dead letter, or its retry. */
+static void rename_cc(struct rewrite *rewrite)
+{
+    struct table_value keys;
+
+    if (!table_find(rewrite->props.headers, STR("CC"), &keys))
+        return;
+    table_put(&rewrite->headers, STR("x-original-cc"), &keys);
+    (void)rewrite_remove_headers(rewrite, STR("CC"));
+}
+
 static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct queue_link *self = queue_link_of(bridge);
@@ -137,6 +148,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
     if (!federation_begin_hop(&self->link, "queue", parcel, &hop))
         return;
     add_headers(&bridge->rewrite, parcel, &hop);
+    rename_cc(&bridge->rewrite);
     parcel->message.properties = rewrite_finish(&bridge->rewrite);
     parcel->message.exchange = STR("");
     parcel->message.routing_key = parcel->queue = bridge->plan.name;

@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A substitute is found at the upstream, so its replacement survives a restart. A former cluster name is only in memory. */
+#include "links/run/upstream_queue.h"
+
+#include "links/run/exchange_link.h"
+
+#include <stdio.h>
+
+/* A former queue that has delivered nothing for this long may be empty. */
+#define QUIET_MS 500U
+/* A queue's other consumer may be this link's last connection, which ends within a few heartbeats. So the link tries again
+ * after pauses that double from this one. */
+#define FIRST_PAUSE_MS 100U
+/* After so many attempts, which take 3 s, the bound queue no longer waits for the former one. */
+#define ATTEMPTS_IN_ORDER 5U
+/* After 100 s, a queue with a former name is left to the other cluster that consumes from it. */
+#define ATTEMPTS_TO_RENAME 10U
+/* After 30 minutes, the link no longer reconnects for a replacement. */
+#define ATTEMPTS_MAX 14U
+
+static struct upstream_queue *queue_of(struct bridge *bridge)
+{
+    return &exchange_link_of(bridge)->queue;
+}
+
+static void try_counting(struct bridge *bridge, const char *name, end_replied *then)
+{
+    end_try(bridge->mover.source, AMQP_QUEUE_DECLARE,
+            &(struct amqp_queue_declare){.queue = str_from_c(name), .passive = true}, then);
+}
+
+/* Returns true, and fails the link, if the request was refused with another code than `expected`. */
+static bool has_failed(struct bridge *bridge, const struct end_reply *reply, int expected)
+{
+    if (reply->code == 0 || reply->code == expected)
+        return false;
+    end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
+    return true;
+}
+
+static void finish(struct bridge *bridge)
+{
+    end_then(bridge->mover.source, queue_of(bridge)->then);
+}
+
+static void set_former(struct upstream_queue *queue, const char *name)
+{
+    if (strcmp(queue->former, name) == 0)
+        return;
+    snprintf(queue->former, sizeof queue->former, "%s", name);
+    queue->reads_former = name[0] != '\0';
+    queue->is_renamed = queue->is_former_quiet = false;
+    queue->attempts = 0;
+}
+
+/* ---- the name ---- */
+
+/* "federation: there -> cluster:vhost:exchange", without what is equal on both sides. False: it is too long. */
+static bool make_name(struct bridge *bridge, const char *cluster_name)
+{
+    struct exchange_link *link = exchange_link_of(bridge);
+    bool has_vhost = !str_equals(link->here.vhost, str_from_c(bridge->mover.source->vhost));
+    bool has_name = has_vhost || !str_equals(bridge->plan.name, link->link.upstream_name);
+    struct str vhost = has_vhost ? link->here.vhost : STR("");
+    struct str name = has_name ? bridge->plan.name : STR("");
+
+    if (snprintf(link->queue.name, sizeof link->queue.name, "federation: %.*s -> %s%s%.*s%s%.*s",
+                 STR_ARG(link->link.upstream_name), cluster_name, has_vhost ? ":" : "",
+                 STR_ARG(vhost), has_name ? ":" : "", STR_ARG(name)) <= UPSTREAM_QUEUE_NAME_MAX)
+        return true;
+    link->queue.name[0] = '\0';
+    end_fail(bridge->mover.destination, "the name of the upstream's queue would be too long");
+    return false;
+}
+
+static void adopt_cluster_name(struct bridge *bridge)
+{
+    struct exchange_link *link = exchange_link_of(bridge);
+
+    memcpy(link->queue.cluster_name, link->cluster_name, sizeof link->cluster_name);
+    if (!make_name(bridge, link->cluster_name))
+        return;
+    /* The cluster may have its former name again, because the new one was too long. */
+    if (strcmp(link->queue.former, link->queue.name) == 0)
+        set_former(&link->queue, "");
+    link->queue.attempts = 0;
+    finish(bridge);
+}
+
+static void on_counted_before_rename(void *bridge, const struct end_reply *reply)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    if (reply->consumer_count > 0 && queue->attempts < ATTEMPTS_TO_RENAME) {
+        finish(bridge);
+        return;
+    }
+    if (reply->consumer_count > 0) {
+        log_to(LOG_FEDERATION, LOG_WARN,
+               "The upstream's queue '%s' is left to its other consumer, although it has this "
+               "cluster's former name",
+               queue->name);
+    } else if (reply->code == 0) {
+        set_former(queue, queue->name);
+        queue->is_renamed = true;
+    }
+    adopt_cluster_name(bridge);
+}
+
+void upstream_queue_name(struct bridge *bridge, end_replied *then)
+{
+    struct exchange_link *link = exchange_link_of(bridge);
+    struct upstream_queue *queue = &link->queue;
+
+    queue->then = then;
+    if (queue->name[0] == '\0')
+        adopt_cluster_name(bridge);
+    else if (!make_name(bridge, queue->cluster_name))
+        return;
+    else if (queue->former[0] == '\0' && strcmp(queue->cluster_name, link->cluster_name) != 0)
+        try_counting(bridge, queue->name, on_counted_before_rename);
+    else
+        finish(bridge);
+}
+
+/* ---- the arguments ---- */
+
+static void try_declaring(struct bridge *bridge, const char *name, end_replied *then)
+{
+    static const char *const keys[][2] = {{"expires", "x-expires"},
+                                          {"message-ttl", "x-message-ttl"},
+                                          {"queue-type", "x-queue-type"},
+                                          {"ha-policy", "x-ha-policy"}};
+    struct amqp_queue_declare declare = {.queue = str_from_c(name), .durable = true};
+    char arguments[BRIDGE_TABLE_MAX];
+    struct writer w = writer_of(arguments, sizeof arguments);
+    struct table_value value;
+
+    table_put_longstr(&w, STR("x-internal-purpose"), STR("federation"));
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        if (definition_find(bridge->plan.definition, keys[i][0], &value))
+            table_put(&w, str_from_c(keys[i][1]), &value);
+    declare.arguments = writer_text(&w);
+    end_try(bridge->mover.source, AMQP_QUEUE_DECLARE, &declare, then);
+}
+
+static const char *substitute_of(const struct upstream_queue *queue, char text[256])
+{
+    snprintf(text, 256, "%s T", queue->name);
+    return text;
+}
+
+static void bind_own_name(struct bridge *bridge, const char *former)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    snprintf(queue->bound, sizeof queue->bound, "%s", queue->name);
+    set_former(queue, former);
+    finish(bridge);
+}
+
+static void bind_substitute(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    substitute_of(queue, queue->bound);
+    set_former(queue, queue->name);
+    finish(bridge);
+}
+
+static void keep_arguments(struct bridge *bridge, struct str reason)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    /* The first attempts often meet the consumer of the link's former definition. */
+    if (!queue->has_warned && (!queue->is_postponed || queue->attempts >= ATTEMPTS_IN_ORDER)) {
+        log_to(LOG_FEDERATION, LOG_WARN, "The upstream's queue '%s' keeps its old arguments: %.*s",
+               queue->name, STR_ARG(reason));
+        queue->has_warned = true;
+    }
+    bind_own_name(bridge, "");
+}
+
+static void on_substitute_declared(void *bridge, const struct end_reply *reply)
+{
+    if (reply->code == 0)
+        bind_substitute(bridge);
+    else
+        keep_arguments(bridge, reply->text);
+}
+
+/* A substitute has no consumer while the former queue is emptied, so it could expire behind a backlog. */
+static void on_outdated_counted(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    struct upstream_queue *queue = queue_of(bridge);
+    bool may_expire = definition_number(bridge->plan.definition, "expires", 0) > 0;
+    char substitute[256];
+
+    queue->is_postponed =
+        reply->consumer_count > 0 ||
+        (may_expire && (reply->message_count > BRIDGE_PREFETCH || bridge->mover.is_source_idle));
+    if (!queue->is_postponed)
+        try_declaring(bridge, substitute_of(queue, substitute), on_substitute_declared);
+    else if (reply->consumer_count > 0)
+        keep_arguments(bridge, STR("it has another consumer"));
+    else
+        keep_arguments(bridge, STR("it is replaced when its backlog has been forwarded"));
+}
+
+/* A user who may not see a substitute has made none. */
+static bool has_search_failed(struct bridge *bridge, const struct end_reply *reply)
+{
+    return reply->code != AMQP_ACCESS_REFUSED && has_failed(bridge, reply, AMQP_NOT_FOUND);
+}
+
+static void on_substitute_of_outdated_counted(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    if (has_search_failed(bridge, reply))
+        return;
+    if (reply->code == 0)
+        bind_substitute(bridge);
+    else if (federation_keeps_resources(bridge))
+        keep_arguments(bridge, STR("resource-cleanup-mode is never"));
+    else
+        try_counting(bridge, queue_of(bridge)->name, on_outdated_counted);
+}
+
+static void on_substitute_counted(void *bridge, const struct end_reply *reply)
+{
+    char substitute[256];
+
+    if (!has_search_failed(bridge, reply))
+        bind_own_name(bridge, reply->code == 0 ? substitute_of(queue_of(bridge), substitute) : "");
+}
+
+static void on_declared(void *bridge, const struct end_reply *reply)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+    char substitute[256];
+
+    if (has_failed(bridge, reply, AMQP_PRECONDITION_FAILED))
+        return;
+    queue->is_postponed = false;
+    if (queue->is_renamed)
+        bind_own_name(bridge, queue->former);
+    else
+        try_counting(bridge, substitute_of(queue, substitute),
+                     reply->code == 0 ? on_substitute_counted : on_substitute_of_outdated_counted);
+}
+
+/* ---- the former queue ---- */
+
+static void on_former_counted(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    struct upstream_queue *queue = queue_of(bridge);
+    bool is_done = queue->is_former_quiet && reply->message_count + reply->consumer_count == 0;
+
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    if (is_done && !(queue->is_renamed && federation_keeps_resources(bridge)))
+        end_ask(bridge->mover.source, AMQP_QUEUE_DELETE,
+                &(struct amqp_queue_delete){.queue = str_from_c(queue->former)}, NULL);
+    if (reply->consumer_count == 0)
+        queue->attempts = 0;
+    queue->reads_former = queue->attempts < ATTEMPTS_IN_ORDER;
+    if (is_done || reply->code != 0)
+        set_former(queue, "");
+    try_declaring(bridge, queue->name, on_declared);
+}
+
+void upstream_queue_declare(struct bridge *bridge, end_replied *then)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    queue->then = then;
+    if (queue->former[0] != '\0')
+        try_counting(bridge, queue->former, on_former_counted);
+    else
+        try_declaring(bridge, queue->name, on_declared);
+}
+
+/* ---- while the link runs ---- */
+
+struct str upstream_queue_source(const struct upstream_queue *queue)
+{
+    return str_from_c(queue->reads_former ? queue->former : queue->bound);
+}
+
+bool upstream_queue_is_changing(struct bridge *bridge)
+{
+    const struct upstream_queue *queue = queue_of(bridge);
+    struct str cluster_name = node_cluster_name(bridge_broker(bridge)->node);
+
+    return (queue->former[0] != '\0' || queue->is_postponed ||
+            !str_equals(cluster_name, str_from_c(queue->cluster_name))) &&
+           queue->attempts < ATTEMPTS_MAX;
+}
+
+/* A reconnection returns the link's unsettled messages, which counts as a delivery. So it waits until there are none. */
+void upstream_queue_tick(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+    const struct mover *mover = &bridge->mover;
+    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
+
+    if (mover->is_source_idle || mover->source->is_paused || mover->source->partial_bytes > 0 ||
+        mover_unsettled(mover) > 0 ||
+        now_ms < queue->started_ms + ((uint64_t)FIRST_PAUSE_MS << queue->attempts) ||
+        (queue->reads_former && now_ms < MAX(queue->started_ms, queue->delivered_ms) + QUIET_MS))
+        return;
+    queue->is_former_quiet |= queue->reads_former;
+    queue->attempts++;
+    bridge_stop(bridge, BRIDGE_SWITCHES);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This decides which queue at the upstream collects for a federated exchange, and replaces that queue without loss.
+ *
+ * The queue's name has this cluster's name in it, and its arguments come from the upstream's definition. When either changes,
+ * the link binds a new queue, unbinds the former one, empties that, and deletes it. A queue that only needs other arguments
+ * must keep its name, so it is replaced twice, the first time by a substitute (" T").
+ *
+ * Each step is decided while the link connects, because only a queue without consumers tells whether it is empty. The link
+ * reconnects for the next step. A message can come twice while both queues are bound. */
+#ifndef TOKKI_LINKS_RUN_UPSTREAM_QUEUE_H
+#define TOKKI_LINKS_RUN_UPSTREAM_QUEUE_H
+
+#include "links/endpoint/end.h"
+
+/* Leaves room for a suffix. */
+#define UPSTREAM_QUEUE_NAME_MAX 253
+
+struct bridge;
+
+/* All 0 is a link that has never connected. Owner: a struct exchange_link. */
+struct upstream_queue {
+    char cluster_name[CLUSTER_NAME_MAX + 1]; /* `name` was made with it. */
+    char name[UPSTREAM_QUEUE_NAME_MAX + 1];  /* It is the name that RabbitMQ would use. */
+    char bound[256];                         /* `name` or its substitute */
+    char former[256];                        /* It is "" if no queue remains to be emptied. */
+    bool is_renamed; /* `former` has another cluster name, and collectors of its own. */
+    bool
+        is_former_quiet; /* `former` has been unbound, and has then delivered nothing for a while. */
+    bool reads_former;
+    bool is_postponed; /* `name` has outdated arguments, and may be replaceable later. */
+    bool has_warned;
+    uint32_t attempts;   /* counts the reconnections since the last step */
+    uint64_t started_ms; /* The link began to consume then. */
+    uint64_t delivered_ms;
+    end_replied *then;
+};
+
+/* The next two set up a new source, in this order. They may fail the link instead of calling `then`. */
+
+/* Sets `name`. */
+void upstream_queue_name(struct bridge *bridge, end_replied *then);
+/* Declares `bound`, and sets `former`. The caller holds the link's lock, and afterwards unbinds `former`. */
+void upstream_queue_declare(struct bridge *bridge, end_replied *then);
+
+/* Returns the queue to consume from. */
+struct str upstream_queue_source(const struct upstream_queue *queue);
+/* Returns whether a replacement is due or under way. Until it has ended, the running link calls upstream_queue_tick at
+ * this interval. */
+bool upstream_queue_is_changing(struct bridge *bridge);
+#define UPSTREAM_QUEUE_TICK_MS 100U
+/* It may stop the bridge, which then reconnects. */
+void upstream_queue_tick(struct bridge *bridge);
+
+#endif

@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# A federated exchange loses nothing when its link restarts or is redefined, and leaves no queue at the upstream.
+import contextlib
+import itertools
+import threading
+
+from broker import SLOW
+from harness import check, eq, main, until
+from links import Cable, Site, ctl, numbers, start_other, start_ours
+
+ours, other = start_ours(), start_other()
+ctl(ours, "set_cluster_name", "ours")
+
+
+def listen(site):
+    site.ch.bind(site.queue("out"), site.ch.exchange("x", "topic", durable=True), "k")
+    return site
+
+
+def linked(**upstream):
+    up, down, cable = Site(other), listen(Site(ours)), Cable(other.port)
+    up.through_cable = up.uri_at(cable.port)
+    down.set("federation-upstream", "up", uri=up.through_cable, reconnect_delay=1, **upstream)
+    down.federate("^x$", federation_upstream="up")
+    up.await_bindings("x", ["k"])
+    return up, down, cable
+
+
+def upstream_queues(up):
+    return {row["name"]: row["arguments"] for row in up.api.get(f"/queues/{up.vhost}")}
+
+
+def name_for(down, cluster="ours"):
+    return f"federation: x -> {cluster}:{down.vhost}:x"
+
+
+def settles(up, down, cluster="ours", **wanted):
+    name, wanted = name_for(down, cluster), {key.replace("_", "-"): value for key, value in wanted.items()}
+
+    def is_settled():
+        queues = upstream_queues(up)
+        return list(queues) == [name] and wanted.items() <= queues[name].items()
+
+    until(is_settled, f"only {name} with {wanted}", 3 * SLOW)
+    up.await_bindings("x", ["k"])
+    down.links(1)
+
+
+@contextlib.contextmanager
+def under_traffic(up, down):
+    """All that is confirmed meanwhile must arrive, and the first copy of each message in order."""
+    sent, ended = [], threading.Event()
+
+    def publish():
+        for number in itertools.takewhile(lambda _: not ended.wait(0.002), itertools.count()):
+            up.fill("k", [str(number)], "x")
+            sent.append(str(number))
+
+    publisher = threading.Thread(target=publish)
+    publisher.start()
+    try:
+        until(lambda: sent)
+        yield
+    finally:
+        ended.set()
+        publisher.join()
+    eq(list(dict.fromkeys(down.expect_with_duplicates("out", sent))), sent)
+
+
+def leaves_nothing(up):
+    until(lambda: upstream_queues(up) == {}, "the deletion of the upstream's queue", 3 * SLOW)
+    up.await_bindings("x", [])
+
+
+@check
+def a_restarted_link_keeps_its_bindings_two_hops_away():
+    first, middle, last = Site(ours), Site(other), listen(Site(ours))
+    middle.ch.exchange("x", "topic", durable=True)
+    for site, upstream in (middle, first), (last, middle):
+        site.set("federation-upstream", "up", uri=upstream.uri, max_hops=2)
+        site.federate("^x$")
+    first.await_bindings("x", ["k"])
+
+    def origins():
+        rows = first.api.get(f"/exchanges/{first.vhost}/x/bindings/source")
+        return [row["arguments"]["x-bound-from"][-1]["exchange"] for row in rows]
+
+    for suffix in "AB":
+        (link,) = last.links(1)
+        ctl(ours, "restart_federation_link", link["id"])
+        until(lambda: origins() == [f"{last.vhost}:x {suffix}"], "the binding of the new collector")
+        first.fill("k", [suffix], "x")
+        eq(last.bodies("out", 1), [suffix])
+    middle.api.delete(f"/policies/{middle.vhost}/federate")
+
+
+@check
+def no_policy_federates_the_lock():
+    up, down, cable = Site(other), listen(Site(ours)), Cable(other.port)
+    cable.latency = 0.05
+    up.set("federation-upstream", "down", uri=down.uri)
+    up.federate(" L$", links=0)
+    down.set("federation-upstream", "up", uri=up.uri_at(cable.port))
+    down.federate("^x$")
+    eq(down.names("queues"), ["out"])
+
+
+@check
+def an_ordinary_queue_with_the_name_of_the_lock_keeps_no_link_out():
+    up, down, cable = linked()
+    up.queue(f"{name_for(down)} L")
+    with under_traffic(up, down):
+        cable.cut()
+        settles(up, down)
+
+
+@check
+def new_arguments_replace_the_queue_under_traffic():
+    up, down, _ = linked(message_ttl=500_000)
+    with under_traffic(up, down):
+        down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000, expires=700_000)
+        settles(up, down, x_message_ttl=600_000, x_expires=700_000)
+        down.set("federation-upstream", "up", uri=up.through_cable, queue_type="quorum")
+        settles(up, down, x_queue_type="quorum")
+
+
+@check
+def and_behind_a_backlog_although_the_node_is_killed_halfway():
+    up, down, cable = linked()
+    full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
+    down.api.put(f"/policies/{down.vhost}/full", full)
+    up.fill("k", numbers(50), "x")
+    down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
+    until(lambda: f"{name_for(down)} T" in upstream_queues(up), "the substitute", 3 * SLOW)
+    down.links(1)
+    up.fill("k", numbers(50, 50), "x")
+    ours.kill()
+    ours.start()
+    down.api.delete(f"/policies/{down.vhost}/full")
+    settles(up, down, x_message_ttl=600_000)
+    eq(list(dict.fromkeys(down.expect_with_duplicates("out", numbers(100)))), numbers(100))
+
+
+@check
+def a_queue_that_must_be_kept_or_has_another_consumer_is_not_replaced():
+    up, down, _ = linked(resource_cleanup_mode="never")
+    down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000, resource_cleanup_mode="never")
+    until(lambda: b"keeps its old arguments: resource-cleanup-mode is never" in ours.log(), "the warning")
+    rival = up.channel()
+    rival.consume(name_for(down))
+    down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
+    until(lambda: b"keeps its old arguments: it has another consumer" in ours.log(), "the warning", 3 * SLOW)
+    until(lambda: list(upstream_queues(up)) == [name_for(down)])
+    rival.c.end()
+    settles(up, down, x_message_ttl=600_000)
+
+
+@check
+def a_renamed_cluster_moves_to_its_new_queue():
+    up, down, cable = linked()
+    with under_traffic(up, down):
+        ctl(ours, "set_cluster_name", "renamed")
+        settles(up, down, "renamed")
+    with cable.unplugged():
+        up.fill("k", numbers(20), "x")
+        ctl(ours, "set_cluster_name", "ours")
+    settles(up, down)
+    down.expect_with_duplicates("out", numbers(20))
+
+
+@check
+def an_upstream_with_a_new_name_or_uri_takes_over_the_backlog():
+    for name, is_same_uri in ("new", True), ("new", False), ("up", False):
+        up, down, _ = linked()
+        slow = Cable(other.port)
+        slow.latency = 0.05
+        full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
+        down.api.put(f"/policies/{down.vhost}/full", full)
+        up.fill("k", numbers(100), "x")
+        down.set("federation-upstream", name, uri=up.through_cable if is_same_uri else up.uri_at(slow.port))
+        down.api.put(f"/policies/{down.vhost}/federate", {"pattern": "^x$", "definition": {"federation-upstream": name}})
+        until(lambda: [(row["upstream"], row["status"], str(slow.port) not in row["uri"])
+                       for row in down.api.get(f"/federation-links/{down.vhost}")] == [(name, "running", is_same_uri)])
+        down.api.delete(f"/policies/{down.vhost}/full")
+        down.expect_with_duplicates("out", numbers(100))
+        settles(up, down)
+
+
+@check
+def a_former_upstream_keeps_no_queue():
+    for broker, vhost_is_equal in (other, False), (ours, True):
+        up, down, _ = linked()
+        new = Site(broker, up.vhost if vhost_is_equal else None)
+        down.set("federation-upstream", "up", uri=new.uri)
+        leaves_nothing(up)
+        settles(new, down)
+
+
+@check
+def nor_does_that_of_a_deleted_vhost_or_of_a_link_that_was_down():
+    up, down, _ = linked()
+    down.api.delete(f"/vhosts/{down.vhost}")
+    leaves_nothing(up)
+    up, down, cable = linked()
+    with cable.unplugged():
+        down.links(1, "error")
+        down.api.delete(f"/policies/{down.vhost}/federate")
+        down.links(0)
+    leaves_nothing(up)
+
+
+@check
+def a_policy_that_comes_back_in_time_finds_its_backlog():
+    up, down, cable = linked()
+    with cable.unplugged():
+        down.links(1, "error")
+        up.fill("k", numbers(20), "x")
+        down.api.delete(f"/policies/{down.vhost}/federate")
+        down.links(0)
+        down.api.put(f"/policies/{down.vhost}/federate", {"pattern": "^x$", "definition": {"federation-upstream": "up"}})
+    eq(down.bodies("out", 20), numbers(20))
+
+
+@check
+def a_federated_queue_renames_the_cc_header():
+    for near, far in (ours, other), (other, ours):
+        up, down = Site(far), Site(near)
+        up.fill(up.queue("q"), ["copied"], headers={"CC": ["elsewhere"], "kept": 1})
+        down.queue("q")
+        down.set("federation-upstream", "up", uri=up.uri)
+        down.federate("^q$")
+        headers = down.take("q", 1)[0].props["headers"]
+        eq((headers.get("CC"), headers["x-original-cc"], headers["kept"]), (None, ["elsewhere"], 1))
+        down.api.delete(f"/policies/{down.vhost}/federate")
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + other.stop(), [])
+
+
+main()
