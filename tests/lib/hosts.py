@@ -9,6 +9,7 @@
 The test is the router between the hosts, so its own clients reach every host at all times. Its firewall lets only the
 ports 4369 and 25672 pass from host to host. The kernel removes all processes and devices when the test ends."""
 import atexit
+import contextlib
 import os
 import string
 import subprocess
@@ -86,6 +87,16 @@ class Network:
         pairs = [(x, y) for x in some for y in others]
         pairs += [(y, x) for x, y in pairs if both_ways]
         run("nft", "add element ip hosts cut {" + ", ".join(f"{x.address} . {y.address}" for x, y in pairs) + "}")
+
+    @contextlib.contextmanager
+    def slow(self, host, mbit_per_s):
+        """Limits the rate at which the host receives."""
+        device = f"to-{host.name[-1]}"
+        run(*f"tc qdisc add dev {device} root tbf rate {mbit_per_s}mbit burst 32k latency 100ms".split())
+        try:
+            yield
+        finally:
+            run("tc", "qdisc", "del", "dev", device, "root")
 
     def heal(self):
         run("nft", "flush set ip hosts cut")

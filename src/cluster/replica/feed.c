@@ -7,9 +7,6 @@
 #include "core/queue/features/past.h"
 #include "core/queue/paging/load.h"
 
-/* Bytes that one shard sends to one node before that must answer. Members that catch up get half: the others never wait for
- * them. */
-#define WINDOW_BYTES (4U * 1024U * 1024U)
 /* What a message counts for beside its bytes. */
 #define MESSAGE_OVERHEAD 256U
 /* A message that is not in memory after so many requests cannot be read. */
@@ -133,10 +130,12 @@ static void send_message(struct feed *feed, const struct lane *lane, uint64_t po
 
 /* ---- the window ---- */
 
+/* Members that catch up get half of the window, so the others never wait for them. */
 bool feed_has_room(struct feed *feed)
 {
-    if (feed->peer->in_flight <
-        (feed->is_needed || feed->has_caught_up ? WINDOW_BYTES : WINDOW_BYTES / 2))
+    uint64_t bytes = feed->peer->window.bytes;
+
+    if (feed->peer->in_flight < (feed->is_needed || feed->has_caught_up ? bytes : bytes / 2))
         return true;
     if (!list_is_linked(&feed->waiting))
         list_push_back(&feed->peer->waiting, &feed->waiting);
@@ -467,6 +466,7 @@ static void on_ack(struct feed *feed, const struct replica_note *note)
     feed->may_sync &= !feed->is_needed;
     feed->knows_whole |= (note->flags & NOTE_IS_WHOLE) != 0;
     feed->has_recorded = (note->flags & NOTE_HAS_ROUND) != 0;
+    window_note_ack(feed->peer, note->first - feed->acked_bytes, feed->progress_ms);
     give_room_back(feed, note->first);
 }
 

@@ -42,6 +42,7 @@ struct replica_peer *host_peer(struct replica_host *host, uint32_t node)
     /* The first link takes longer than later ones: both nodes make their keys. */
     *peer = (struct replica_peer){.node = node, .since_ms = host_now(host) + QUIET_MS};
     list_init(&peer->waiting);
+    window_init(&peer->window);
     list_push_back(&host->peers, &peer->link);
     return peer;
 }
@@ -145,8 +146,10 @@ static void on_beat(struct replica_host *host, struct replica_peer *peer,
 static void on_echo(struct replica_host *host, struct replica_peer *peer,
                     const struct replica_note *note)
 {
-    if (note->value <= host_now(host) + BEAT_MS)
-        peer->echo_ms = MAX(peer->echo_ms, MIN(note->value, host_now(host)));
+    if (note->value <= host_now(host) + BEAT_MS && note->value > peer->echo_ms) {
+        peer->echo_ms = MIN(note->value, host_now(host));
+        window_note_echo(peer, host_now(host));
+    }
     peer->better_echoes = note->first > count_reached(host) ? peer->better_echoes + 1 : 0;
     if (peer_is_better_connected(peer) && peer->better_echoes % BETTER_ECHOES == 0)
         replica_host_plan_again(host);

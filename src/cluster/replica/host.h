@@ -31,6 +31,11 @@ struct replica_peer {
     uint64_t progress_ms;   /* when it last acknowledged some, or owed none */
     uint32_t better_echoes; /* how many of its last answers said that it reaches more nodes */
     struct list waiting;    /* feeds that wait until `in_flight` falls */
+    struct replica_window {
+        uint64_t bytes;      /* This limits `in_flight` (window.c). */
+        uint64_t fastest_ms; /* It is the shortest round trip of a BEAT. */
+        uint64_t shrunk_ms;
+    } window;
 };
 
 /* All set; called on the host's shard. None of them may call back into a replica, but `plan` and `make_claims`. */

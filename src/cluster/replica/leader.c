@@ -260,13 +260,37 @@ static void tell_clients(struct queue *queue, uint64_t round, bool has_failed)
         queue->host->events->loaded(queue);
 }
 
+/* A large round takes long on a slow link, but it will commit as long as the members acknowledge its parts. */
+static bool is_on_its_way(struct leader *leader)
+{
+    uint64_t round = round_at(leader, 0)->round;
+    bool is_awaited = false;
+
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct feed *feed = leader->feeds[i];
+
+        if (!feed->is_needed || feed->acked_round >= round)
+            continue;
+        if (feed->state != FEED_MATCHED || feed->acked_bytes == feed->sent_bytes ||
+            feed_stalled_ms(feed) >= STALL_MS)
+            return false;
+        is_awaited = true;
+    }
+    return is_awaited && may_commit(leader);
+}
+
 /* The messages stay in the queue, and are delivered if it recovers: a nack only says that nobody can promise it. */
 static void refuse_when_stuck(struct leader *leader)
 {
     struct replica *replica = leader->replica;
+    uint64_t now_ms = host_now(replica->host);
+    uint64_t since_ms = MAX(round_at(leader, 0)->sealed_ms, leader->committed_ms);
 
-    if (host_now(replica->host) <
-        MAX(round_at(leader, 0)->sealed_ms, leader->committed_ms) + REPLICA_PATIENCE_MS)
+    if (LIKELY(now_ms < since_ms + FRESH_MS))
+        return;
+    if (is_on_its_way(leader))
+        leader->on_its_way_ms = now_ms;
+    if (now_ms < MAX(since_ms, leader->on_its_way_ms) + REPLICA_PATIENCE_MS)
         return;
     if (!leader->is_stuck)
         log_warn_rarely("a queue refuses publishes until more of its replicas are reachable; start "
@@ -302,6 +326,7 @@ static void commit(struct leader *leader)
         wait_for_signs(leader);
     replica_look_in(replica, LOOK_MS);
     if (round == 0) {
+        members_watch_lag(leader, round_at(leader, 0));
         refuse_when_stuck(leader);
         return;
     }

@@ -4,6 +4,8 @@
 
 /* So long commits wait for a member that is about to join. */
 #define JOIN_STALL_MS 1000U
+/* So long they wait for a member that is slower than a majority. */
+#define LAG_MS 3000U
 
 /* ---- feeds ---- */
 
@@ -138,15 +140,48 @@ static bool may_join(const struct leader *leader, const struct feed *feed)
            (leader_is_alone(leader) || !OBEYS(replica, RULE_JOINOLD));
 }
 
+/* Returns whether a majority has had for seconds a round that this member lacks. */
+static bool lags(const struct feed *feed)
+{
+    const struct leader *leader = feed->replica->leader;
+
+    return leader->lag_round > MAX(leader->committed, feed->acked_round) &&
+           host_now(feed->replica->host) >= leader->lag_ms + LAG_MS;
+}
+
+/* Rule 15. A mirrored queue has no majority, so its publishers wait for a slow mirror. */
+void members_watch_lag(struct leader *leader, const struct open_round *oldest)
+{
+    const struct replica *replica = leader->replica;
+    uint32_t copies = 1;
+
+    if (LIKELY(host_now(replica->host) < oldest->sealed_ms + STALL_MS - LAG_MS) ||
+        !replica_is_quorum(replica))
+        return;
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        struct feed *feed = leader->feeds[i];
+
+        copies += feed->is_needed && feed->acked_round >= oldest->round;
+        if (!feed->is_needed && members_awaits(feed) && lags(feed))
+            feed_reset(feed);
+    }
+    if (copies < replica_majority(replica, &replica->group)) {
+        leader->lag_round = 0;
+    } else if (leader->lag_round != oldest->round) {
+        leader->lag_round = oldest->round;
+        leader->lag_ms = host_now(replica->host);
+    }
+}
+
 static bool must_go(const struct feed *feed)
 {
     struct replica_host *host = feed->replica->host;
     const struct replica_peer *peer = feed->peer;
     uint64_t heard_ms = MAX(MAX(peer->echo_ms, peer->since_ms), feed->progress_ms);
 
-    return feed->is_needed &&
-           (feed->state == FEED_UNFIT || replica_host_misses(host, peer->node) ||
-            feed_stalled_ms(feed) >= STALL_MS || host_now(host) >= heard_ms + STALL_MS);
+    return feed->is_needed && (feed->state == FEED_UNFIT || replica_host_misses(host, peer->node) ||
+                               feed_stalled_ms(feed) >= STALL_MS ||
+                               host_now(host) >= heard_ms + STALL_MS || lags(feed));
 }
 
 /* An unfit copy goes even if too few are left: it could lead with less than was confirmed. */

@@ -3,7 +3,7 @@
 
 sources += files('control.c', 'election.c', 'feed.c', 'follower.c', 'handover.c', 'host.c', 'leader.c', 'marks.c', 'match.c',
   'members.c', 'replica.c', 'replicated_queue.c', 'stream_copy.c')
-sources += files('consumer_claims.c', 'undelivered.c')
+sources += files('consumer_claims.c', 'undelivered.c', 'window.c')
 sources += files('cache_hints.c')
 sources += files('key_notes.c', 'numbered.c', 'receipt_notes.c', 'restores.c')
 sources += files('ending.c', 'history.c', 'rescue.c', 'stall.c', 'survey.c')

@@ -157,6 +157,9 @@ struct leader {
     uint64_t purge_round; /* the queue does not serve before this round commits (rule 44) */
     uint64_t committed;
     uint64_t committed_ms;
+    uint64_t on_its_way_ms;       /* The oldest open round was last seen to make progress then. */
+    uint64_t lag_round;           /* A majority has had this open round ... */
+    uint64_t lag_ms;              /* ... since this time. */
     uint64_t committed_published; /* `published` of the last round that was committed ... */
     uint64_t commit_took_ms;      /* ... and how long that round was open */
     struct ring rounds;           /* of struct open_round */
@@ -242,6 +245,14 @@ void host_send_when_durable(struct replica_host *host, uint32_t node,
 /* Is there a proof younger than PROOF_MS? Asks for the next one in time. */
 bool host_has_proof(struct replica_host *host);
 
+/* ---- window.c ---- */
+
+void window_init(struct replica_window *window);
+/* The node has answered the BEAT of peer->echo_ms just now. */
+void window_note_echo(struct replica_peer *peer, uint64_t now_ms);
+/* Call this before the feeds that wait for room are woken. */
+void window_note_ack(struct replica_peer *peer, uint64_t bytes, uint64_t now_ms);
+
 /* ---- replica.c ---- */
 
 void replica_look(struct replica *replica);
@@ -300,6 +311,8 @@ void members_look(struct leader *leader);
 void members_note_checked(struct feed *feed);
 /* Does it hold up commits, so that it can join? */
 bool members_awaits(const struct feed *feed);
+/* Call this whenever the oldest open round cannot be committed. */
+void members_watch_lag(struct leader *leader, const struct open_round *oldest);
 void handover_look(struct leader *leader);
 void handover_to_fuller_copy(struct leader *leader);
 void handover_for_unreadable(struct leader *leader);

@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+# The link to one node is slow: a burst for its replica stops no other queue, and is not refused. timeout: 200
+import concurrent.futures
+import os
+
+import streams
+from harness import check, eq, main, until
+from hosts import Network
+from replicated import PERSISTENT, QUORUM, mirror, send
+
+BODY = os.urandom(20_000)
+network = Network()
+a, b, c = hosts = network.cluster("abc", options=["--shards=2"])
+
+
+def count_in_sync(queue):
+    return sum(row["synchronised"] for row in a.api.get(f"/queues/%2F/{queue}/replicas"))
+
+
+def declare(queue, arguments):
+    a.declare(queue, arguments)
+    until(lambda: count_in_sync(queue) == 3, "three replicas")
+
+
+def burst(queue, count):
+    """Returns the kinds of confirms."""
+    with a.visit() as channel:
+        channel.rpc("confirm.select")
+        for _ in range(count):
+            channel.publish("", queue, BODY, PERSISTENT)
+        answers, confirmed = set(), 0
+        while confirmed < count:
+            answer = channel.wait("basic.ack", "basic.nack", patience=90)
+            answers.add(answer.name)
+            confirmed = answer.delivery_tag
+        return answers
+
+
+@check
+def a_mirrored_queue_waits_for_its_slow_mirror_while_other_queues_deliver():
+    mirror(a, "mirrored", sync_mode="automatic")
+    declare("mirrored", {})
+    declare("other", QUORUM)
+    with network.slow(c, 4), concurrent.futures.ThreadPoolExecutor(1) as thread, a.visit() as consumer:
+        consumer.consume("other", no_ack=True)
+        answers = thread.submit(burst, "mirrored", 600)
+        until(lambda: a.api.get("/queues/%2F/mirrored")["messages"] > 300, "the burst")
+        for number in range(8):
+            send(a, "other", [b"%d" % number])
+            eq(consumer.delivery().body, b"%d" % number)
+        assert not answers.done()
+        eq((answers.result(), count_in_sync("mirrored")), ({"basic.ack"}, 3))
+
+
+@check
+def a_majority_confirms_without_the_slow_replica():
+    for queue, arguments in ("quorum", QUORUM), ("stream", streams.STREAM):
+        declare(queue, arguments)
+        with network.slow(c, 4):
+            eq((burst(queue, 2000), count_in_sync(queue)), ({"basic.ack"}, 2))
+        until(lambda: count_in_sync(queue) == 3, "the replica catches up", 60)
+
+
+main()
