@@ -77,6 +77,13 @@ def any_broker():
     return Mosquitto() if PEER == "mosquitto" else MqttNode()
 
 
+def retained_figure(node, name):
+    client = node.client().subscribe(f"$SYS/broker/retained messages/{name}")
+    figure = int(client.receive().payload)
+    client.disconnect()
+    return figure
+
+
 def but(*peers):
     """A check that these brokers fail: they lack the feature, or differ (docs/mqtt.md)."""
     return (lambda function: function) if PEER in peers else check

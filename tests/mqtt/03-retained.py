@@ -111,6 +111,21 @@ def expired_ones_and_those_of_deleted_vhosts_make_room():
 
 
 @ours
+def expired_ones_stop_counting_for_their_vhost_also_after_a_restart():
+    with MqttNode(name="own") as own:
+        for restarts in False, True:
+            c = own.client()
+            c.publish("lasting", "kept", retain=True, expiry=600)
+            c.publish("large", bytes(300_000), retain=True, expiry=2)
+            for i in range(200):
+                c.publish(f"brief/{i}", bytes(1000), retain=True, expiry=2)
+            if restarts:
+                own.crash()
+            until(lambda: retained_figure(own, "bytes") < 5000, "the sweep", 30)
+            own.client().subscribe("#").gets("kept")
+
+
+@ours
 def a_search_that_takes_several_turns_finds_all():
     c = b.client()
     for i in range(30):

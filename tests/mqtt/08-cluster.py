@@ -40,6 +40,14 @@ def retained_messages_are_on_all_nodes():
 
 
 @check
+def expired_retained_messages_leave_all_nodes():
+    before = retained_figure(c, "count")
+    for number, node in enumerate((a, b, c)):
+        node.client().publish(f"brief/{number}", bytes(200_000), retain=True, expiry=1)
+    until(lambda: [retained_figure(node, "count") for node in (a, b, c)] == [before] * 3, "the sweeps", 30)
+
+
+@check
 def a_client_id_is_taken_over_from_another_node():
     heir = c.client().subscribe("will")
     old = a.client("clean", will=("will", "taken", 1, False, {})).subscribe("t")

@@ -19,4 +19,13 @@ static inline bool setting_has_session_guard(const struct catalog_setting *comma
            str_starts_with(command->second, STR(SESSION_GUARD_PREFIX));
 }
 
+/* A second kind of guard deletes a retained message only if it still has the "expires" that follows this prefix in decimal. */
+#define EXPIRY_GUARD_PREFIX "until "
+
+static inline bool setting_has_expiry_guard(const struct catalog_setting *command)
+{
+    return command->kind == SETTING_MQTT_RETAINED &&
+           str_starts_with(command->second, STR(EXPIRY_GUARD_PREFIX));
+}
+
 #endif

@@ -156,6 +156,18 @@ static void count_definition(struct catalog *catalog, struct vhost *vhost, enum 
     view->definition_bytes -= old ? DEFINITION_BYTES + old->item.key.len + old->value.len : 0;
 }
 
+static bool still_expires(const struct setting_set *settings, const struct catalog_setting *command)
+{
+    const size_t prefix = sizeof EXPIRY_GUARD_PREFIX - 1;
+    const struct setting *message = settings_find(settings, command->kind, command->name, STR(""));
+    uint64_t expires_ms;
+
+    return message &&
+           text_to_number(str_of(command->second.data + prefix, command->second.len - prefix),
+                          INT64_MAX, &expires_ms) &&
+           table_number(message->value, STR("expires")) == expires_ms;
+}
+
 /* Returns the command without its guard, for which it may use `plain`; or NULL if the guard does not hold. */
 static const struct catalog_setting *pass_guard(const struct setting_set *settings,
                                                 const struct catalog_setting *command,
@@ -166,10 +178,12 @@ static const struct catalog_setting *pass_guard(const struct setting_set *settin
     struct str rest;
     uint64_t home;
 
-    if (!setting_has_session_guard(command))
+    if (!setting_has_session_guard(command) && !setting_has_expiry_guard(command))
         return command;
     *plain = *command;
     plain->second = STR("");
+    if (setting_has_expiry_guard(command))
+        return still_expires(settings, command) ? plain : NULL;
     rest = str_of(command->second.data + prefix, command->second.len - prefix);
     if (!text_to_number(text_cut(&rest, ' '), UINT32_MAX, &home))
         return NULL;

@@ -103,6 +103,19 @@ static void a_guarded_change_needs_the_home_that_it_names(void **state)
     fixture_stop(&f);
 }
 
+static void an_expired_message_is_deleted_only_if_it_was_not_replaced(void **state)
+{
+    struct fixture f;
+    fixture_start(&f, 1);
+    put(&f, SETTING_MQTT_RETAINED, "t", "", STR("\7expiresI\0\0\0\7"));
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_RETAINED, "t", "until 6"), CATALOG_MISSING);
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_RETAINED, "t", "until 7"), CATALOG_DONE);
+    put(&f, SETTING_MQTT_RETAINED, "t", "", ONE);
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_RETAINED, "t", "until 7"), CATALOG_MISSING);
+    assert_int_equal(count(&f, SETTING_MQTT_RETAINED), 1);
+    fixture_stop(&f);
+}
+
 /* Caches keep a generation to see whether what they hold is still right. */
 static void each_change_of_a_kind_raises_its_generation(void **state)
 {
@@ -210,6 +223,7 @@ int main(void)
         cmocka_unit_test(what_was_put_is_found_by_both_names),
         cmocka_unit_test(conditions_are_kept),
         cmocka_unit_test(a_guarded_change_needs_the_home_that_it_names),
+        cmocka_unit_test(an_expired_message_is_deleted_only_if_it_was_not_replaced),
         cmocka_unit_test(each_change_of_a_kind_raises_its_generation),
         cmocka_unit_test(readers_see_a_change_after_the_commit),
         cmocka_unit_test(a_deleted_user_leaves_nothing),

@@ -175,7 +175,7 @@ bool mqtt_deletes_retained(const struct mqtt_conn *conn, const struct mqtt_packe
         mqtt_check_message(conn, &publish.message, &key))
         return false;
     return conn->has_retained ||
-           retained_exists(conn->client.broker, conn->channel.vhost, mqtt_name_str(&key));
+           retained_size(conn->client.broker, conn->channel.vhost, mqtt_name_str(&key)) > 0;
 }
 
 HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet)

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Storing, reading and finding retained messages. */
-#include "proto/mqtt/store/retained.h"
+#include "proto/mqtt/store/retained_internal.h"
 
 #include "base/array.h"
 #include "base/mem.h"
 #include "broker/limits/share.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
+#include "core/catalog/session_guard.h"
 #include "core/table.h"
-#include "io/call.h"
 #include "proto/mqtt/store/message.h"
 #include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/store/session_record.h"
@@ -21,10 +21,8 @@
 #define PIECE_BYTES (120U * 1024U)
 #define FIELDS_BYTES 192U
 #define PIECE_NAME_MAX 48U
-#define SWEEP_INTERVAL_MS 10000U
 /* Levels of the index that a search visits in one turn. */
 #define SEARCH_STEPS 1024U
-#define SWEEP_STEPS 128U
 /* After a step of its clock a node notes the new offset under this key, which no topic has, and under the number of its run.
  * The messages themselves are not written again, because that could undo what another node publishes meanwhile. */
 #define CLOCK_KEY STR("#")
@@ -253,9 +251,9 @@ static uint64_t time_left_ms(const struct node *node, const struct vhost_view *v
     return end_ms - MIN(end_ms, now_ms);
 }
 
-bool retained_exists(struct broker_shard *here, const struct vhost *vhost, struct str key)
+uint64_t retained_size(struct broker_shard *here, const struct vhost *vhost, struct str key)
 {
-    return read_piece(broker_view(here, vhost), key, STR("")).facts.size_bytes > 0;
+    return read_piece(broker_view(here, vhost), key, STR("")).facts.size_bytes;
 }
 
 struct str retained_get(struct broker_shard *here, const struct vhost *vhost, struct str key,
@@ -281,8 +279,8 @@ struct str retained_get(struct broker_shard *here, const struct vhost *vhost, st
 
 /* ---- the index ---- */
 
-static void count_change(struct retained_index *index, struct node *node, const struct vhost *vhost,
-                         uint64_t bytes_before)
+void retained_count_change(struct retained_index *index, struct node *node,
+                           const struct vhost *vhost, uint64_t bytes_before)
 {
     struct mqtt_service *service = CONTAINER_OF(index, struct mqtt_service, retained);
 
@@ -313,10 +311,12 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
     char text[PIECE_NAME_MAX];
 
     str_free(long_key);
-    count_change(index, here->node, vhost, bytes_before);
+    retained_count_change(index, here->node, vhost, bytes_before);
     if (index->count != count_before)
         mqtt_usage_of(CONTAINER_OF(index, struct mqtt_service, retained), vhost)->retained_count +=
             index->count - count_before;
+    if (head.facts.expires_ms != 0)
+        retained_sweep_in(index, here, time_left_ms(here->node, broker_view(here, vhost), &head));
     if (here->follows_others || old.version == head.facts.version)
         return;
     for (uint64_t i = 1; i < piece_count(&old); i++)
@@ -354,7 +354,7 @@ void retained_load(struct retained_index *index, struct broker_shard *here,
 
 /* ---- searching ---- */
 
-static void add_key(struct key_list *list, struct str key)
+void key_list_add(struct key_list *list, struct str key)
 {
     ARRAY_RESERVE(list->data, list->capacity, list->len + 1 + key.len, 0);
     list->data[list->len] = (char)key.len;
@@ -362,21 +362,21 @@ static void add_key(struct key_list *list, struct str key)
     list->len += 1 + key.len;
 }
 
-static void add_any(void *context, struct str key, const struct retained_facts *facts)
+void key_list_add_any(void *context, struct str key, const struct retained_facts *facts)
 {
     (void)facts;
-    add_key(context, key);
+    key_list_add(context, key);
 }
 
 static void search_slice(struct deferred *work, struct shard *shard)
 {
     struct retained_search *search = CONTAINER_OF(work, struct retained_search, slice);
     uint64_t bytes_before = search->index->bytes;
-    bool has_more = retained_index_continue(search->index, &search->cursor, SEARCH_STEPS, add_any,
-                                            &search->found);
+    bool has_more = retained_index_continue(search->index, &search->cursor, SEARCH_STEPS,
+                                            key_list_add_any, &search->found);
 
-    count_change(search->index, broker_of(shard)->node, search->cursor.vhost,
-                 bytes_before); /* it frees levels that it had pinned */
+    retained_count_change(search->index, broker_of(shard)->node, search->cursor.vhost,
+                          bytes_before); /* it frees levels that it had pinned */
     if (has_more)
         shard_defer(shard, work, search_slice);
     else
@@ -399,101 +399,37 @@ void retained_search_start(struct broker_shard *here, const struct retained_sear
     operation_send(&search->operation, here, CATALOG_SHARD, search_index);
 }
 
-/* ---- the limit ---- */
+/* ---- expiry ---- */
 
-static void add_expiring(void *context, struct str key, const struct retained_facts *facts)
+/* In a cluster, another message may replace this one before the deletion is agreed. */
+static void delete_expired(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                           const struct piece *head)
 {
-    if (facts->expires_ms != 0)
-        add_key(context, key);
+    char guard[PIECE_NAME_MAX];
+
+    snprintf(guard, sizeof guard, EXPIRY_GUARD_PREFIX "%llu",
+             (unsigned long long)head->facts.expires_ms);
+    delete_piece(here, vhost, key,
+                 peers_have_older(here->node, PEER_VERSION_0_12) ? STR("") : str_from_c(guard));
 }
 
-static void delete_if_expired(struct broker_shard *here, const struct vhost *vhost, struct str key)
+/* One node is enough to delete a message. A node that has only the date may have started with a clock that is ahead. */
+static bool is_left_to_others(const struct node *node, const struct vhost_view *view,
+                              const struct piece *head)
 {
-    const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
-
-    if (head.facts.expires_ms != 0 &&
-        time_left_ms(here->node, broker_view(here, vhost), &head) == 0)
-        delete_piece(here, vhost, key, STR(""));
+    if (head->home != node->home && peer_home_is_up(node, head->home))
+        return true;
+    return head->run != run_of(node) && peers_common_date_ms(node) < expiry_date_ms(view, head);
 }
 
-/* Removes expired messages, and those of deleted vhosts, a slice in each turn. */
-struct sweep {
-    struct operation operation;
-    struct retained_index *index;
-    struct ring vhosts; /* still to do */
-    struct retained_cursor cursor;
-    struct deferred slice;
-};
-
-/* False: the vhost is done. */
-static bool sweep_some(struct sweep *sweep, struct broker_shard *here, const struct vhost *vhost)
+uint64_t retained_expire(struct broker_shard *here, const struct vhost *vhost, struct str key)
 {
-    bool is_deleted = catalog_view(vhost)->deleted;
-    uint64_t bytes_before = sweep->index->bytes;
-    struct key_list keys = {0};
-    bool has_more;
+    const struct vhost_view *view = broker_view(here, vhost);
+    const struct piece head = read_piece(view, key, STR(""));
+    uint64_t left_ms =
+        head.facts.expires_ms != 0 ? time_left_ms(here->node, view, &head) : UINT64_MAX;
 
-    sweep->cursor.vhost = vhost;
-    has_more = retained_index_continue(sweep->index, &sweep->cursor, SWEEP_STEPS,
-                                       is_deleted ? add_any : add_expiring, &keys);
-    count_change(sweep->index, here->node, vhost, bytes_before);
-    for (struct cursor in = cursor_of(keys.data, keys.len); cursor_left(&in) > 0;)
-        if (is_deleted)
-            retained_index_set(sweep->index, vhost, cursor_shortstr(&in),
-                               &(struct retained_facts){0});
-        else
-            delete_if_expired(here, vhost, cursor_shortstr(&in));
-    mem_free(keys.data);
-    return has_more;
-}
-
-static void sweep_slice(struct deferred *work, struct shard *shard)
-{
-    struct sweep *sweep = CONTAINER_OF(work, struct sweep, slice);
-
-    if (sweep->vhosts.count == 0) {
-        mem_free(sweep->vhosts.items);
-        operation_return(&sweep->operation, broker_of(shard));
-        calls_release(shard);
-        return;
-    }
-    if (!sweep_some(sweep, broker_of(shard), *RING_AT(&sweep->vhosts, const struct vhost *, 0)))
-        ring_pop(&sweep->vhosts);
-    shard_defer(shard, work, sweep_slice);
-}
-
-static void begin_sweep(struct operation *operation, struct broker_shard *here)
-{
-    struct sweep *sweep = CONTAINER_OF(operation, struct sweep, operation);
-
-    retained_index_list_vhosts(sweep->index, &sweep->vhosts);
-    sweep_slice(&sweep->slice, here->shard);
-}
-
-static void sweep_if_due(struct retained_index *index, struct broker_shard *here)
-{
-    const struct sweep request = {.index = index, .cursor.pattern = STR("#")};
-
-    if (here->shard->now_ms < index->next_sweep_ms || !calls_try_hold(here->shard))
-        return;
-    index->next_sweep_ms = here->shard->now_ms + SWEEP_INTERVAL_MS;
-    operation_send(operation_new(here, &request, sizeof request, 0), here, CATALOG_SHARD,
-                   begin_sweep);
-}
-
-bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, struct str key,
-                       const struct mqtt_message *message)
-{
-    struct retained_index *index = &shard->service->retained;
-    uint64_t limit = shard->settings->retained_max_bytes;
-    uint64_t size = message->topic.len + message->properties.len + message->payload.len;
-    uint64_t old_size =
-        read_piece(broker_view(shard->broker, vhost), key, STR("")).facts.size_bytes;
-    uint64_t more = MAX(size, old_size) - old_size;
-    uint64_t own_bytes = mqtt_usage_of(shard->service, vhost)->retained_bytes;
-
-    if (index->bytes + size > limit - limit / 4)
-        sweep_if_due(index, shard->broker);
-    return message->payload.len == 0 || size < old_size ||
-           mqtt_quota_allows(shard->broker->node, own_bytes + more, index->bytes + more, limit);
+    if (left_ms == 0 && !is_left_to_others(here->node, view, &head))
+        delete_expired(here, vhost, key, &head);
+    return left_ms;
 }

@@ -17,7 +17,8 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
                   const struct operation *operation);
 /* Returns whether that operation has stored no message because another node had taken the session. */
 bool retained_was_overtaken(const struct operation *operation);
-bool retained_exists(struct broker_shard *here, const struct vhost *vhost, struct str key);
+/* Returns 0 if the key has no message. */
+uint64_t retained_size(struct broker_shard *here, const struct vhost *vhost, struct str key);
 /* The packed message (message.h) on the heap, and its time left (0: no limit). No data: there is none. */
 MUST_CHECK struct str retained_get(struct broker_shard *here, const struct vhost *vhost,
                                    struct str key, uint64_t *ttl_ms);
@@ -46,6 +47,8 @@ void retained_load(struct retained_index *index, struct broker_shard *here,
                    const struct vhost *vhost);
 /* The clock has stepped: a restart and other nodes must find the new dates of what this node has written. */
 void retained_step_clock(struct broker_shard *here);
+/* No thread runs any more. */
+void retained_stop_sweeps(struct retained_index *index, struct broker_shard *here);
 /* The message of `key` has changed. */
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key);

@@ -28,6 +28,8 @@ struct mqtt_shard {
 struct mqtt_service {
     struct settings_watcher watcher;
     struct node *node;
+    struct timer sweep_timer; /* It runs on the catalog shard, for expired retained messages. */
+    uint64_t sweep_due_ms;
     struct retained_index retained;
     _Atomic(struct mqtt_usage *) usages; /* quota.h */
     _Atomic uint64_t session_bytes;      /* of all usages */
