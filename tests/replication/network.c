@@ -8,6 +8,7 @@
 /* A link that is silent for so long is given up. */
 #define TIMEOUT_MS 5000U
 #define DIAL_MS 100U
+#define SLOW_MESSAGE_MS 150U
 
 struct packet {
     uint64_t due_ms;
@@ -24,6 +25,16 @@ static bool is_held(const struct sim *sim, const struct wire *wire)
 }
 
 /* ---- notes ---- */
+
+/* In one history of eight, the links into one node pass only a few messages a second. */
+static uint64_t pass_slowly(const struct sim *sim, struct wire *wire, uint32_t to)
+{
+    if (sim->seed % 8 != 5 || sim->scenario || sim->is_calm ||
+        to != sim->seed / 8 % sim->node_count)
+        return 0;
+    wire->busy_until_ms = MAX(wire->busy_until_ms, sim->now_ms) + SLOW_MESSAGE_MS;
+    return wire->busy_until_ms;
+}
 
 void network_send(struct replica_host *host, uint32_t to, const struct replica_note *note,
                   struct message *message)
@@ -43,6 +54,8 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
         if (message->expires_ms != 0)
             packet.ttl_ms = message->expires_ms - MIN(message->expires_ms, shard_current->now_ms);
     }
+    if (link->is_open && message)
+        packet.due_ms = MAX(packet.due_ms, pass_slowly(sim, &link->forth, to));
     if (link->is_open)
         *RING_PUSH(is_forth ? &link->forth.packets : &link->back.packets, struct packet) = packet;
 }
@@ -154,6 +167,7 @@ static void set_reach(struct sim_node *node, uint32_t to, enum peer_reach reach)
     link->is_open = reach == REACH_UP;
     link->heard_ms = node->sim->now_ms;
     link->back.packets.count = 0;
+    link->forth.busy_until_ms = 0;
     if (link->is_open)
         link->forth.packets.count = 0; /* rule 5; until now they could still arrive */
     replica_host_set_reach(&node->replicas, to, reach);

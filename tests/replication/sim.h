@@ -208,6 +208,7 @@ struct sim_node {
 struct wire {
     struct ring packets;
     uint64_t held_until_ms;
+    uint64_t busy_until_ms; /* A slow link has passed its last message then. */
 };
 
 /* The connection that one node has made to another. */
