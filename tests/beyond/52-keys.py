@@ -221,6 +221,66 @@ def an_lvc_exchange_keeps_each_key_within_its_bound():
 
 
 @check
+def expired_values_leave_max_bytes_by_themselves():
+    queue = Queue(max_bytes=2**24)
+    exchange = queue.tenant.exchange("x-lvc", {})
+    values = {"for ever": {}, "for an hour": {"expiration": "3600000"}, "replaced": {}}
+    values["delayed"] = {"expiration": "1", "headers": {"x-opt-delivery-delay": 3_600_000}}
+    for key, props in values.items():
+        queue.ch.publish(exchange, key, key, props)
+    for key in "replaced", *map(str, range(100)):
+        queue.ch.publish(exchange, key, bytes(10_000), {"expiration": "500", "headers": {"CC": [f"copy of {key}"]}})
+    queue.ch.publish(exchange, "due", bytes(10_000), {"expiration": "1", "headers": {"x-opt-delivery-delay": 100}})
+    queue.ch.confirms(106)
+    until(lambda: 0 < queue.tenant.usage()["exchanges"] < 5000, "the end of the values")
+    for key in *values, "0":
+        queue.ch.bind(queue.name, exchange, key)
+    eq(queue.drain(), ["for ever", "for an hour"])
+    until(lambda: queue.tenant.usage()["queues"] > 0, "the delayed value in the queue")
+
+
+@check
+def expired_keys_of_an_exchange_leave_max_bytes_by_themselves():
+    queue = Queue(max_bytes=2**24)
+    exchange = queue.tenant.exchange("x-message-deduplication", {"x-cache-size": 10**6})
+    lasting = [{"x-deduplication-header": "for ever"}, {"x-deduplication-header": "long", "x-cache-ttl": 2**62}]
+    brief = [{"x-deduplication-header": number, "x-cache-ttl": 500} for number in range(5000)]
+    for headers in lasting + brief:
+        queue.ch.publish(exchange, "", "", {"headers": headers})
+    queue.ch.confirms(5002)
+    queue.ch.sent = 5002
+    until(lambda: 0 < queue.tenant.usage()["exchanges"] < 20_000, "the end of the keys")
+    queue.ch.bind(queue.name, exchange)
+    for headers in *lasting, brief[0]:
+        offer(queue.ch, exchange, "", str(headers["x-deduplication-header"]), headers)
+    eq(queue.drain(), ["0"])
+
+
+@check
+def the_keys_of_refused_messages_expire_too():
+    queue = Queue(max_bytes=2**24)
+    exchange = queue.tenant.exchange("x-message-deduplication", {"x-cache-size": 10**6, "x-cache-ttl": 1000})
+    for name in queue.name, queue.tenant.queue({"x-max-length": 0, "x-overflow": "reject-publish"}):
+        queue.ch.bind(name, exchange)
+    for number in range(20):
+        eq(offer(queue.ch, exchange, "", "", {"x-deduplication-header": number}), "nack")
+    queue.tenant.await_usage(exchanges=0)
+
+
+@check
+def keys_and_values_expire_after_a_restart():
+    queue = Queue(max_bytes=2**24)
+    keys = queue.tenant.exchange("x-message-deduplication", {"x-cache-size": 10, "x-cache-ttl": 2000})
+    values = queue.tenant.exchange("x-lvc", {})
+    for exchange in keys, values:
+        queue.ch.publish(exchange, "", "value", {"expiration": "2000", "headers": {"x-deduplication-header": 1}})
+    queue.ch.confirms(2)
+    broker.kill()
+    broker.start()
+    queue.tenant.await_usage(exchanges=0)
+
+
+@check
 def a_binding_under_traffic_gets_values_in_order():
     queue = Queue()
     exchange, binder = queue.tenant.exchange("x-lvc", {}), queue.tenant.channel(None)

@@ -16,6 +16,7 @@ from exchange_state import (
 )
 from harness import check, eq, main, unique, until
 from replicated import PERSISTENT, QUORUM, bodies, empty, fill, three_nodes
+from tenants import Tenant
 
 nodes = a, b, c = three_nodes("--management-port=0")
 a.declare("jobs", QUORUM)
@@ -153,6 +154,20 @@ def a_backup_keeps_the_memory_and_a_restore_of_queues_leaves_it_out():
             channel.publish("once", "", value, {"headers": key(value)})
         channel.confirms(2)
         eq(channel.drain("jobs"), ["unknown"])
+
+
+@check
+def expired_keys_and_values_leave_every_replica():
+    tenant = Tenant(a, 2**24)
+    keys = tenant.exchange("x-message-deduplication", {"x-cache-size": 1000, "x-cache-ttl": 1000})
+    values = tenant.exchange("x-lvc", {})
+    for node in nodes:
+        channel = tenant.channel(node=node)
+        for exchange in keys, values:
+            channel.publish(exchange, node.name, "value", {"expiration": "1000", "headers": key(node.name)})
+        channel.confirms(2)
+    for node in nodes:
+        tenant.await_usage(node, exchanges=0)
 
 
 @check

@@ -11,6 +11,11 @@
 
 /* Keys that count as one item of a checkpoint. */
 #define KEYS_PER_ITEM 8U
+/* A sweep begins so long after the first key has expired, so that steady traffic causes at most one sweep in this time. */
+#define SWEEP_DELAY_MS 1000U
+/* A client may ask for a longer time to live than a timer can wait. */
+#define SWEEP_WAIT_MAX_MS UINT64_C(86400000)
+#define SWEPT_CHUNKS_PER_TURN 16U
 
 /* A number, or a text of digits, as the plugin takes them. 0: there is none. */
 static uint64_t read_number(struct str table, struct str name)
@@ -101,6 +106,8 @@ uint64_t memory_add_key(struct broker_shard *here, struct exchange_memory *memor
 {
     make_room(memory, limit);
     memory->keys = message_keys_set(memory->keys, memory->next, key);
+    if (key->expires_ms != 0)
+        memory_sweep_after(memory, key->expires_ms);
     memory_count_keys(here, memory);
     return memory->next++;
 }
@@ -131,6 +138,76 @@ void memory_forget_keys(struct broker_shard *here, struct exchange_memory *memor
     memory_count_keys(here, memory);
 }
 
+/* ---- expiry ---- */
+
+static void schedule_sweep(struct key_sweep *sweep)
+{
+    struct shard *shard = sweep->here->shard;
+    const uint64_t wall_ms = memory_wall_ms(sweep->here);
+    const uint64_t wait_ms = MIN(MAX(sweep->earliest_ms, wall_ms) - wall_ms, SWEEP_WAIT_MAX_MS);
+
+    if (sweep->earliest_ms != UINT64_MAX && !sweep->is_running)
+        timer_start(&shard->timers, &sweep->timer, shard->now_ms + wait_ms + SWEEP_DELAY_MS);
+}
+
+void memory_sweep_after(struct exchange_memory *memory, uint64_t expires_ms)
+{
+    if (LIKELY(expires_ms >= memory->sweep.earliest_ms))
+        return;
+    memory->sweep.earliest_ms = expires_ms;
+    schedule_sweep(&memory->sweep);
+}
+
+/* Returns false if chunks are left for a later turn. */
+static bool sweep_chunks(struct exchange_memory *memory)
+{
+    struct key_sweep *sweep = &memory->sweep;
+    const struct keyed_chunk *chunk;
+
+    for (uint32_t i = 0; (chunk = message_keys_next(memory->keys, sweep->chunk)); i++) {
+        if (i == SWEPT_CHUNKS_PER_TURN)
+            return false;
+        sweep->chunk = chunk->number + 1;
+        memory->keys = message_keys_expire(memory->keys, chunk->number, memory_wall_ms(sweep->here),
+                                           &sweep->earliest_ms);
+    }
+    chunk = message_keys_next(memory->keys, 0);
+    memory->oldest = MAX(memory->oldest, chunk ? chunk->number * ENTRIES_PER_CHUNK : memory->next);
+    return true;
+}
+
+/* Each message may give its key a time of its own, so a sweep visits all keys. */
+static void on_sweep_timer(struct timer *timer)
+{
+    struct exchange_memory *memory = CONTAINER_OF(timer, struct exchange_memory, sweep.timer);
+    struct key_sweep *sweep = &memory->sweep;
+    struct broker_shard *here = sweep->here;
+
+    if (!sweep->is_running) {
+        sweep->earliest_ms = UINT64_MAX;
+        sweep->chunk = 0;
+    }
+    sweep->is_running =
+        !sweep_chunks(memory) || !refused_keys_expire(here, &memory->refused, &sweep->earliest_ms);
+    memory_count_keys(here, memory);
+    if (sweep->is_running)
+        timer_start(&here->shard->timers, timer, here->shard->now_ms + 1);
+    else
+        schedule_sweep(sweep);
+}
+
+void memory_sweep_init(struct broker_shard *here, struct exchange_memory *memory)
+{
+    memory->sweep = (struct key_sweep){.here = here, .earliest_ms = UINT64_MAX};
+    timer_init(&memory->sweep.timer, on_sweep_timer);
+}
+
+/* The next sweep finds out when the keys expire. */
+static void sweep_soon(struct exchange_memory *memory)
+{
+    memory_sweep_after(memory, 0);
+}
+
 static void step_keys(const struct exchange_memory *memory, int64_t step_ms)
 {
     for (const struct keyed_chunk *chunk =
@@ -145,8 +222,13 @@ void memories_step_clock(struct broker_shard *here, int64_t step_ms)
 {
     if (!memories_here(here))
         return;
-    LIST_FOR_EACH (link, &memories_here(here)->all)
-        step_keys(CONTAINER_OF(link, struct exchange_memory, link), step_ms);
+    LIST_FOR_EACH (link, &memories_here(here)->all) {
+        struct exchange_memory *memory = CONTAINER_OF(link, struct exchange_memory, link);
+
+        step_keys(memory, step_ms);
+        if (timer_is_running(&memory->sweep.timer))
+            sweep_soon(memory);
+    }
 }
 
 /* ---- publishes under way ---- */
@@ -274,6 +356,7 @@ static void restore(struct broker_shard *here, struct vhost *vhost, const struct
     memory->restored = memory->next;
     make_room(memory, read_number(exchange->arguments, STR("x-cache-size")) + ENTRIES_PER_CHUNK);
     memory_count_keys(here, memory);
+    sweep_soon(memory);
 }
 
 void memories_restore(struct node *node, const struct recovery *recovery)

@@ -28,6 +28,7 @@ struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhos
     memory->has_last_values = exchange->routes_as == EXCHANGE_LAST_VALUE;
     memory->most = UINT64_MAX;
     list_init(&memory->refused.all);
+    memory_sweep_init(here, memory);
     list_push_front(&memories_of(here)->all, &memory->link);
     id_map_add(&memories_here(here)->by_incarnation, memory->incarnation, memory);
     return memory;
@@ -62,6 +63,7 @@ static void memory_free(struct broker_shard *here, struct exchange_memory *memor
 {
     if (memory->sharing)
         sharing_free(here, memory);
+    timer_stop(&here->shard->timers, &memory->sweep.timer);
     list_remove(&memory->link);
     (void)id_map_remove(&memories_here(here)->by_incarnation, memory->incarnation);
     message_keys_free(memory->keys);

@@ -38,6 +38,16 @@ struct unanswered {
     uint32_t capacity; /* power of two */
 };
 
+/* A sweep removes the keys that have expired, a part of them in each turn. Its timer runs only while some key has an expiry. */
+struct key_sweep {
+    struct broker_shard *here;
+    struct timer timer;
+    uint64_t
+        earliest_ms; /* No key expires before then, by the wall clock. A running sweep finds this anew. */
+    uint64_t chunk; /* A running sweep goes on with this chunk of the keys. */
+    bool is_running;
+};
+
 /* Owner: its shard. Thread: the shard's. Freed by: the next look after its exchange was deleted. */
 struct exchange_memory {
     struct list link; /* on exchange_memories.all */
@@ -54,6 +64,7 @@ struct exchange_memory {
     uint64_t counted_bytes; /* of `keys` and `refused`, in what queues take */
     struct unanswered unanswered;
     struct refused_keys refused;
+    struct key_sweep sweep;
     struct recent recent; /* x-recent-history */
     uint64_t share_bytes; /* of both, in the vhost's share */
     /* What policies allow of keys or messages, and the sum of their generations when that was looked up. */
@@ -245,6 +256,9 @@ uint64_t memory_add_key(struct broker_shard *here, struct exchange_memory *memor
 uint64_t memory_key_limit(const struct exchange_memory *memory, const struct exchange *exchange);
 /* Forgets the keys below position `end`. */
 void memory_forget_keys(struct broker_shard *here, struct exchange_memory *memory, uint64_t end);
+void memory_sweep_init(struct broker_shard *here, struct exchange_memory *memory);
+/* Makes sure that a sweep comes soon after `expires_ms`, which is by the wall clock. */
+void memory_sweep_after(struct exchange_memory *memory, uint64_t expires_ms);
 /* The clock of the keys' expiry. */
 uint64_t memory_wall_ms(const struct broker_shard *here);
 /* The key at `position`, which is the next one, came with this publish of the memories' session. */

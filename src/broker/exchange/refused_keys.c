@@ -8,6 +8,7 @@
 #define BYTES_MAX (UINT64_C(16) << 20)
 /* A node does not see the retries and the newer keys that pass other nodes, so a key also ends this long after its last try. */
 #define IDLE_MAX_MS 600000U
+#define EXPIRED_PER_TURN 4096U
 
 /* Owner: refused_keys.all. Freed by: forget. */
 struct refused_key {
@@ -82,12 +83,18 @@ bool refused_keys_are_tracked(struct broker_shard *here, struct exchange_memory 
     return keys->expects_refusals || keys->bytes > 0;
 }
 
+/* Returns when the key's time is over, by the wall clock. */
+static uint64_t end_ms_of(const struct broker_shard *here, const struct refused_key *one)
+{
+    uint64_t idle_end_ms = stage_wall_ms(&here->stage, one->tried_ms + IDLE_MAX_MS);
+
+    return one->key.expires_ms != 0 ? MIN(one->key.expires_ms, idle_end_ms) : idle_end_ms;
+}
+
 static bool is_over(const struct broker_shard *here, const struct refused_keys *keys,
                     const struct refused_key *one, uint64_t limit)
 {
-    return keys->new_keys - one->number >= limit ||
-           here->shard->now_ms - one->tried_ms > IDLE_MAX_MS ||
-           (one->key.expires_ms != 0 && one->key.expires_ms <= memory_wall_ms(here));
+    return keys->new_keys - one->number >= limit || end_ms_of(here, one) <= memory_wall_ms(here);
 }
 
 void refused_keys_skip_takers(struct broker_shard *here, struct exchange_memory *memory,
@@ -129,6 +136,7 @@ void refused_keys_add(struct broker_shard *here, struct exchange_memory *memory,
         list_push_back(&keys->all, &one->link);
     }
     one->tried_ms = here->shard->now_ms;
+    memory_sweep_after(memory, end_ms_of(here, one));
     takers_add(&one->takers, takers->ids, takers->count);
     keys->bytes += bytes_of(one);
     while (keys->bytes > BYTES_MAX || keys->by_key.count > memory->most)
@@ -145,6 +153,25 @@ void refused_keys_remove(struct broker_shard *here, struct exchange_memory *memo
         return;
     forget(&memory->refused, one);
     memory_count_keys(here, memory);
+}
+
+bool refused_keys_expire(const struct broker_shard *here, struct refused_keys *keys,
+                         uint64_t *earliest_ms)
+{
+    uint32_t expired = 0;
+
+    LIST_FOR_EACH_SAFE (link, &keys->all) {
+        struct refused_key *one = CONTAINER_OF(link, struct refused_key, link);
+        const uint64_t end_ms = end_ms_of(here, one);
+
+        if (end_ms > memory_wall_ms(here))
+            *earliest_ms = MIN(*earliest_ms, end_ms);
+        else if (expired++ < EXPIRED_PER_TURN)
+            forget(keys, one);
+        else
+            return false;
+    }
+    return true;
 }
 
 void refused_keys_fini(struct refused_keys *keys)

@@ -36,6 +36,10 @@ void refused_keys_add(struct broker_shard *here, struct exchange_memory *memory,
 /* All queues have the message with this key. */
 void refused_keys_remove(struct broker_shard *here, struct exchange_memory *memory,
                          const struct message_key *key);
+/* Forgets the keys whose time is over, and lowers `*earliest_ms` to the first end of the others, by the wall clock. Returns
+ * false if it has left some for a later turn. */
+bool refused_keys_expire(const struct broker_shard *here, struct refused_keys *keys,
+                         uint64_t *earliest_ms);
 void refused_keys_fini(struct refused_keys *keys);
 
 #endif

@@ -18,6 +18,9 @@
 
 /* At most so many messages of the node's own history are sent to the memory queue at a time. */
 #define MESSAGES_PER_MOVE 4096U
+/* An expired value stays in the memory queue so much longer, so that it is committed, and has replaced the older value, before
+ * it goes. No binding gets it meanwhile. */
+#define EXPIRED_VALUE_STAYS_MS 1000U
 
 /* A single node has no agreement whose places could be compared, but then there is only its own catalog. */
 static struct bindings_stamp stamp_of(const struct node *node, uint64_t generation, uint64_t place)
@@ -41,6 +44,39 @@ static struct memory_record record_for(const struct broker_shard *here,
     };
 }
 
+/* Returns when the memory queue drops the record, or 0 for never. A time to live begins when the delay is over. In a recent
+ * history it begins anew for each binding, so only last values expire. */
+static uint64_t record_expires_ms(const struct broker_shard *here,
+                                  const struct memory_record *record, const struct message *message)
+{
+    uint64_t age_ms = MAX(memory_wall_ms(here), record->arrived_ms) - record->arrived_ms;
+    uint64_t life_ms = record->ttl_ms;
+
+    if (record->kind != MEMORY_VALUE || life_ms == 0)
+        return 0;
+    if (record->flags & MESSAGE_DELAYED) {
+        struct publication publication;
+
+        publication_read_again(message, &publication);
+        if (publication.ttl_ms == UINT64_MAX)
+            return 0;
+        life_ms += publication.ttl_ms;
+    }
+    return here->shard->now_ms + life_ms - MIN(life_ms, age_ms) + EXPIRED_VALUE_STAYS_MS;
+}
+
+/* Takes the reference of `message`. */
+static void send_record(struct broker_shard *here, const struct sharing *sharing,
+                        struct memory_request *request, const struct memory_record *record,
+                        struct str routing_key, struct message *message)
+{
+    const uint64_t expires_ms = record_expires_ms(here, record, message);
+
+    memory_record_wrap(here->shard, &here->queues.descriptors, record, routing_key, message);
+    message->expires_ms = expires_ms;
+    memory_request_send(here, sharing, request, message);
+}
+
 /* The message is also the last value for its keys in CC and BCC. These point into its image, which therefore must not move. */
 static void send_for_copy_keys(struct broker_shard *here, const struct sharing *sharing,
                                struct memory_request *request, const struct memory_record *record,
@@ -59,8 +95,7 @@ static void send_for_copy_keys(struct broker_shard *here, const struct sharing *
     for (uint32_t i = 0; i < count; i++) {
         struct message copy = message_reference(here->shard, message);
 
-        memory_record_wrap(here->shard, &here->queues.descriptors, record, keys[i], &copy);
-        memory_request_send(here, sharing, request, &copy);
+        send_record(here, sharing, request, record, keys[i], &copy);
     }
 }
 
@@ -71,9 +106,7 @@ static void send_past(struct broker_shard *here, const struct sharing *sharing,
 {
     if (record->kind == MEMORY_VALUE)
         send_for_copy_keys(here, sharing, request, record, message);
-    memory_record_wrap(here->shard, &here->queues.descriptors, record, message_routing_key(message),
-                       message);
-    memory_request_send(here, sharing, request, message);
+    send_record(here, sharing, request, record, message_routing_key(message), message);
 }
 
 /* ---- messages ---- */

@@ -15,7 +15,9 @@
  *     MEMORY_VALUE     the message is appended, and replaces the one with the same routing key (last_value.h).
  *
  * An append drops the oldest records beyond the limit that it carries. So there are only appends and drops, which followers
- * repeat like those of any queue, and the next leader has both the keys and the claims. */
+ * repeat like those of any queue, and the next leader has both the keys and the claims.
+ *
+ * Keys and values with a time to live expire like the messages of any queue. */
 
 /* These are its queue_ops.enqueue and queue_ops.dispatch. */
 struct enqueue_result memory_queue_enqueue(struct queue *queue, const struct message *message);

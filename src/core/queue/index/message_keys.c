@@ -131,6 +131,12 @@ static void resize_index(struct message_keys *keys, uint32_t size)
     mem_free(old);
 }
 
+static void shrink_index(struct message_keys *keys)
+{
+    if (keys->index_size > INDEX_MIN && keys->index_used < keys->index_size / 8)
+        resize_index(keys, keys->index_size / 2);
+}
+
 bool message_keys_find(const struct message_keys *keys, const struct message_key *key,
                        uint64_t *position)
 {
@@ -208,8 +214,27 @@ struct message_keys *message_keys_drop(struct message_keys *keys, uint64_t numbe
         message_keys_free(keys);
         return NULL;
     }
-    if (keys->index_size > INDEX_MIN && keys->index_used < keys->index_size / 8)
-        resize_index(keys, keys->index_size / 2);
+    shrink_index(keys);
+    return keys;
+}
+
+struct message_keys *message_keys_expire(struct message_keys *keys, uint64_t number,
+                                         uint64_t wall_ms, uint64_t *earliest_ms)
+{
+    const uint64_t first = number * ENTRIES_PER_CHUNK;
+    struct message_key *chunk = keys ? key_at(keys, first) : NULL;
+    bool has_key = false;
+
+    for (uint32_t i = 0; chunk && i < ENTRIES_PER_CHUNK; i++) {
+        if (chunk[i].expires_ms != 0 && chunk[i].expires_ms <= wall_ms)
+            forget(keys, &chunk[i], first + i);
+        else if (chunk[i].expires_ms != 0)
+            *earliest_ms = MIN(*earliest_ms, chunk[i].expires_ms);
+        has_key |= !is_none(&chunk[i]);
+    }
+    if (!has_key)
+        return message_keys_drop(keys, number);
+    shrink_index(keys);
     return keys;
 }
 

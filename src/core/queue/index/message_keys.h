@@ -45,6 +45,10 @@ const struct message_key *message_keys_at(const struct message_keys *keys, uint6
 void message_keys_forget(struct message_keys *keys, uint64_t position);
 /* Chunk `number` is gone. Returns the table, NULL when it is empty now. */
 struct message_keys *message_keys_drop(struct message_keys *keys, uint64_t number);
+/* Forgets the keys of chunk `number` that have expired by `wall_ms`, drops the chunk if no key is left, and lowers
+ * `*earliest_ms` to the first expiry of the others. Returns the table, NULL when it is empty now. */
+struct message_keys *message_keys_expire(struct message_keys *keys, uint64_t number,
+                                         uint64_t wall_ms, uint64_t *earliest_ms);
 /* The first chunk with this number or a higher one; NULL: there is none. */
 const struct keyed_chunk *message_keys_next(const struct message_keys *keys, uint64_t number);
 /* Memory that the table takes. */
