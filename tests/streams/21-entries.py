@@ -94,6 +94,25 @@ def duplicates_are_confirmed_and_dropped():
 
 
 @check
+def the_highest_publishing_id_is_a_sequence_too():
+    c, stream = filled()
+    c.declare(stream, 1, "name")
+    c.publish([b"last"], 1, first_id=2**64 - 1)
+    eq(c.sequence(stream, "name"), 2**64 - 1)
+
+
+@check
+def an_evicted_offset_is_logged():
+    if not TOKKI:
+        return
+    c, stream = filled(b"x")
+    c.store(stream, "monthly-report", 0)
+    c.sock.sendall(b"".join(frame("store_offset", f"pod-{n}", stream, pack("Q", 0)) for n in range(65536)))
+    line = f"stream='{stream}' vhost='/' consumer='monthly-report'".encode()
+    until(lambda: line in server.broker.log(), "the warning")
+
+
+@check
 def sub_entry_batches_pass_through():
     c, stream = filled()
     batches = [sub_batch(numbers(0, 10), compression, gzip.compress if compression else bytes) for compression in range(5)]

@@ -320,11 +320,25 @@ static bool has_room_for_name(const struct stream_queue *stream, enum tracked_ki
            gauge_lets_grow(stream->queue.gauge, GAUGE_STREAM_NAMES);
 }
 
+static void warn_of_eviction(const struct stream_queue *stream, struct str name)
+{
+    const struct tracked *evicted =
+        tracking_find_evicted(&stream->tape.tracking, TRACKED_OFFSET, name);
+
+    if (evicted)
+        log_warn_rarely("a stream has too many stored offsets, and forgets the oldest one. Let "
+                        "consumers keep their names when they restart",
+                        "stream='%.*s' vhost='%.*s' consumer='%.*s' limit=%u",
+                        STR_ARG(stream->queue.name), STR_ARG(stream->queue.vhost),
+                        STR_ARG(evicted->name), TRACKING_NAMES_MAX);
+}
+
 static bool store_offset(struct stream_queue *stream, struct str name, struct str body)
 {
     if (body.len != sizeof(uint64_t) || name.len == 0 ||
         !has_room_for_name(stream, TRACKED_OFFSET, name))
         return false;
+    warn_of_eviction(stream, name);
     (void)reserve(stream, 0);
     track(stream,
           &(struct tracked){.kind = TRACKED_OFFSET, .name = name, .value = load_u64(body.data)});

@@ -80,7 +80,7 @@ enum tracked_kind {
 
 #define STREAM_NONE UINT64_MAX
 
-/* Each is STREAM_NONE when there is no such thing. */
+/* Each is STREAM_NONE when there is no such thing, but an unknown publisher has the sequence 0. */
 struct stream_facts {
     uint64_t first_offset;           /* of the oldest entry */
     uint64_t last_offset;            /* of the newest committed entry */

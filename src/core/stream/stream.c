@@ -166,22 +166,22 @@ static void stream_follow(struct queue *queue)
 struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name)
 {
     const struct tape *tape = &stream->tape;
+    const struct tracked *sequence = tracking_find(&tape->tracking, TRACKED_SEQUENCE, name);
+    const struct tracked *offset = tracking_find(&tape->tracking, TRACKED_OFFSET, name);
     struct stream_facts facts = {
         .first_offset = STREAM_NONE,
         .last_offset = STREAM_NONE,
         .last_chunk = tape->committed.last_chunk,
         .last_time_ms = STREAM_NONE,
-        .has_offset = tracking_find(&tape->tracking, TRACKED_OFFSET, name) != NULL,
+        .tracked[TRACKED_SEQUENCE] = sequence ? sequence->value : 0,
+        .tracked[TRACKED_OFFSET] = offset ? offset->value : STREAM_NONE,
+        .has_offset = offset != NULL,
     };
 
     if (tape_first_offset(tape) < tape->committed.offset) {
         facts.first_offset = tape_first_offset(tape);
         facts.last_offset = tape->committed.offset - 1;
         facts.last_time_ms = tape->committed.time_ms;
-    }
-    for (enum tracked_kind kind = 0; kind < TRACKED_KINDS; kind++) {
-        const struct tracked *tracked = tracking_find(&tape->tracking, kind, name);
-        facts.tracked[kind] = tracked ? tracked->value : STREAM_NONE;
     }
     return facts;
 }

@@ -35,6 +35,14 @@ const struct tracked *tracking_find(const struct tracking *tracking, enum tracke
     return find(tracking, &(struct tracked){.kind = kind, .name = name});
 }
 
+const struct tracked *tracking_find_evicted(const struct tracking *tracking, enum tracked_kind kind,
+                                            struct str name)
+{
+    if (tracking->counts[kind] < TRACKING_NAMES_MAX || tracking_find(tracking, kind, name))
+        return NULL;
+    return CONTAINER_OF(tracking->by_age[kind].next, struct tracked, link);
+}
+
 static size_t bytes_of(const struct tracked *tracked)
 {
     return sizeof *tracked + tracked->name.len + OVERHEAD_BYTES;

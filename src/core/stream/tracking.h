@@ -39,6 +39,9 @@ void tracking_clear(struct tracking *tracking);
 /* NULL: the name is not known. */
 const struct tracked *tracking_find(const struct tracking *tracking, enum tracked_kind kind,
                                     struct str name);
+/* Returns the entry that would be forgotten if `name` were set now, or NULL. */
+const struct tracked *tracking_find_evicted(const struct tracking *tracking, enum tracked_kind kind,
+                                            struct str name);
 /* Set all that a trailer says, up to its first malformed entry. */
 void tracking_apply(struct tracking *tracking, struct str trailer);
 

@@ -4,6 +4,7 @@
 
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_stream.h"
+#include "broker/state/peers.h"
 #include "storage/stream/chunk.h"
 
 /* Readers, members, and as many probes. */
@@ -90,7 +91,11 @@ static void send_tracked(struct rsp_conn *conn, enum rsp_code code, uint64_t val
 
     if (code == RSP_OK && value == STREAM_NONE && conn->current.key == RSP_QUERY_OFFSET)
         code = RSP_NO_OFFSET;
-    writer_u64(rsp_begin_answer(conn, &frame, code, 8), value == STREAM_NONE ? 0 : value);
+    /* An older leader reports STREAM_NONE as the sequence of an unknown publisher. */
+    if (code != RSP_OK ||
+        (value == STREAM_NONE && peers_have_older(conn->client.broker->node, PEER_VERSION_0_12)))
+        value = 0;
+    writer_u64(rsp_begin_answer(conn, &frame, code, 8), value);
     rsp_send(conn, &frame);
 }
 
