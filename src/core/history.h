@@ -17,7 +17,7 @@
 enum history_reach {
     HISTORY_MINUTES, /* of a channel */
     HISTORY_HOUR,    /* of a queue, an exchange or a connection */
-    HISTORY_DAY,     /* of a vhost, a user or the node */
+    HISTORY_DAY,     /* of a vhost or the node */
     HISTORY_REACHES,
 };
 

@@ -11,7 +11,7 @@ import urllib.request
 from base64 import b64encode
 
 import codec
-from broker import TokkiMQ
+from broker import TokkiMQ, rss_kib
 from configured import run_tool
 from harness import *
 from login_service import LoginService
@@ -279,6 +279,23 @@ def keys_are_added_while_the_node_runs():
         ctl("add_signing_key", "filed", f"--pem={file.read()}")
     enter(first.token(header={"kid": "filed"})).close()
     refused(filed.token(), "signature is invalid")
+
+
+@check
+def users_who_have_left_take_no_memory():
+    secret = b"s" * 32
+    key = json.dumps({"kty": "oct", "alg": "HS256", "k": encoded(secret)})
+    run_tool("rabbitmqctl", "--data-dir", broker.data, "add_signing_key", "quick", "--json", key)
+
+    def memory_kib_after(subjects):
+        for subject in subjects:
+            text = filed.token(header={"alg": "HS256", "kid": "quick"}, signature=b"", sub=f"user {subject}")
+            enter(text + encoded(hmac.digest(secret, text[:-1].encode(), "sha256"))).end()
+        return rss_kib(broker.pid, "RssAnon")
+
+    before = memory_kib_after(range(4000))  # These logins fill the tables and buffers that have a limit.
+    growth = memory_kib_after(range(4000, 8000)) - before
+    assert SANITIZED or growth < 1500, f"{growth} KiB"
 
 
 @check

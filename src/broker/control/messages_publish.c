@@ -54,8 +54,7 @@ static void count_publish(struct publish_call *ask)
     session_count_route(session);
     session->counts.returned =
         session->counts.unrouted; /* The answer says that it was not routed. */
-    sampler_add_request_session(session,
-                                ask->is_broker ? str_of(NULL, 0) : identity_name(&ask->identity));
+    sampler_add_request_session(session);
 }
 
 static void end(struct publish_call *ask, int status)

@@ -157,8 +157,7 @@ static void count_get(const struct take_call *ask, const struct get *get, struct
 
     counted.values[get->found ? taken : COUNTER_GET_EMPTY] = 1;
     counted.values[COUNTER_REDELIVER] = get->found && (get->message.flags & MESSAGE_REDELIVERED);
-    sampler_add_request(here, ask->vhost,
-                        ask->is_broker ? str_of(NULL, 0) : identity_name(&ask->identity), &counted);
+    sampler_add_request(here, ask->vhost, &counted);
 }
 
 static void on_got(struct operation *operation, struct broker_shard *here)

@@ -32,21 +32,14 @@ static uint64_t tick_now(const struct broker_shard *here)
 
 /* ---- sums ---- */
 
-/* Whose sums an object is part of; without data: of none. */
-struct belonging {
-    struct str vhost;
-    struct str user;
-};
-
-/* Add to the sums by how much the counters of `set` have changed since the last sample. */
-static void add_changes(struct broker_shard *here, const struct belonging *of,
-                        const struct history *history, const struct counters *now, counter_set set)
+/* Adds the changes of the counters in `set` since the last sample to the sums of the node and of `vhost`, if that has data. */
+static void add_changes(struct broker_shard *here, struct str vhost, const struct history *history,
+                        const struct counters *now, counter_set set)
 {
     struct tally_table *table = &sampler_of(here)->tallies;
     const struct tally_key keys[] = {
         {.kind = TALLY_OF_NODE, .name = STR("")},
-        {.kind = TALLY_OF_VHOST, .name = of->vhost},
-        {.kind = TALLY_OF_USER, .name = of->user},
+        {.kind = TALLY_OF_VHOST, .name = vhost},
     };
     uint64_t changes[COUNTER_COUNT];
     counter_set changed = 0;
@@ -70,8 +63,7 @@ static void add_lengths(struct broker_shard *here, const struct queue *queue,
 {
     if (!here->node->settings.not_in_totals ||
         !pattern_matches(&sampler_of(here)->not_in_totals, queue->name))
-        add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, now,
-                    COUNTER_LEVELS);
+        add_changes(here, queue->vhost, queue->history, now, COUNTER_LEVELS);
 }
 
 const struct queue_kind queue_kinds[QUEUE_KINDS] = {
@@ -100,7 +92,7 @@ static void add_to_kind(struct sampler *sampler, struct queue *queue, const stru
     if (queue->is_hidden)
         return;
     if (!peers_have_older(sampler->here->node, PEER_VERSION_0_12))
-        add_changes(sampler->here, &(struct belonging){0}, queue->history, now,
+        add_changes(sampler->here, str_of(NULL, 0), queue->history, now,
                     COUNTER_BIT(COUNTER_DISK_READS) | COUNTER_BIT(COUNTER_DISK_WRITES));
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
         sum->values[counter] += now->values[counter] - history_last(queue->history, counter);
@@ -190,13 +182,13 @@ void sampler_add_publishes(struct session *session)
         confirm_spans_close(session, add_confirms);
 }
 
-void sampler_add_request(struct broker_shard *here, struct str vhost, struct str user,
+void sampler_add_request(struct broker_shard *here, struct str vhost,
                          const struct counters *counted)
 {
-    add_changes(here, &(struct belonging){vhost, user}, NULL, counted, counters_in_use(counted));
+    add_changes(here, vhost, NULL, counted, counters_in_use(counted));
 }
 
-void sampler_add_request_session(struct session *session, struct str user)
+void sampler_add_request_session(struct session *session)
 {
     struct counters counted;
 
@@ -204,7 +196,7 @@ void sampler_add_request_session(struct session *session, struct str user)
     session_read_counters(session, &counted);
     COUNTERS_FOR_EACH (counter, counters_in_use(&counted))
         protocol_sum(session)->values[counter] += counted.values[counter];
-    sampler_add_request(session->broker, session->vhost->name, user, &counted);
+    sampler_add_request(session->broker, session->vhost->name, &counted);
 }
 
 /* ---- one object ---- */
@@ -259,12 +251,12 @@ static bool sample_queue(struct broker_shard *here)
     return true;
 }
 
-static struct belonging belonging_of(const struct connection *connection)
+static struct str vhost_of(const struct connection *connection)
 {
     /* The sums go by name, and a later vhost may have this one's. */
     if (!connection->vhost || catalog_view(connection->vhost)->deleted)
-        return (struct belonging){0};
-    return (struct belonging){connection->vhost->name, identity_name(&connection->identity)};
+        return str_of(NULL, 0);
+    return connection->vhost->name;
 }
 
 /* The session has not counted the deliveries of classic queues, nor the chunks of the stream protocol, by their type. */
@@ -291,8 +283,6 @@ static void add_deliveries(struct session *session, const struct counters *now)
 /* The counters of a session that add up. */
 static void add_session(struct session *session, struct counters *now)
 {
-    struct belonging of = belonging_of(session->connection);
-
     add_publishes(session);
     if (session->route)
         confirm_spans_count(session, add_confirms);
@@ -302,7 +292,7 @@ static void add_session(struct session *session, struct counters *now)
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
         protocol_sum(session)->values[counter] +=
             now->values[counter] - history_last(session->history, counter);
-    add_changes(session->broker, &of, session->history, now,
+    add_changes(session->broker, vhost_of(session->connection), session->history, now,
                 counters_in_use(now) & ~COUNTER_LEVELS);
 }
 
@@ -334,7 +324,6 @@ static void sample_session(struct session *session)
 static void sample_traffic(struct broker_shard *here, struct connection *connection)
 {
     const struct history *history = connection->history;
-    struct belonging of = belonging_of(connection);
     struct counters now;
     uint64_t more;
 
@@ -344,7 +333,7 @@ static void sample_traffic(struct broker_shard *here, struct connection *connect
            history_last(history, COUNTER_SENT_BYTES);
     if (more <= (history ? HEARTBEATS_BYTES : LOGIN_BYTES))
         return;
-    add_changes(here, &of, history, &now, counters_in_use(&now));
+    add_changes(here, vhost_of(connection), history, &now, counters_in_use(&now));
     take_sample(sampler_of(here), &connection->history, HISTORY_HOUR, &now);
 }
 
@@ -589,21 +578,19 @@ static void forget(struct broker_shard *here, struct connection *connection)
 
 void sampler_end_connection(struct broker_shard *here, struct connection *connection)
 {
-    struct belonging of = belonging_of(connection);
+    const struct str vhost = vhost_of(connection);
     struct counters now;
 
     forget(here, connection);
     connection_read_counters(connection, &now);
-    add_changes(here, &of, connection->history, &now, counters_in_use(&now));
+    add_changes(here, vhost, connection->history, &now, counters_in_use(&now));
     history_free(connection->history);
     connection->history = NULL;
     if (connection->vhost)
         sampler_count(here, COUNTER_CONNECTION_CLOSED);
-    if (of.user.data && connection->port &&
+    if (vhost.data && connection->port &&
         clock_wall_ms() - connection->connected_ms < SHORT_CONNECTION_MS)
-        tally_of(&sampler_of(here)->tallies,
-                 &(struct tally_key){.kind = TALLY_OF_USER, .name = of.user})
-            ->short_connections++;
+        tally_count_short_connection(here, identity_name(&connection->identity));
 }
 
 void sampler_lend_connection(struct broker_shard *here, struct connection *connection)

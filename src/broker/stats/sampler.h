@@ -92,10 +92,10 @@ void sampler_lend_connection(struct broker_shard *here, struct connection *conne
 void sampler_count(struct broker_shard *here, enum counter counter);
 
 /* The HTTP API publishes and gets without a connection, so no sample would find what it has counted. The session is
- * about to end. `user` has no data if a tool has asked. */
-void sampler_add_request(struct broker_shard *here, struct str vhost, struct str user,
+ * about to end. */
+void sampler_add_request(struct broker_shard *here, struct str vhost,
                          const struct counters *counted);
-void sampler_add_request_session(struct session *session, struct str user);
+void sampler_add_request_session(struct session *session);
 
 /* The session turns to another exchange: the sum for the last one gets what was published to it. */
 void sampler_add_publishes(struct session *session);

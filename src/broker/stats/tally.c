@@ -9,11 +9,14 @@
 #define CLEANED_AT_ONCE 8U
 #define WALKS_PER_MINUTE (60000U / TICK_MS)
 #define EXCHANGE_COUNTERS (COUNTER_PUBLISH_OUT + 1U)
+/* Another service may know any number of users, and never says when one is gone. A shard keeps only the most recent ones. */
+#define EXTERNAL_USERS_MAX 1024U
 
 void tally_table_init(struct tally_table *table)
 {
     *table = (struct tally_table){0};
     list_init(&table->changed);
+    list_init(&table->external_users);
 }
 
 static void tally_free(struct tally *tally)
@@ -37,17 +40,25 @@ void tally_table_fini(struct tally_table *table)
 
 /* ---- the table ---- */
 
+static uint32_t width_of(enum tally_kind kind)
+{
+    if (kind == TALLY_OF_USER)
+        return 0;
+    return kind == TALLY_OF_EXCHANGE ? EXCHANGE_COUNTERS : COUNTER_COUNT;
+}
+
 static struct tally *tally_new(struct tally_table *table, const struct tally_key *key,
                                uint64_t hash)
 {
-    uint32_t width = key->kind == TALLY_OF_EXCHANGE ? EXCHANGE_COUNTERS : COUNTER_COUNT;
+    uint32_t width = width_of(key->kind);
     struct tally *tally = mem_alloc_zero(sizeof *tally + width * sizeof tally->values[0]);
 
-    slot_table_add(&table->by_slot, tally);
+    tally->slot = slot_table_add(&table->by_slot, tally);
     tally->key = *key;
     tally->key.name = str_dup(key->name);
     tally->width = width;
     list_init(&tally->changed);
+    list_init(&tally->external);
     hash_table_add(&table->by_key, &tally->link, hash);
     return tally;
 }
@@ -113,15 +124,32 @@ void tally_read(const struct tally *tally, struct counters *out)
     memcpy(out->values, tally->values, tally->width * sizeof tally->values[0]);
 }
 
-/* ---- cleaning ---- */
+/* ---- users ---- */
 
-/* A user whom another service knows is in no catalog: he is forgotten after an idle day. */
-static bool user_lives(const struct node *node, const struct tally *tally)
+static bool is_in_catalog(const struct node *node, struct str user)
 {
-    return (tally->history && tally->history->count > 1) ||
-           settings_find(catalog_settings(node->catalog), SETTING_USER, tally->key.name,
-                         str_of(NULL, 0));
+    return settings_find(catalog_settings(node->catalog), SETTING_USER, user, str_of(NULL, 0));
 }
+
+void tally_count_short_connection(struct broker_shard *here, struct str user)
+{
+    struct tally_table *table = &sampler_of(here)->tallies;
+    struct tally *tally = tally_of(table, &(struct tally_key){.kind = TALLY_OF_USER, .name = user});
+
+    tally->short_connections++;
+    table->external_count -= list_is_linked(&tally->external);
+    list_remove(&tally->external);
+    if (is_in_catalog(here->node, user))
+        return;
+    list_push_back(&table->external_users, &tally->external);
+    if (table->external_count < EXTERNAL_USERS_MAX)
+        table->external_count++;
+    else
+        drop(table,
+             CONTAINER_OF(list_pop_front(&table->external_users), struct tally, external)->slot);
+}
+
+/* ---- cleaning ---- */
 
 static bool lives(const struct node *node, const struct tally *tally)
 {
@@ -132,7 +160,7 @@ static bool lives(const struct node *node, const struct tally *tally)
                tally->values[COUNTER_WITHHELD] != 0 ||
                catalog_find_vhost(node->catalog, tally->key.name) != NULL;
     case TALLY_OF_USER:
-        return user_lives(node, tally);
+        return list_is_linked(&tally->external) || is_in_catalog(node, tally->key.name);
     case TALLY_OF_EXCHANGE:
         return exchange_lives(&tally->key);
     case TALLY_OF_NODE:

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tallies: sums of what objects counted that come and go, for each exchange, vhost and user, and for the node. */
+/* Tallies: sums of what objects counted that come and go, for each exchange and vhost, and for the node. The tally of a user
+ * only counts short connections. */
 #ifndef TOKKI_BROKER_TALLY_H
 #define TOKKI_BROKER_TALLY_H
 
@@ -22,15 +23,18 @@ struct tally_key {
 };
 
 /* The part of one shard. It outlives the sessions and connections that are in it, so it never falls.
- * Owner: the shard's table. Thread: the shard. Freed by: tallies_clean or tally_of, when its subject is gone. */
+ * Owner: the shard's table. Thread: the shard. Freed by: tallies_clean or tally_of, when its subject is gone; that of an
+ * external user by tally_count_short_connection. */
 struct tally {
     struct hash_link link;
     struct list changed;
+    struct list external; /* on tally_table.external_users */
     struct tally_key key;
     struct history *history;
     struct publish_outcomes outcomes; /* only of an exchange; they have no history */
     uint64_t short_connections;       /* only of a user: those that were closed within seconds */
-    uint32_t width;                   /* an exchange has the first two counters only */
+    uint32_t slot;                    /* in tally_table.by_slot */
+    uint32_t width;                   /* an exchange has the first two counters, and a user none */
     uint64_t values[];                /* `width` of them */
 };
 
@@ -42,6 +46,9 @@ struct tally_table {
     uint32_t clean_count;   /* slots that are left for this walk */
     uint32_t exchange_slot; /* where tally_of goes on looking for deleted exchanges */
     struct list changed;    /* since they were sampled last */
+    /* These users are in no catalog. The one whose last short connection is the oldest comes first. */
+    struct list external_users;
+    uint32_t external_count;
 };
 
 void tally_table_init(struct tally_table *table);
@@ -53,6 +60,8 @@ __attribute__((returns_nonnull)) struct tally *tally_of(struct tally_table *tabl
                                                         const struct tally_key *key);
 void tally_add(struct tally_table *table, struct tally *tally, enum counter counter, uint64_t more);
 void tally_read(const struct tally *tally, struct counters *out);
+
+void tally_count_short_connection(struct broker_shard *here, struct str user);
 
 /* The vhost was deleted, and a later one of its name counts from zero. The levels fall by themselves as its queues end. */
 void tally_end_vhost(struct broker_shard *here, struct str vhost);
