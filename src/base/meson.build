@@ -7,6 +7,7 @@ sources += files(
   'bug.c',
   'cgroup.c',
   'chore.c',
+  'connect_race.c',
   'descriptors.c',
   'err.c',
   'escape.c',

@@ -2,17 +2,14 @@
 /* The thread is never waited for: a name server that does not answer must not hold up the end of the node. */
 #include "io/dial.h"
 
+#include "base/connect_race.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "io/shard.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define HOST_MAX 256U
@@ -29,7 +26,7 @@ struct dial {
     uint32_t timeout_ms;
     enum descriptor_user user;
     char host[HOST_MAX];
-    char port[8];
+    uint16_t port;
 };
 
 static void let_go(struct dial *dial)
@@ -43,43 +40,6 @@ static void let_go(struct dial *dial)
 }
 
 /* ---- the thread ---- */
-
-static int connect_to(const struct addrinfo *address, uint32_t timeout_ms,
-                      enum descriptor_user user)
-{
-    const struct timeval limit = {.tv_sec = timeout_ms / 1000,
-                                  .tv_usec = timeout_ms % 1000 * 1000L};
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int rc;
-
-    fd = fd == -1 ? -errno : descriptor_assign(fd, user);
-    if (fd < 0)
-        return fd;
-    /* It limits connect, too. */
-    if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
-        connect(fd, address->ai_addr, address->ai_addrlen) == 0 &&
-        fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
-        return fd;
-    rc = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
-    close(fd);
-    return rc;
-}
-
-static int find_and_connect(const struct dial *dial)
-{
-    const struct addrinfo wanted = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *all;
-    int fd = -EHOSTUNREACH;
-
-    if (!descriptor_is_available(dial->user)) /* The lookup opens files and sockets, too. */
-        return -EMFILE;
-    if (getaddrinfo(dial->host, dial->port, &wanted, &all) != 0)
-        return fd;
-    for (const struct addrinfo *one = all; one && fd < 0; one = one->ai_next)
-        fd = connect_to(one, dial->timeout_ms, dial->user);
-    freeaddrinfo(all);
-    return fd;
-}
 
 static void on_ended(struct call *call)
 {
@@ -110,7 +70,7 @@ static void answer(struct call *call, struct shard *here)
 static void *run(void *context)
 {
     struct dial *dial = context;
-    int fd = find_and_connect(dial);
+    int fd = race_connect(dial->host, dial->port, dial->timeout_ms, dial->user);
 
     pthread_mutex_lock(&dial->mutex);
     dial->fd = fd;
@@ -137,7 +97,7 @@ struct dial *dial_start(struct shard *here, struct str host, uint16_t port, uint
     dial->call.ended = on_ended;
     pthread_mutex_init(&dial->mutex, NULL);
     (void)snprintf(dial->host, sizeof dial->host, "%.*s", STR_ARG(host));
-    (void)snprintf(dial->port, sizeof dial->port, "%u", port);
+    dial->port = port;
     rc = thread_start_detached("dial", run, dial);
     if (rc == 0)
         return dial;

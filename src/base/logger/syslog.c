@@ -4,6 +4,7 @@
 #include "base/logger/syslog.h"
 
 #include "base/clock.h"
+#include "base/connect_race.h"
 #include "base/err.h"
 #include "base/logger/journal.h"
 #include "base/mem.h"
@@ -13,6 +14,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -46,14 +48,13 @@ int log_facility_parse(struct str name, uint8_t *facility)
 
 /* ---- connecting ---- */
 
-static int connect_to(int family, int type, const void *address, socklen_t len)
+static int connect_to(int family, const void *address, socklen_t len)
 {
     const struct timeval limit = {.tv_sec = SEND_MS / 1000};
-    int fd = socket(family, type | SOCK_CLOEXEC, 0);
+    int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
     if (fd == -1)
         return -errno;
-    /* It counts for connect, too. */
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
     if (connect(fd, address, len) == -1) {
         int rc = -errno;
@@ -68,20 +69,24 @@ static int connect_local(const char *path)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
     snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
-    return connect_to(AF_UNIX, SOCK_DGRAM, &address, sizeof address);
+    return connect_to(AF_UNIX, &address, sizeof address);
 }
 
 static int connect_remote(const struct log_syslog_setup *setup)
 {
-    struct addrinfo hints = {.ai_socktype =
-                                 setup->transport == LOG_SYSLOG_UDP ? SOCK_DGRAM : SOCK_STREAM};
+    const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     struct addrinfo *found;
     int fd = -EHOSTUNREACH;
 
+    if (setup->transport != LOG_SYSLOG_UDP) {
+        uint16_t port = (uint16_t)strtoul(setup->port, NULL, 10);
+        return socket_make_blocking(race_connect(setup->host, port, SEND_MS, DESCRIPTOR_OWN),
+                                    SEND_MS);
+    }
     if (getaddrinfo(setup->host, setup->port, &hints, &found) != 0)
         return fd;
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next)
-        fd = connect_to(at->ai_family, at->ai_socktype, at->ai_addr, at->ai_addrlen);
+        fd = connect_to(at->ai_family, at->ai_addr, at->ai_addrlen);
     freeaddrinfo(found);
     return fd;
 }

@@ -4,6 +4,7 @@
 
 #include "base/chore.h"
 #include "base/config/node_place.h"
+#include "base/connect_race.h"
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -11,7 +12,6 @@
 #include "cluster/net/epmd_server.h"
 #include "io/listener.h"
 
-#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +23,7 @@
 #define NAME_PREFIX STR("tokkimq:")
 #define HIDDEN_NODE 72U
 #define ERLANG_VERSION 5U /* the last one that gets EPMD_REGISTERED as its answer */
+#define ANSWER_MS 1000U
 #define RETRY_MS 500U
 
 struct port_mapper {
@@ -48,36 +49,11 @@ uint16_t port_mapper_port(void)
 
 /* ---- requests ---- */
 
-static int connect_to(const struct addrinfo *address)
-{
-    const struct timeval timeout = {.tv_sec = 1};
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-    if (fd < 0)
-        return -1;
-    if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
-        connect(fd, address->ai_addr, address->ai_addrlen) == 0)
-        return fd;
-    close(fd);
-    return -1;
-}
-
-/* -1: nothing listens there. */
+/* Returns a socket that blocks, or -errno. */
 static int connect_to_epmd(const char *host)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *found;
-    char port[8];
-    int fd = -1;
-
-    snprintf(port, sizeof port, "%u", port_mapper_port());
-    if (getaddrinfo(host, port, &hints, &found) != 0)
-        return -1;
-    for (const struct addrinfo *each = found; each && fd < 0; each = each->ai_next)
-        fd = connect_to(each);
-    freeaddrinfo(found);
-    return fd;
+    return socket_make_blocking(race_connect(host, port_mapper_port(), ANSWER_MS, DESCRIPTOR_OWN),
+                                ANSWER_MS);
 }
 
 /* Both answers begin with type:8 result:8 number:16. False: refused, or no such answer. */
