@@ -7,10 +7,10 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "io/http_connect.h"
 #include "io/http_errors.h"
 #include "io/http_signed.h"
 
-#define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <pthread.h>
@@ -124,19 +124,24 @@ static size_t on_body(char *data, size_t size, size_t count, void *context)
     return more;
 }
 
-/* libcurl calls it about once a second. Not 0: give up. */
-static int on_progress(void *context, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+static bool is_wanted(void *context)
 {
     const struct exchange *exchange = context;
     const struct http_request *request = exchange->request;
     const _Atomic bool *stops = exchange->client->settings.stops;
 
+    return !(stops && atomic_load(stops)) &&
+           (!request->goes_on || request->goes_on(request->context));
+}
+
+/* libcurl calls it about once a second. Not 0: give up. */
+static int on_progress(void *context, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
     (void)a;
     (void)b;
     (void)c;
     (void)d;
-    return (stops && atomic_load(stops)) ||
-           (request->goes_on && !request->goes_on(request->context));
+    return !is_wanted(context);
 }
 
 /* Does the owner's function alone say whom to trust? */
@@ -180,24 +185,11 @@ static void set_tls(const struct http_client *client, CURL *handle)
         curl->set(handle, CURLOPT_SSL_ENABLE_ALPN, 0L);
 }
 
-static curl_socket_t open_client_socket(void *context, curlsocktype purpose,
-                                        struct curl_sockaddr *address)
-{
-    int fd = socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
-
-    (void)context;
-    (void)purpose;
-    if (fd >= 0)
-        fd = descriptor_assign(fd, DESCRIPTOR_CLIENT);
-    return fd >= 0 ? fd : CURL_SOCKET_BAD;
-}
-
 static CURL *new_handle(struct http_client *client)
 {
     const struct curl_functions *curl = &client->curl;
     CURL *handle = curl->init();
     const struct http_client_settings *settings = &client->settings;
-    long connect_ms = settings->connect_ms ? settings->connect_ms : settings->total_ms;
 
     if (!handle)
         return NULL;
@@ -209,12 +201,9 @@ static CURL *new_handle(struct http_client *client)
     curl->set(handle, CURLOPT_PROXY, settings->proxy ? settings->proxy : "");
     curl->set(handle, CURLOPT_NOPROXY,
               settings->proxy_exclusions ? settings->proxy_exclusions : "");
-    curl->set(handle, CURLOPT_CONNECTTIMEOUT_MS, connect_ms);
     curl->set(handle, CURLOPT_WRITEFUNCTION, on_body);
     curl->set(handle, CURLOPT_NOPROGRESS, 0L);
     curl->set(handle, CURLOPT_XFERINFOFUNCTION, on_progress);
-    if (settings->is_client)
-        curl->set(handle, CURLOPT_OPENSOCKETFUNCTION, open_client_socket);
     set_tls(client, handle);
     return handle;
 }
@@ -247,11 +236,9 @@ static void describe(CURL *handle, struct exchange *exchange)
 {
     const struct curl_functions *curl = &exchange->client->curl;
     const struct http_request *request = exchange->request;
-    long total_ms = request->total_ms ? request->total_ms : exchange->client->settings.total_ms;
 
     curl->set(handle, CURLOPT_URL, request->url);
     curl->set(handle, CURLOPT_UNIX_SOCKET_PATH, request->socket);
-    curl->set(handle, CURLOPT_TIMEOUT_MS, request->is_endless ? 0L : total_ms);
     curl->set(handle, CURLOPT_CUSTOMREQUEST, request->method);
     curl->set(handle, CURLOPT_WRITEDATA, exchange);
     curl->set(handle, CURLOPT_XFERINFODATA, exchange);
@@ -262,6 +249,25 @@ static void describe(CURL *handle, struct exchange *exchange)
     } else {
         curl->set(handle, CURLOPT_HTTPGET, 1L);
     }
+}
+
+static CURLcode perform(CURL *handle, struct exchange *exchange, long *os_error)
+{
+    const struct http_client_settings *settings = &exchange->client->settings;
+    const struct http_request *request = exchange->request;
+    uint32_t total_ms = request->total_ms ? request->total_ms : settings->total_ms;
+    const struct http_connect how = {
+        .set = exchange->client->curl.set,
+        .perform = exchange->client->curl.perform,
+        .connect_ms = settings->connect_ms ? settings->connect_ms : settings->total_ms,
+        .total_ms = request->is_endless ? 0 : total_ms,
+        .silence_ms = settings->silence_ms,
+        .user = settings->is_client ? DESCRIPTOR_CLIENT : DESCRIPTOR_OWN,
+        .goes_on = is_wanted,
+        .context = exchange,
+    };
+
+    return http_connect_and_perform(handle, &how, os_error);
 }
 
 /* libcurl only reads the list, so it can point to the caller's lines. For mem_free. */
@@ -330,13 +336,14 @@ static int send_once(struct http_client *client, const struct http_request *requ
         if (client->settings.aws.scope)
             sign_for_aws(curl, handle, client->settings.aws.scope, client->settings.aws.key_id,
                          client->settings.aws.secret);
-        code = curl->perform(handle);
+        code = perform(handle, &exchange, &os_error);
         mem_free(headers);
         curl->get(handle, CURLINFO_REDIRECT_URL, &url);
         if (code == CURLE_OK && url)
             *location = str_dup(str_from_c(url));
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
-        curl->get(handle, CURLINFO_OS_ERRNO, &os_error);
+        if (os_error == 0)
+            curl->get(handle, CURLINFO_OS_ERRNO, &os_error);
         if (signing) {
             copy_header(curl, handle, "ETag", signing->etag, sizeof signing->etag);
             copy_header(curl, handle, "Date", signing->date, sizeof signing->date);

@@ -23,6 +23,9 @@ enum http_redirects {
 struct http_client_settings {
     uint32_t connect_ms; /* 0: total_ms */
     uint32_t total_ms;
+    /* If the server's machine acknowledges nothing for this long, a request on a kept connection is sent again on a new one,
+     * and any other request fails. 0 leaves the limit to the system. */
+    uint32_t silence_ms;
     struct tls_client_options tls;
     const char *proxy;            /* HOST:PORT or a URL; NULL: requests go straight to the server */
     const char *proxy_exclusions; /* hosts and domains that need no proxy, with commas between */

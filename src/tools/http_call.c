@@ -3,6 +3,7 @@
 #include "tools/http_call.h"
 
 #include "base/bug.h"
+#include "io/http_connect.h"
 #include "io/http_errors.h"
 
 #include <stdio.h>
@@ -10,13 +11,13 @@
 
 void http_call_init(struct http_call *call, const char *method, const char *url, long timeout_s)
 {
-    *call = (struct http_call){.curl = curl_easy_init()};
+    *call = (struct http_call){.curl = curl_easy_init(),
+                               .timeout_ms = (uint32_t)MIN(timeout_s, INT32_MAX / 1000L) * 1000U};
     BUG_ON(!call->curl, "cannot initialize libcurl");
     curl_easy_setopt(call->curl, CURLOPT_URL, url);
     curl_easy_setopt(call->curl, CURLOPT_PATH_AS_IS, 1L); /* A queue may be called "..". */
     curl_easy_setopt(call->curl, CURLOPT_PROXY, "");
     curl_easy_setopt(call->curl, CURLOPT_CUSTOMREQUEST, method);
-    curl_easy_setopt(call->curl, CURLOPT_TIMEOUT, timeout_s);
     http_call_add_header(call, "Expect:"); /* A large body does not wait for "100 Continue". */
 }
 
@@ -29,6 +30,8 @@ void http_call_add_header(struct http_call *call, const char *line)
 CURLcode http_call_perform(struct http_call *call, struct str body)
 {
     FILE *reply = open_memstream(&call->reply, &call->reply_len);
+    const struct http_connect how = {
+        .set = curl_easy_setopt, .perform = curl_easy_perform, .total_ms = call->timeout_ms};
     CURLcode code;
 
     BUG_ON(!reply, "out of memory");
@@ -38,10 +41,11 @@ CURLcode http_call_perform(struct http_call *call, struct str body)
         curl_easy_setopt(call->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.len);
         curl_easy_setopt(call->curl, CURLOPT_POSTFIELDS, body.data);
     }
-    code = curl_easy_perform(call->curl);
+    code = http_connect_and_perform(call->curl, &how, &call->os_error);
     BUG_ON(fclose(reply) != 0, "out of memory");
     curl_easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &call->status);
-    curl_easy_getinfo(call->curl, CURLINFO_OS_ERRNO, &call->os_error);
+    if (call->os_error == 0)
+        curl_easy_getinfo(call->curl, CURLINFO_OS_ERRNO, &call->os_error);
     return code;
 }
 

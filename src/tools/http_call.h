@@ -12,6 +12,7 @@
 /* Owner: the caller. Thread: one. Freed by: http_call_fini. */
 struct http_call {
     CURL *curl; /* The caller may set more options, such as those of TLS. */
+    uint32_t timeout_ms;
     struct curl_slist *headers;
     long status;
     long os_error; /* the errno of a failure, or 0 */
