@@ -7,6 +7,10 @@
 
 #include <stdatomic.h>
 
+/* A backend gives up on a server that shows no sign of life for this long, so that another server can still answer within
+ * the 10 s of a client's handshake. */
+#define BACKEND_SILENCE_MS 4000U
+
 enum question_kind {
     QUESTION_LOGIN,    /* is this his password, or what he shows in its place? */
     QUESTION_VHOST,    /* may he enter it? */

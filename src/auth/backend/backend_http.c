@@ -198,6 +198,7 @@ int http_backend_new(const struct http_backend_settings *settings, struct auth_b
     backend->settings = *settings;
     backend->posts = strcasecmp(settings->method, "post") == 0;
     client.redirects = REDIRECTS_NO_DOWNGRADE;
+    client.silence_ms = BACKEND_SILENCE_MS;
     client.stops = &backend->base.stops;
     rc = http_client_new(&client, &backend->client, error);
     *out = rc == 0 ? &backend->base : NULL;

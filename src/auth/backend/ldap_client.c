@@ -2,7 +2,9 @@
 /* OpenLDAP's library, loaded by the first client: it brings many other libraries, and most brokers need none of them. */
 #include "auth/backend/ldap_client.h"
 
+#include "auth/backend/backend.h"
 #include "base/clock.h"
+#include "base/connect_race.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -11,21 +13,29 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ldap.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openldap.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define IDLE_MAX 16U
 /* How often who waits looks whether the node stops. */
 #define LOOK_MS 200
 /* Bytes for one request: a million groups have room. */
 #define ANSWER_MAX (64U * 1024U * 1024U)
+/* A bind that has no answer after this time makes the client probe the server, which gets the same time again. */
+#define PROBE_MS (BACKEND_SILENCE_MS / 2)
+/* The library would replace a broken connection by itself, and without TLS. Nothing can listen at this address. */
+#define NO_SERVER "ldapi://%2Fdev%2Fnull"
 
 /* X(member, function) */
 #define FUNCTIONS(X)                                                                               \
-    X(initialize, ldap_initialize)                                                                 \
+    X(initialize, ldap_init_fd)                                                                    \
     X(set_option, ldap_set_option)                                                                 \
     X(get_option, ldap_get_option)                                                                 \
     X(extended, ldap_extended_operation)                                                           \
@@ -55,6 +65,9 @@ struct ldap_client {
     struct ldap_functions ldap;
     struct ldap_client_settings settings;
     char *servers; /* "ldap://a:389 ldap://b:389" */
+    struct arena texts;
+    const char **hosts;
+    _Atomic size_t first_host; /* New connections try this host first. */
     pthread_mutex_t mutex;
     struct ldap_line *idle[IDLE_MAX]; /* under the mutex */
     uint32_t idle_count;
@@ -65,9 +78,10 @@ struct ldap_client {
 struct ldap_line {
     struct ldap_client *client;
     LDAP *handle;
-    struct ldap_conncb events;
     int fd;
-    char host[256];              /* the server of the list that has accepted the connection */
+    size_t host; /* This is the index of the server that has accepted the connection. */
+    struct sockaddr_storage address;
+    socklen_t address_len;
     SSL *tls;                    /* NULL while the connection is plain */
     char failure[TLS_ERROR_MAX]; /* why TLS has failed, or "" */
     uint64_t until_ms;           /* for the request under way: nothing is read any more */
@@ -119,6 +133,20 @@ static char *list_servers(const struct ldap_client_settings *settings)
     return text;
 }
 
+/* An IPv6 address may stand in brackets, as in a URL. */
+static void list_hosts(struct ldap_client *client)
+{
+    const struct auth_pairs *servers = &client->settings.servers;
+
+    client->hosts = arena_take(&client->texts, (servers->count + 1) * sizeof *client->hosts);
+    for (size_t i = 0; i < servers->count; i++) {
+        const char *host = servers->all[i].value;
+
+        host += host[0] == '[';
+        client->hosts[i] = arena_copy(&client->texts, str_of(host, strcspn(host, "]"))).data;
+    }
+}
+
 int ldap_client_new(const struct ldap_client_settings *settings, struct ldap_client **out,
                     char error[LDAP_TEXT_MAX])
 {
@@ -132,6 +160,7 @@ int ldap_client_new(const struct ldap_client_settings *settings, struct ldap_cli
     }
     client->settings = *settings;
     client->servers = list_servers(settings);
+    list_hosts(client);
     pthread_mutex_init(&client->mutex, NULL);
     *out = client;
     return 0;
@@ -152,6 +181,7 @@ void ldap_client_free(struct ldap_client *client)
         line_close(client->idle[--client->idle_count]);
     pthread_mutex_destroy(&client->mutex);
     mem_free(client->servers);
+    arena_fini(&client->texts);
     mem_free(client);
 }
 
@@ -161,9 +191,9 @@ void ldap_client_free(struct ldap_client *client)
  * layer of ours, which waits for bytes for a limited time and counts them. That layer also speaks TLS: the library's own
  * TLS would not follow io/tls_client.h, so the library believes that every connection is plain. */
 
-static void begin(struct ldap_line *line)
+static void begin(struct ldap_line *line, uint32_t timeout_ms)
 {
-    line->until_ms = clock_mono_ms() + line->client->settings.timeout_ms;
+    line->until_ms = clock_mono_ms() + timeout_ms;
     line->received = 0;
 }
 
@@ -202,10 +232,9 @@ static bool shake_hands(struct ldap_line *line)
     struct tls_context *context;
     int result;
 
-    if (tls_client_context_new(&line->client->settings.tls, line->host, &context, line->failure) !=
-        0)
+    if (tls_client_context_new(&line->client->settings.tls, line->client->hosts[line->host],
+                               &context, line->failure) != 0)
         return false;
-    SSL_free(line->tls); /* of an earlier server of the list */
     line->tls = tls_connection_new(context);
     tls_context_free(context); /* the connection keeps what it needs */
     SSL_set_read_ahead(line->tls,
@@ -280,32 +309,18 @@ static ber_slen_t layer_write(Sockbuf_IO_Desc *layer, void *from, ber_len_t size
     return (ber_slen_t)sent;
 }
 
-/* A server of the list is connected, before a TLS handshake: each gets its time. */
-static int on_connected(LDAP *handle, Sockbuf *socket, LDAPURLDesc *server,
-                        struct sockaddr *address, struct ldap_conncb *events)
+static bool add_layer(struct ldap_line *line)
 {
     static Sockbuf_IO layer = {layer_setup, layer_end,   layer_control,
                                layer_read,  layer_write, layer_end};
-    struct ldap_line *line = events->lc_arg;
+    const struct ldap_functions *ldap = &line->client->ldap;
     ber_len_t most = ANSWER_MAX;
+    Sockbuf *socket;
 
-    (void)handle;
-    (void)address;
-    begin(line);
-    (void)snprintf(line->host, sizeof line->host, "%s",
-                   server->lud_host ? server->lud_host : "localhost");
-    (void)line->client->ldap.control(socket, LBER_SB_OPT_GET_FD, &line->fd);
-    if (line->client->settings.uses_tls && !shake_hands(line))
-        return -1;
-    (void)line->client->ldap.control(socket, LBER_SB_OPT_SET_MAX_INCOMING, &most);
-    return line->client->ldap.add_layer(socket, &layer, LBER_SBIOD_LEVEL_PROVIDER + 1, line);
-}
-
-static void on_closed(LDAP *handle, Sockbuf *socket, struct ldap_conncb *events)
-{
-    (void)handle;
-    (void)socket;
-    (void)events;
+    if (ldap->get_option(line->handle, LDAP_OPT_SOCKBUF, &socket) != LDAP_OPT_SUCCESS)
+        return false;
+    (void)ldap->control(socket, LBER_SB_OPT_SET_MAX_INCOMING, &most);
+    return ldap->add_layer(socket, &layer, LBER_SBIOD_LEVEL_PROVIDER + 1, line) == 0;
 }
 
 /* ---- connections ---- */
@@ -349,28 +364,39 @@ static int start_tls(struct ldap_link *link)
     return shake_hands(link->line) ? LDAP_SUCCESS : LDAP_CONNECT_ERROR;
 }
 
-static int open_link(struct ldap_link *link)
+/* Takes `fd`, which is connected to server number `host`. The TLS handshake gets `timeout_ms`. */
+static int open_link(struct ldap_link *link, int fd, size_t host, uint32_t timeout_ms)
 {
     struct ldap_client *client = link->client;
     const struct ldap_functions *ldap = &client->ldap;
-    uint32_t ms = client->settings.timeout_ms;
-    struct timeval limit = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000};
+    const int on = 1;
     int version = LDAP_VERSION3;
     struct ldap_line *line;
     LDAP *handle = NULL;
-    int rc = ldap->initialize(&handle, client->servers);
+    int rc;
 
-    if (rc != LDAP_SUCCESS)
+    fd = socket_make_blocking(fd, client->settings.timeout_ms);
+    if (fd < 0)
+        return fail(link, LDAP_SERVER_DOWN);
+    rc = ldap->initialize(fd, LDAP_PROTO_TCP, NO_SERVER, &handle);
+    if (rc != LDAP_SUCCESS) {
+        close(fd);
         return fail(link, rc);
-    link->line = line = mem_alloc_zero(sizeof *line);
-    line->client = client;
-    line->handle = handle;
-    line->events = (struct ldap_conncb){on_connected, on_closed, line};
-    (void)ldap->set_option(handle, LDAP_OPT_CONNECT_CB, &line->events);
+    }
+    link->line = line = mem_alloc(sizeof *line);
+    *line = (struct ldap_line){.client = client,
+                               .handle = handle,
+                               .fd = fd,
+                               .host = host,
+                               .address_len = sizeof line->address};
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     (void)ldap->set_option(handle, LDAP_OPT_PROTOCOL_VERSION, &version);
-    (void)ldap->set_option(handle, LDAP_OPT_NETWORK_TIMEOUT, &limit);
-    (void)ldap->set_option(handle, LDAP_OPT_TIMEOUT, &limit);
     (void)ldap->set_option(handle, LDAP_OPT_REFERRALS, LDAP_OPT_OFF);
+    begin(line, timeout_ms);
+    if (getpeername(fd, (struct sockaddr *)&line->address, &line->address_len) != 0 ||
+        !add_layer(line) || (client->settings.uses_tls && !shake_hands(line)))
+        return fail(link, LDAP_SERVER_DOWN);
     if (client->settings.starts_tls && !client->settings.uses_tls)
         rc = start_tls(link);
     return rc == LDAP_SUCCESS ? 0 : fail(link, rc);
@@ -404,6 +430,14 @@ static void take_idle(struct ldap_link *link)
         close_link(link);
         pop_idle(link);
     }
+}
+
+static void close_idle(struct ldap_link *link)
+{
+    do {
+        close_link(link);
+        pop_idle(link);
+    } while (link->line);
 }
 
 void ldap_link_give(struct ldap_link *link)
@@ -443,7 +477,49 @@ static LDAPMessage *await(struct ldap_link *link, int id, int *code)
     return NULL;
 }
 
-static int bind_once(struct ldap_link *link, struct str dn, struct str password)
+static bool is_running(void *context)
+{
+    const struct ldap_client *client = context;
+
+    return !atomic_load(client->settings.stops);
+}
+
+/* An anonymous bind on a second connection tells a server that hangs from one that is slow to check a password. A refusal
+ * is a sign of life, too. */
+static bool does_server_hang(const struct ldap_line *line)
+{
+    struct ldap_client *client = line->client;
+    struct connect_race race = {.timeout_ms = PROBE_MS, .goes_on = is_running, .context = client};
+    struct ldap_link probe = {.client = client};
+    uint64_t until_ms = clock_mono_ms() + PROBE_MS;
+    int fd = race_try(&race, (const struct sockaddr *)&line->address, line->address_len);
+    int code;
+    int id;
+
+    if (fd < 0)
+        fd = race_next(&race);
+    race_fini(&race);
+    if (open_link(&probe, fd, line->host, PROBE_MS) == 0 &&
+        client->ldap.bind(probe.line->handle, "", LDAP_SASL_SIMPLE, &(struct berval){0}, NULL, NULL,
+                          &id) == LDAP_SUCCESS)
+        client->ldap.free_message(await(&probe, id, &code));
+    close_link(&probe);
+    return clock_mono_ms() >= until_ms;
+}
+
+/* Returns true if neither the request under way nor a probe gets an answer. */
+static bool is_waiting_in_vain(const struct ldap_line *line)
+{
+    struct pollfd socket = {.fd = line->fd, .events = POLLIN};
+
+    for (uint32_t waited_ms = 0; waited_ms < PROBE_MS; waited_ms += LOOK_MS)
+        if (!has_time(line) || poll(&socket, 1, LOOK_MS) != 0)
+            return false;
+    return does_server_hang(line) && poll(&socket, 1, 0) == 0;
+}
+
+/* If another server could be asked, a server that hangs does not get the whole timeout. */
+static int bind_once(struct ldap_link *link, struct str dn, struct str password, bool has_others)
 {
     const struct ldap_functions *ldap = &link->client->ldap;
     struct berval secret = {.bv_len = password.len, .bv_val = (char *)(uintptr_t)password.data};
@@ -453,9 +529,11 @@ static int bind_once(struct ldap_link *link, struct str dn, struct str password)
     int code;
     int rc;
 
-    begin(link->line);
+    begin(link->line, link->client->settings.timeout_ms);
     rc = ldap->bind(link->line->handle, name, LDAP_SASL_SIMPLE, &secret, NULL, NULL, &id);
     mem_free(name);
+    if (rc == LDAP_SUCCESS && has_others && is_waiting_in_vain(link->line))
+        rc = LDAP_TIMEOUT;
     if (rc == LDAP_SUCCESS)
         answer = await(link, id, &rc);
     if (answer)
@@ -473,27 +551,72 @@ static int bind_once(struct ldap_link *link, struct str dn, struct str password)
     return ERR_STOPPED;
 }
 
+/* Tries the servers and their addresses until one of them answers the bind. */
+static int bind_anew(struct ldap_link *link, struct str dn, struct str password)
+{
+    struct ldap_client *client = link->client;
+    uint32_t timeout_ms = client->settings.timeout_ms;
+    struct connect_race race = {
+        .hosts = client->hosts,
+        .host_count = client->settings.servers.count,
+        .first_host = atomic_load(&client->first_host),
+        .port = (uint16_t)client->settings.port,
+        .timeout_ms = timeout_ms,
+        .goes_on = is_running,
+        .context = client,
+    };
+    int fd = race_next(&race);
+    int rc;
+
+    do {
+        bool has_others = race_has_more(&race);
+
+        close_link(link);
+        rc = open_link(link, fd, race.winner,
+                       has_others ? MIN(timeout_ms, BACKEND_SILENCE_MS) : timeout_ms);
+        if (rc == 0)
+            rc = bind_once(link, dn, password, has_others);
+    } while (link->is_broken && is_running(client) && (fd = race_next(&race)) >= 0);
+    if (!link->is_broken)
+        atomic_store(&client->first_host, race.winner);
+    race_fini(&race);
+    return rc;
+}
+
+/* The server of an open connection may have closed it, or may have vanished without a word. */
+static int bind_again(struct ldap_link *link, struct str dn, struct str password)
+{
+    struct ldap_client *client = link->client;
+    size_t host_count = client->settings.servers.count;
+    uint64_t began_ms = clock_mono_ms();
+    int rc;
+
+    socket_limit_silence(link->line->fd, BACKEND_SILENCE_MS);
+    rc = bind_once(link, dn, password, host_count > 1);
+    socket_limit_silence(link->line->fd, 0);
+    if (link->is_broken && clock_mono_ms() - began_ms >= PROBE_MS) {
+        /* The server is silent, so each of the idle connections would make a login wait as long. */
+        atomic_store(&client->first_host, (link->line->host + 1) % host_count);
+        close_idle(link);
+    }
+    return rc;
+}
+
 int ldap_link_bind(struct ldap_client *client, struct ldap_link *link, struct str dn,
                    struct str password)
 {
-    bool is_old;
-    int rc = 0;
-
     link->client = client;
+    if (link->is_broken)
+        close_link(link);
     if (!link->line)
         take_idle(link);
-    is_old = link->line != NULL;
-    if (!is_old)
-        rc = open_link(link);
-    if (rc == 0)
-        rc = bind_once(link, dn, password);
-    if (rc == ERR_STOPPED && is_old && link->is_broken) { /* the server had closed it */
-        close_link(link);
-        rc = open_link(link);
-        if (rc == 0)
-            rc = bind_once(link, dn, password);
+    if (link->line) {
+        int rc = bind_again(link, dn, password);
+
+        if (link->line && !link->is_broken)
+            return rc;
     }
-    return rc;
+    return bind_anew(link, dn, password);
 }
 
 static void copy_values(struct ldap_link *link, LDAPMessage *message, const char *attribute,
@@ -544,7 +667,7 @@ int ldap_link_search(struct ldap_link *link, const struct ldap_question *questio
     int rc;
 
     *out = NULL;
-    begin(link->line);
+    begin(link->line, link->client->settings.timeout_ms);
     rc = ldap->search(link->line->handle, arena_copy(arena, question->base).data,
                       scopes[question->depth], question->filter, attributes, 0, NULL, NULL, NULL, 0,
                       &id);

@@ -8,7 +8,7 @@
 
 /* Texts outlive the client; NULL: the usual. */
 struct ldap_client_settings {
-    struct auth_pairs servers; /* the first that answers is asked */
+    struct auth_pairs servers; /* A new connection begins with the server that answered last. */
     uint32_t port;
     bool uses_tls; /* from the first byte */
     bool starts_tls;
