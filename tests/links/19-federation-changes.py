@@ -9,6 +9,7 @@ from broker import SLOW
 from harness import check, eq, main, until
 from links import Cable, Site, ctl, numbers, start_other, start_ours
 
+FOLLOWS_UP = {"pattern": "^x$", "definition": {"federation-upstream": "up"}}
 ours, other = start_ours(), start_other()
 ctl(ours, "set_cluster_name", "ours")
 
@@ -66,6 +67,27 @@ def under_traffic(up, down):
         ended.set()
         publisher.join()
     eq(list(dict.fromkeys(down.expect_with_duplicates("out", sent))), sent)
+
+
+def stall(down):
+    full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
+    down.api.put(f"/policies/{down.vhost}/full", full)
+
+
+def resume(down):
+    down.api.delete(f"/policies/{down.vhost}/full")
+
+
+def halfway():
+    """Returns a stalled link whose former queue has the numbers below 50, and whose substitute has those below 100."""
+    up, down, cable = linked()
+    stall(down)
+    up.fill("k", numbers(50), "x")
+    down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
+    until(lambda: f"{name_for(down)} T" in upstream_queues(up), "the substitute", 3 * SLOW)
+    down.links(1)
+    up.fill("k", numbers(50, 50), "x")
+    return up, down, cable
 
 
 def leaves_nothing(up):
@@ -127,19 +149,52 @@ def new_arguments_replace_the_queue_under_traffic():
 
 @check
 def and_behind_a_backlog_although_the_node_is_killed_halfway():
-    up, down, cable = linked()
-    full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
-    down.api.put(f"/policies/{down.vhost}/full", full)
-    up.fill("k", numbers(50), "x")
-    down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
-    until(lambda: f"{name_for(down)} T" in upstream_queues(up), "the substitute", 3 * SLOW)
-    down.links(1)
-    up.fill("k", numbers(50, 50), "x")
+    up, down, _ = halfway()
     ours.kill()
     ours.start()
-    down.api.delete(f"/policies/{down.vhost}/full")
+    resume(down)
     settles(up, down, x_message_ttl=600_000)
     eq(list(dict.fromkeys(down.expect_with_duplicates("out", numbers(100)))), numbers(100))
+
+
+@check
+def or_the_upstream_gets_another_address_halfway():
+    up, down, _ = halfway()
+    down.set("federation-upstream", "up", uri=up.uri, message_ttl=600_000)
+    witness, its_down, _ = linked()  # Its cleanup ends after the one that must spare the substitute.
+    its_down.api.delete(f"/vhosts/{its_down.vhost}")
+    leaves_nothing(witness)
+    resume(down)
+    settles(up, down, x_message_ttl=600_000)
+    down.expect_with_duplicates("out", numbers(100))
+
+
+@check
+def a_long_korean_name_does_not_prevent_the_replacement():
+    up, down, name = Site(other), Site(ours), "토끼" * 10
+    down.ch.bind(down.queue("out"), down.ch.exchange(name, "topic", durable=True), "k")
+    down.set("federation-upstream", "up", uri=up.uri)
+    down.federate("^토끼")
+    down.set("federation-upstream", "up", uri=up.uri, message_ttl=600_000)
+
+    def is_replaced():
+        queues = upstream_queues(up)
+        return [(queue[-1], arguments.get("x-message-ttl")) for queue, arguments in queues.items()] == [("끼", 600_000)]
+
+    until(is_replaced, "the new queue", 3 * SLOW)
+    up.fill("k", ["arrives"], name)
+    eq(down.bodies("out", 1), ["arrives"])
+
+
+@check
+def a_limit_of_one_queue_at_the_upstream_keeps_no_link_out():
+    up, down, cable = Site(other), listen(Site(ours)), Cable(other.port)
+    up.api.put(f"/vhost-limits/{up.vhost}/max-queues", {"value": 1})
+    down.set("federation-upstream", "up", uri=up.uri_at(cable.port))
+    down.federate("^x$")
+    with cable.unplugged():
+        up.fill("k", ["meanwhile"], "x")
+    eq(down.bodies("out", 1), ["meanwhile"])
 
 
 @check
@@ -170,19 +225,54 @@ def a_renamed_cluster_moves_to_its_new_queue():
 
 
 @check
+def also_if_its_upstream_is_redefined_at_the_same_time():
+    up, down, cable = linked()
+    with cable.unplugged():
+        up.fill("k", numbers(20), "x")
+        ctl(ours, "set_cluster_name", "renamed")
+        down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
+    settles(up, down, "renamed", x_message_ttl=600_000)
+    down.expect_with_duplicates("out", numbers(20))
+    ctl(ours, "set_cluster_name", "ours")
+    settles(up, down)
+
+
+@check
+def a_copy_with_the_same_cluster_name_spares_the_queue_of_its_original():
+    up, down, original_cable = linked()
+    with start_ours() as broker:
+        ctl(broker, "set_cluster_name", "ours")
+        copy, cable = listen(Site(broker, down.vhost)), Cable(other.port)
+        copy.set("federation-upstream", "up", uri=up.uri_at(cable.port))
+        copy.federate("^x$")
+        copy.api.delete(f"/policies/{copy.vhost}/federate")
+        until(lambda: len(cable.sockets) >= 6, "two attempts of the cleanup")
+        eq(up.consumers(name_for(down)), 1)
+        with original_cable.unplugged():
+            with cable.unplugged():
+                eq(broker.halt(), [])
+                broker.start()
+                copy.api.put(f"/policies/{copy.vhost}/federate", FOLLOWS_UP)
+                copy.links(1, "error")
+                up.fill("k", numbers(20), "x")
+                ctl(broker, "set_cluster_name", "copy")
+            copy.links(1)
+        eq(down.bodies("out", 20), numbers(20))
+
+
+@check
 def an_upstream_with_a_new_name_or_uri_takes_over_the_backlog():
     for name, is_same_uri in ("new", True), ("new", False), ("up", False):
         up, down, _ = linked()
         slow = Cable(other.port)
         slow.latency = 0.05
-        full = {"pattern": "^out$", "definition": {"max-length": 0, "overflow": "reject-publish"}}
-        down.api.put(f"/policies/{down.vhost}/full", full)
+        stall(down)
         up.fill("k", numbers(100), "x")
         down.set("federation-upstream", name, uri=up.through_cable if is_same_uri else up.uri_at(slow.port))
-        down.api.put(f"/policies/{down.vhost}/federate", {"pattern": "^x$", "definition": {"federation-upstream": name}})
+        down.api.put(f"/policies/{down.vhost}/federate", {**FOLLOWS_UP, "definition": {"federation-upstream": name}})
         until(lambda: [(row["upstream"], row["status"], str(slow.port) not in row["uri"])
                        for row in down.api.get(f"/federation-links/{down.vhost}")] == [(name, "running", is_same_uri)])
-        down.api.delete(f"/policies/{down.vhost}/full")
+        resume(down)
         down.expect_with_duplicates("out", numbers(100))
         settles(up, down)
 
@@ -218,7 +308,7 @@ def a_policy_that_comes_back_in_time_finds_its_backlog():
         up.fill("k", numbers(20), "x")
         down.api.delete(f"/policies/{down.vhost}/federate")
         down.links(0)
-        down.api.put(f"/policies/{down.vhost}/federate", {"pattern": "^x$", "definition": {"federation-upstream": "up"}})
+        down.api.put(f"/policies/{down.vhost}/federate", FOLLOWS_UP)
     eq(down.bodies("out", 20), numbers(20))
 
 

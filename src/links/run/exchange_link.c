@@ -61,7 +61,10 @@ static void mirror_bindings(struct bridge *bridge)
 
 static void on_consuming(void *bridge, const struct end_reply *reply)
 {
-    exchange_link_of(bridge)->queue.started_ms = bridge_broker(bridge)->shard->now_ms;
+    struct upstream_queue *queue = &exchange_link_of(bridge)->queue;
+
+    queue->started_ms = bridge_broker(bridge)->shard->now_ms;
+    queue->was_used = true;
     bridge_activate(bridge, reply);
 }
 
@@ -159,14 +162,15 @@ static void find_collector(void *context, const struct end_reply *reply)
 }
 
 /* A policy of RabbitMQ may have federated the lock of an earlier release, which has left an ordinary queue of that name.
- * Unlike a lock that is held, that queue can be counted. It is deleted in the lock's place. */
+ * Unlike a lock that is held, that queue can be counted. It is deleted in the lock's place.
+ * At the upstream's limit of queues, the link goes on without a lock. */
 static void on_locked(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
 
     if (reply->code == AMQP_RESOURCE_LOCKED)
         end_count(bridge->mover.source, str_from_c(exchange_link_of(bridge)->lock), NULL);
-    else if (reply->code != 0)
+    else if (reply->code != 0 && reply->code != AMQP_PRECONDITION_FAILED)
         end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
     upstream_queue_declare(bridge, find_collector);
 }
@@ -185,7 +189,10 @@ static void take_lock(void *context, const struct end_reply *reply)
     table_put_longstr(&w, STR("x-internal-purpose"), STR("federation"));
     declare.queue = str_from_c(self->lock);
     declare.arguments = writer_text(&w);
-    end_try(upstream, AMQP_QUEUE_DECLARE, &declare, on_locked);
+    if (self->queue.lacks_room)
+        upstream_queue_declare(context, find_collector);
+    else
+        end_try(upstream, AMQP_QUEUE_DECLARE, &declare, on_locked);
 }
 
 static void ensure_exchange(struct exchange_link *self, const struct exchange *like)
@@ -220,6 +227,8 @@ static void prepare(struct bridge *bridge)
         return;
     }
     self->next_check_ms = 0;
+    if (self->queue.cluster_name[0] == '\0')
+        queue_cleanup_hand_over(self);
     ensure_exchange(self, exchange);
     upstream_queue_name(bridge, take_lock);
 }
@@ -267,46 +276,11 @@ static void catalog_changed(struct bridge *bridge)
         bridge_tick_in(bridge, UPSTREAM_QUEUE_TICK_MS);
 }
 
-static void delete_queue(struct exchange_link *self, const char *name)
-{
-    end_ask(self->link.bridge.mover.source, AMQP_QUEUE_DELETE,
-            &(struct amqp_queue_delete){.queue = str_from_c(name)}, NULL);
-}
-
-/* A collector is auto-delete, so it goes with its queue. */
-static void remove_queues(struct exchange_link *self,
-                          void (*remove)(struct exchange_link *self, const char *name))
-{
-    const struct upstream_queue *queue = &self->queue;
-
-    if (federation_keeps_resources(&self->link.bridge) || queue->name[0] == '\0')
-        return;
-    remove(self, queue->bound[0] != '\0' ? queue->bound : queue->name);
-    if (queue->former[0] != '\0')
-        remove(self, queue->former);
-}
-
-static void on_cleaned_up(void *bridge, const struct end_reply *reply)
-{
-    (void)reply;
-    exchange_link_of(bridge)->has_cleaned_up = true;
-}
-
-static void clean_up(struct bridge *bridge)
-{
-    if (queue_cleanup_must_wait(exchange_link_of(bridge)))
-        return;
-    remove_queues(exchange_link_of(bridge), delete_queue);
-    end_then(bridge->mover.source, on_cleaned_up);
-}
-
 /* A link that leaves for another definition may get another upstream with it. */
 static void stopping(struct bridge *bridge)
 {
-    struct exchange_link *self = exchange_link_of(bridge);
-
-    if (bridge->stop >= BRIDGE_LEAVES && !bridge->host->is_stopping && !self->has_cleaned_up)
-        remove_queues(self, queue_cleanup_start);
+    if (bridge->stop >= BRIDGE_LEAVES && !bridge->host->is_stopping)
+        queue_cleanup_start(exchange_link_of(bridge));
 }
 
 static void describe(const struct bridge *bridge, struct writer *row)
@@ -331,7 +305,6 @@ const struct bridge_kind exchange_link_kind = {
     .describe = describe,
     .tick = tick,
     .catalog_changed = catalog_changed,
-    .clean_up = clean_up,
     .stopping = stopping,
     .fini = fini,
 };

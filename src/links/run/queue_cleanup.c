@@ -26,6 +26,9 @@ enum successor {
     SUCCESSOR_IS_CERTAIN,
 };
 
+/* These are the queues that a link may leave. */
+enum { NAME_OWN, NAME_SUBSTITUTE, NAME_BEFORE_RENAME, NAME_KINDS };
+
 /* Owner: bridge_host.cleanups. Thread: that shard. Freed by: itself. */
 struct queue_cleanup {
     struct list link;
@@ -41,7 +44,11 @@ struct queue_cleanup {
     char upstream_exchange[256];
     char upstream_cluster[CLUSTER_NAME_MAX + 1];
     char shown_uri[ADDRESS_SHOWN_MAX];
-    char queue[256];
+    bool keeps_queues; /* It only waits to hand over. */
+    struct upstream_queue queue;
+    char names[NAME_KINDS][256];
+    uint32_t name_count;
+    uint32_t next; /* The attempt counts or deletes this one. */
 };
 
 static struct shard *shard_of(const struct queue_cleanup *self)
@@ -62,8 +69,10 @@ static enum successor judge_bridge(const struct queue_cleanup *self, struct brid
         return SUCCESSOR_IS_DOWN;
     if (cluster[0] && self->upstream_cluster[0] && strcmp(cluster, self->upstream_cluster) != 0)
         return SUCCESSOR_NONE;
-    return bridge->state == BRIDGE_RUNNING && !bridge->mover.is_source_idle ? SUCCESSOR_CONSUMES
-                                                                            : SUCCESSOR_IS_DOWN;
+    if (bridge->state != BRIDGE_RUNNING || bridge->mover.is_source_idle ||
+        upstream_queue_is_changing(bridge))
+        return SUCCESSOR_IS_DOWN;
+    return SUCCESSOR_CONSUMES;
 }
 
 static void judge_plan(void *context, const struct bridge_plan *plan, uint64_t id)
@@ -114,11 +123,11 @@ static void cleanup_free(struct queue_cleanup *self)
 /* `reason` is NULL if the queue is gone or in use. */
 static void finish(struct queue_cleanup *self, const char *reason)
 {
-    if (reason)
+    if (reason && !self->keeps_queues)
         log_to(LOG_FEDERATION, LOG_WARN,
                "The queue '%s' stays at the former upstream %s; delete it there unless a link uses "
                "it: %s",
-               self->queue, self->shown_uri, reason);
+               self->queue.name, self->shown_uri, reason);
     close_end(self);
     timer_stop(&shard_of(self)->timers, &self->timer);
     list_remove(&self->link);
@@ -151,34 +160,76 @@ static void on_flow(void *self)
     (void)self;
 }
 
-static void on_deleted(void *self, const struct end_reply *reply)
+/* A user who may not touch the substitute has made none. */
+static bool is_refused(const struct queue_cleanup *self, const struct end_reply *reply)
 {
-    (void)reply;
-    finish(self, NULL);
+    return reply->code != 0 && reply->code != AMQP_NOT_FOUND && self->next != NAME_SUBSTITUTE;
 }
+
+static void delete_next(struct queue_cleanup *self);
+
+static void on_deleted(void *context, const struct end_reply *reply)
+{
+    struct queue_cleanup *self = context;
+
+    if (is_refused(self, reply))
+        retry(self, "the upstream refuses to delete it");
+    else if (++self->next < self->name_count)
+        delete_next(self);
+    else
+        finish(self, NULL);
+}
+
+/* A collector is auto-delete, so it goes with its queue. */
+static void delete_next(struct queue_cleanup *self)
+{
+    end_try(self->end, AMQP_QUEUE_DELETE,
+            &(struct amqp_queue_delete){.queue = str_from_c(self->names[self->next])}, on_deleted);
+}
+
+/* The counts may have missed a successor that has begun to reconnect meanwhile. */
+static void begin_deleting(struct queue_cleanup *self)
+{
+    enum successor before = self->successor;
+
+    self->next = 0;
+    if (find_successor(self) > before)
+        retry(self, "another link may need it");
+    else
+        delete_next(self);
+}
+
+static void count_next(struct queue_cleanup *self);
 
 /* Without a successor, the consumer may be the connection of the link that has ended. */
 static void on_counted(void *context, const struct end_reply *reply)
 {
     struct queue_cleanup *self = context;
 
-    if (reply->code == AMQP_NOT_FOUND ||
-        (reply->consumer_count > 0 && self->successor != SUCCESSOR_NONE))
+    if (reply->consumer_count > 0 && self->successor != SUCCESSOR_NONE)
         finish(self, NULL);
-    else if (reply->code != 0)
+    else if (is_refused(self, reply))
         retry(self, "the upstream refuses to show it");
     else if (reply->consumer_count > 0)
         retry(self, "it has a consumer");
+    else if (++self->next < self->name_count)
+        count_next(self);
     else
-        end_ask(self->end, AMQP_QUEUE_DELETE,
-                &(struct amqp_queue_delete){.queue = str_from_c(self->queue)}, on_deleted);
+        begin_deleting(self);
+}
+
+static void count_next(struct queue_cleanup *self)
+{
+    const struct amqp_queue_declare count = {.queue = str_from_c(self->names[self->next]),
+                                             .passive = true};
+
+    end_try(self->end, AMQP_QUEUE_DECLARE, &count, on_counted);
 }
 
 static void attempt(struct queue_cleanup *self)
 {
     static const struct end_events events = {.flow = on_flow, .failed = on_failed};
     const struct end_owner owner = {.site = &self->host->site, .events = &events, .context = self};
-    const struct amqp_queue_declare count = {.queue = str_from_c(self->queue), .passive = true};
     char why[END_ERROR_MAX];
 
     self->end = (address_is_local(&self->address) ? end_open_local : end_open_remote)(
@@ -188,7 +239,8 @@ static void attempt(struct queue_cleanup *self)
         return;
     }
     wake_in(self, REMOTE_START_MS);
-    end_try(self->end, AMQP_QUEUE_DECLARE, &count, on_counted);
+    self->next = 0;
+    count_next(self);
 }
 
 static void on_timer(struct timer *timer)
@@ -197,7 +249,10 @@ static void on_timer(struct timer *timer)
     uint64_t age_ms = shard_of(self)->now_ms - self->started_ms;
     enum successor successor = find_successor(self);
 
-    if (successor == SUCCESSOR_IS_CERTAIN)
+    self->keeps_queues |= successor == SUCCESSOR_IS_CERTAIN;
+    if (self->keeps_queues && !self->end && age_ms < REMOTE_START_MS)
+        wake_in(self, REMOTE_START_MS);
+    else if (self->keeps_queues)
         finish(self, NULL);
     else if (self->end)
         retry(self, "the upstream does not answer");
@@ -212,15 +267,14 @@ static void on_timer(struct timer *timer)
 
 /* ---- for links ---- */
 
-/* Returns NULL if the link's URI cannot be read. */
-static struct queue_cleanup *cleanup_new(struct exchange_link *link)
+void queue_cleanup_start(struct exchange_link *link)
 {
     struct bridge *bridge = &link->link.bridge;
     struct queue_cleanup *self = mem_alloc_zero(sizeof *self);
 
-    if (!bridge_source_address(bridge, &self->address)) {
+    if (link->queue.name[0] == '\0' || !bridge_source_address(bridge, &self->address)) {
         cleanup_free(self);
-        return NULL;
+        return;
     }
     self->host = bridge->host;
     self->vhost = bridge->plan.vhost;
@@ -229,30 +283,34 @@ static struct queue_cleanup *cleanup_new(struct exchange_link *link)
     snprintf(self->upstream_exchange, sizeof self->upstream_exchange, "%.*s",
              STR_ARG(link->link.upstream_name));
     memcpy(self->upstream_cluster, link->upstream_cluster, sizeof self->upstream_cluster);
-    return self;
-}
-
-bool queue_cleanup_must_wait(struct exchange_link *link)
-{
-    struct queue_cleanup *self = cleanup_new(link);
-    bool must_wait = !self || find_successor(self) != SUCCESSOR_NONE;
-
-    if (self)
-        cleanup_free(self);
-    return must_wait;
-}
-
-void queue_cleanup_start(struct exchange_link *link, const char *queue)
-{
-    struct queue_cleanup *self = cleanup_new(link);
-
-    if (!self)
-        return;
-    snprintf(self->queue, sizeof self->queue, "%s", queue);
+    self->keeps_queues = federation_keeps_resources(bridge);
+    self->queue = link->queue;
+    memcpy(self->names[NAME_OWN], link->queue.name, sizeof link->queue.name);
+    upstream_queue_substitute(&link->queue, self->names[NAME_SUBSTITUTE]);
+    memcpy(self->names[NAME_BEFORE_RENAME], link->queue.former, sizeof link->queue.former);
+    self->name_count = link->queue.is_renamed ? NAME_KINDS : NAME_BEFORE_RENAME;
     self->started_ms = shard_of(self)->now_ms;
-    list_push_back(&self->host->cleanups, &self->link);
+    list_push_front(&self->host->cleanups, &self->link);
     timer_init(&self->timer, on_timer);
     wake_in(self, POLL_MS);
+}
+
+/* The newest cleanup is the first. */
+void queue_cleanup_hand_over(struct exchange_link *successor)
+{
+    const struct bridge *bridge = &successor->link.bridge;
+
+    LIST_FOR_EACH (link, &bridge->host->cleanups) {
+        const struct queue_cleanup *self = CONTAINER_OF(link, struct queue_cleanup, link);
+
+        if (self->vhost == bridge->plan.vhost &&
+            str_equals(bridge->plan.name, str_from_c(self->exchange)) &&
+            str_equals(successor->link.upstream_name, str_from_c(self->upstream_exchange)) &&
+            strcmp(bridge->mover.source->vhost, self->address.uri.vhost) == 0) {
+            upstream_queue_inherit(&successor->queue, &self->queue);
+            return;
+        }
+    }
 }
 
 void queue_cleanups_stop(struct bridge_host *host)

@@ -13,8 +13,8 @@
 #define FIRST_PAUSE_MS 100U
 /* After so many attempts, which take 3 s, the bound queue no longer waits for the former one. */
 #define ATTEMPTS_IN_ORDER 5U
-/* After 100 s, a queue with a former name is left to the other cluster that consumes from it. */
-#define ATTEMPTS_TO_RENAME 10U
+/* After 25 s, a queue with a former name is left to the other cluster that consumes from it. */
+#define ATTEMPTS_TO_RENAME 8U
 /* After 30 minutes, the link no longer reconnects for a replacement. */
 #define ATTEMPTS_MAX 14U
 
@@ -51,6 +51,14 @@ static void set_former(struct upstream_queue *queue, const char *name)
     queue->reads_former = name[0] != '\0';
     queue->is_renamed = queue->is_former_quiet = false;
     queue->attempts = 0;
+}
+
+void upstream_queue_inherit(struct upstream_queue *queue, const struct upstream_queue *predecessor)
+{
+    memcpy(queue->cluster_name, predecessor->cluster_name, sizeof queue->cluster_name);
+    set_former(queue, predecessor->former);
+    queue->is_renamed = predecessor->is_renamed;
+    queue->was_used = predecessor->was_used;
 }
 
 /* ---- the name ---- */
@@ -115,7 +123,8 @@ void upstream_queue_name(struct bridge *bridge, end_replied *then)
     struct upstream_queue *queue = &link->queue;
 
     queue->then = then;
-    if (queue->name[0] == '\0')
+    /* A queue that this link has never used is another cluster's, such as the original of a restored copy. */
+    if (!queue->was_used)
         adopt_cluster_name(bridge);
     else if (!make_name(bridge, queue->cluster_name))
         return;
@@ -146,7 +155,7 @@ static void try_declaring(struct bridge *bridge, const char *name, end_replied *
     end_try(bridge->mover.source, AMQP_QUEUE_DECLARE, &declare, then);
 }
 
-static const char *substitute_of(const struct upstream_queue *queue, char text[256])
+const char *upstream_queue_substitute(const struct upstream_queue *queue, char text[256])
 {
     snprintf(text, 256, "%s T", queue->name);
     return text;
@@ -161,12 +170,12 @@ static void bind_own_name(struct bridge *bridge, const char *former)
     finish(bridge);
 }
 
-static void bind_substitute(struct bridge *bridge)
+static void bind_substitute(struct bridge *bridge, const char *former)
 {
     struct upstream_queue *queue = queue_of(bridge);
 
-    substitute_of(queue, queue->bound);
-    set_former(queue, queue->name);
+    upstream_queue_substitute(queue, queue->bound);
+    set_former(queue, former);
     finish(bridge);
 }
 
@@ -186,25 +195,24 @@ static void keep_arguments(struct bridge *bridge, struct str reason)
 static void on_substitute_declared(void *bridge, const struct end_reply *reply)
 {
     if (reply->code == 0)
-        bind_substitute(bridge);
+        bind_substitute(bridge, queue_of(bridge)->name);
     else
         keep_arguments(bridge, reply->text);
 }
 
 /* A substitute has no consumer while the former queue is emptied, so it could expire behind a backlog. */
-static void on_outdated_counted(void *context, const struct end_reply *reply)
+static void begin_replacement(struct bridge *bridge)
 {
-    struct bridge *bridge = context;
     struct upstream_queue *queue = queue_of(bridge);
     bool may_expire = definition_number(bridge->plan.definition, "expires", 0) > 0;
+    bool has_backlog =
+        queue->outdated.message_count > BRIDGE_PREFETCH || bridge->mover.is_source_idle;
     char substitute[256];
 
-    queue->is_postponed =
-        reply->consumer_count > 0 ||
-        (may_expire && (reply->message_count > BRIDGE_PREFETCH || bridge->mover.is_source_idle));
+    queue->is_postponed = queue->outdated.consumer_count > 0 || (may_expire && has_backlog);
     if (!queue->is_postponed)
-        try_declaring(bridge, substitute_of(queue, substitute), on_substitute_declared);
-    else if (reply->consumer_count > 0)
+        try_declaring(bridge, upstream_queue_substitute(queue, substitute), on_substitute_declared);
+    else if (queue->outdated.consumer_count > 0)
         keep_arguments(bridge, STR("it has another consumer"));
     else
         keep_arguments(bridge, STR("it is replaced when its backlog has been forwarded"));
@@ -216,18 +224,38 @@ static bool has_search_failed(struct bridge *bridge, const struct end_reply *rep
     return reply->code != AMQP_ACCESS_REFUSED && has_failed(bridge, reply, AMQP_NOT_FOUND);
 }
 
-static void on_substitute_of_outdated_counted(void *context, const struct end_reply *reply)
+static void on_substitute_counted_after_refusal(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
+    struct upstream_queue *queue = queue_of(bridge);
 
     if (has_search_failed(bridge, reply))
         return;
-    if (reply->code == 0)
-        bind_substitute(bridge);
-    else if (federation_keeps_resources(bridge))
+    queue->lacks_room = queue->outdated.code != 0;
+    if (reply->code == 0) {
+        queue->is_postponed = queue->lacks_room;
+        bind_substitute(bridge, queue->lacks_room ? "" : queue->name);
+    } else if (queue->lacks_room) {
+        end_fail(bridge->mover.source, "%s", queue->refusal);
+    } else if (federation_keeps_resources(bridge)) {
         keep_arguments(bridge, STR("resource-cleanup-mode is never"));
-    else
-        try_counting(bridge, queue_of(bridge)->name, on_outdated_counted);
+    } else {
+        begin_replacement(bridge);
+    }
+}
+
+static void on_counted_after_refusal(void *bridge, const struct end_reply *reply)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+    char substitute[256];
+
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    queue->outdated = (struct end_reply){.code = reply->code,
+                                         .message_count = reply->message_count,
+                                         .consumer_count = reply->consumer_count};
+    try_counting(bridge, upstream_queue_substitute(queue, substitute),
+                 on_substitute_counted_after_refusal);
 }
 
 static void on_substitute_counted(void *bridge, const struct end_reply *reply)
@@ -235,7 +263,24 @@ static void on_substitute_counted(void *bridge, const struct end_reply *reply)
     char substitute[256];
 
     if (!has_search_failed(bridge, reply))
-        bind_own_name(bridge, reply->code == 0 ? substitute_of(queue_of(bridge), substitute) : "");
+        bind_own_name(bridge, reply->code == 0
+                                  ? upstream_queue_substitute(queue_of(bridge), substitute)
+                                  : "");
+}
+
+/* A queue that has the new name already keeps its arguments until the former one is gone. */
+static void on_counted_after_rename(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    queue->lacks_room = reply->code != 0;
+    if (queue->lacks_room)
+        end_fail(bridge->mover.source, "%s", queue->refusal);
+    else
+        bind_own_name(bridge, queue->former);
 }
 
 static void on_declared(void *bridge, const struct end_reply *reply)
@@ -243,14 +288,33 @@ static void on_declared(void *bridge, const struct end_reply *reply)
     struct upstream_queue *queue = queue_of(bridge);
     char substitute[256];
 
+    queue->is_declaring = queue->is_postponed = queue->lacks_room = false;
     if (has_failed(bridge, reply, AMQP_PRECONDITION_FAILED))
         return;
-    queue->is_postponed = false;
-    if (queue->is_renamed)
+    snprintf(queue->refusal, sizeof queue->refusal, "%.*s", STR_ARG(reply->text));
+    if (queue->is_renamed && reply->code == 0)
         bind_own_name(bridge, queue->former);
+    else if (queue->is_renamed)
+        try_counting(bridge, queue->name, on_counted_after_rename);
+    else if (reply->code == 0)
+        try_counting(bridge, upstream_queue_substitute(queue, substitute), on_substitute_counted);
     else
-        try_counting(bridge, substitute_of(queue, substitute),
-                     reply->code == 0 ? on_substitute_counted : on_substitute_of_outdated_counted);
+        try_counting(bridge, queue->name, on_counted_after_refusal);
+}
+
+/* RabbitMQ crashes the connection instead of refusing a long name that is not ASCII. */
+static void declare_own_name(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (queue->is_declaring && bridge_has_remote_crashed(bridge) &&
+        !end_can_refuse(bridge->mover.source, str_from_c(queue->name))) {
+        on_declared(bridge, &(struct end_reply){.code = AMQP_PRECONDITION_FAILED,
+                                                .text = STR("the queue cannot be declared")});
+        return;
+    }
+    queue->is_declaring = true;
+    try_declaring(bridge, queue->name, on_declared);
 }
 
 /* ---- the former queue ---- */
@@ -271,7 +335,7 @@ static void on_former_counted(void *context, const struct end_reply *reply)
     queue->reads_former = queue->attempts < ATTEMPTS_IN_ORDER;
     if (is_done || reply->code != 0)
         set_former(queue, "");
-    try_declaring(bridge, queue->name, on_declared);
+    declare_own_name(bridge);
 }
 
 void upstream_queue_declare(struct bridge *bridge, end_replied *then)
@@ -282,7 +346,7 @@ void upstream_queue_declare(struct bridge *bridge, end_replied *then)
     if (queue->former[0] != '\0')
         try_counting(bridge, queue->former, on_former_counted);
     else
-        try_declaring(bridge, queue->name, on_declared);
+        declare_own_name(bridge);
 }
 
 /* ---- while the link runs ---- */
@@ -302,7 +366,8 @@ bool upstream_queue_is_changing(struct bridge *bridge)
            queue->attempts < ATTEMPTS_MAX;
 }
 
-/* A reconnection returns the link's unsettled messages, which counts as a delivery. So it waits until there are none. */
+/* A reconnection returns the link's unsettled messages, which counts as a delivery. So it waits until there are none.
+ * Without acknowledgements it would lose those in transit, so it waits for a pause. */
 void upstream_queue_tick(struct bridge *bridge)
 {
     struct upstream_queue *queue = queue_of(bridge);
@@ -312,7 +377,8 @@ void upstream_queue_tick(struct bridge *bridge)
     if (mover->is_source_idle || mover->source->is_paused || mover->source->partial_bytes > 0 ||
         mover_unsettled(mover) > 0 ||
         now_ms < queue->started_ms + ((uint64_t)FIRST_PAUSE_MS << queue->attempts) ||
-        (queue->reads_former && now_ms < MAX(queue->started_ms, queue->delivered_ms) + QUIET_MS))
+        ((queue->reads_former || mover->mode == ACK_NEVER) &&
+         now_ms < MAX(queue->started_ms, queue->delivered_ms) + QUIET_MS))
         return;
     queue->is_former_quiet |= queue->reads_former;
     queue->attempts++;

@@ -29,11 +29,22 @@ struct upstream_queue {
     bool reads_former;
     bool is_postponed; /* `name` has outdated arguments, and may be replaceable later. */
     bool has_warned;
-    uint32_t attempts;   /* counts the reconnections since the last step */
-    uint64_t started_ms; /* The link began to consume then. */
+    bool was_used;     /* This link or its predecessor has consumed under `cluster_name`. */
+    bool is_declaring; /* The declaration of `name` has had no answer. */
+    bool
+        lacks_room; /* `name` could not be made, perhaps because the lock took the last free queue. */
+    char refusal[END_ERROR_MAX]; /* The upstream has refused to declare `name` with this text. */
+    struct end_reply outdated;   /* It has the counts of `name` after that refusal. */
+    uint32_t attempts;           /* counts the reconnections since the last step */
+    uint64_t started_ms;         /* The link began to consume then. */
     uint64_t delivered_ms;
     end_replied *then;
 };
+
+/* A link with a new definition goes on with the replacement that its predecessor has begun or owes. */
+void upstream_queue_inherit(struct upstream_queue *queue, const struct upstream_queue *predecessor);
+/* Returns the name of the substitute, which lies in `text`. */
+const char *upstream_queue_substitute(const struct upstream_queue *queue, char text[256]);
 
 /* The next two set up a new source, in this order. They may fail the link instead of calling `then`. */
 
