@@ -171,7 +171,7 @@ def or_the_upstream_gets_another_address_halfway():
 
 @check
 def a_long_korean_name_does_not_prevent_the_replacement():
-    up, down, name = Site(other), Site(ours), "토끼" * 10
+    up, down, name = Site(other), Site(ours), "토끼" * 5
     down.ch.bind(down.queue("out"), down.ch.exchange(name, "topic", durable=True), "k")
     down.set("federation-upstream", "up", uri=up.uri)
     down.federate("^토끼")

@@ -11,6 +11,8 @@
 #define FIRST_RETRY_MS 250U
 /* With doubling pauses these take about a minute. */
 #define ATTEMPTS_MAX 8U
+/* From this attempt on, a pause is longer than a link's reconnection. */
+#define ATTEMPTS_OF_SECONDS 3U
 /* A link on another node has this long to begin consuming. */
 #define REMOTE_START_MS 30000U
 #define POLL_MS 250U
@@ -45,6 +47,7 @@ struct queue_cleanup {
     char upstream_cluster[CLUSTER_NAME_MAX + 1];
     char shown_uri[ADDRESS_SHOWN_MAX];
     bool keeps_queues; /* It only waits to hand over. */
+    bool has_seen_consumer;
     struct upstream_queue queue;
     char names[NAME_KINDS][256];
     uint32_t name_count;
@@ -187,13 +190,15 @@ static void delete_next(struct queue_cleanup *self)
             &(struct amqp_queue_delete){.queue = str_from_c(self->names[self->next])}, on_deleted);
 }
 
-/* The counts may have missed a successor that has begun to reconnect meanwhile. */
+/* The counts may have missed a link that is reconnecting. So a consumer that was seen must stay away for two attempts. */
 static void begin_deleting(struct queue_cleanup *self)
 {
     enum successor before = self->successor;
+    bool has_seen_consumer = self->has_seen_consumer;
 
     self->next = 0;
-    if (find_successor(self) > before)
+    self->has_seen_consumer = false;
+    if (find_successor(self) > before || has_seen_consumer)
         retry(self, "another link may need it");
     else
         delete_next(self);
@@ -206,6 +211,10 @@ static void on_counted(void *context, const struct end_reply *reply)
 {
     struct queue_cleanup *self = context;
 
+    if (reply->consumer_count > 0) {
+        self->has_seen_consumer = true;
+        self->attempts = MAX(self->attempts, ATTEMPTS_OF_SECONDS);
+    }
     if (reply->consumer_count > 0 && self->successor != SUCCESSOR_NONE)
         finish(self, NULL);
     else if (is_refused(self, reply))
