@@ -104,7 +104,7 @@ def the_highest_publishing_id_is_a_sequence_too():
 @check
 def an_evicted_offset_is_logged():
     if not TOKKI:
-        return
+        skip("RabbitMQ evicts no offset")
     c, stream = filled(b"x")
     c.store(stream, "monthly-report", 0)
     c.sock.sendall(b"".join(frame("store_offset", f"pod-{n}", stream, pack("Q", 0)) for n in range(65536)))

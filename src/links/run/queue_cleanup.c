@@ -42,8 +42,8 @@ struct queue_cleanup {
     uint64_t started_ms;
     uint32_t attempts;
     enum successor successor; /* as the last search has found it */
-    char exchange[256];
-    char upstream_exchange[256];
+    struct str exchange;      /* This and the next are on the heap. */
+    struct str upstream_exchange;
     char upstream_cluster[CLUSTER_NAME_MAX + 1];
     char shown_uri[ADDRESS_SHOWN_MAX];
     bool keeps_queues; /* It only waits to hand over. */
@@ -84,7 +84,7 @@ static void judge_plan(void *context, const struct bridge_plan *plan, uint64_t i
     const struct uri *own = &self->address.uri;
 
     if (!str_equals(definition_text(plan->definition, "exchange", plan->name),
-                    str_from_c(self->upstream_exchange)))
+                    self->upstream_exchange))
         return;
     for (size_t i = 0; i < definition_uri_count(plan->definition, "uri"); i++) {
         char why[URI_ERROR_MAX];
@@ -104,7 +104,7 @@ static void judge_plan(void *context, const struct bridge_plan *plan, uint64_t i
 static enum successor find_successor(struct queue_cleanup *self)
 {
     self->successor = SUCCESSOR_NONE;
-    plans_visit_exchange(self->host, self->vhost, str_from_c(self->exchange), judge_plan, self);
+    plans_visit_exchange(self->host, self->vhost, self->exchange, judge_plan, self);
     return self->successor;
 }
 
@@ -120,6 +120,8 @@ static void close_end(struct queue_cleanup *self)
 static void cleanup_free(struct queue_cleanup *self)
 {
     explicit_bzero(&self->address, sizeof self->address);
+    str_free(self->exchange);
+    str_free(self->upstream_exchange);
     mem_free(self);
 }
 
@@ -288,9 +290,8 @@ void queue_cleanup_start(struct exchange_link *link)
     self->host = bridge->host;
     self->vhost = bridge->plan.vhost;
     address_show(bridge_uri(bridge, true), self->shown_uri);
-    snprintf(self->exchange, sizeof self->exchange, "%.*s", STR_ARG(bridge->plan.name));
-    snprintf(self->upstream_exchange, sizeof self->upstream_exchange, "%.*s",
-             STR_ARG(link->link.upstream_name));
+    self->exchange = str_dup(bridge->plan.name);
+    self->upstream_exchange = str_dup(link->link.upstream_name);
     memcpy(self->upstream_cluster, link->upstream_cluster, sizeof self->upstream_cluster);
     self->keeps_queues = federation_keeps_resources(bridge);
     self->queue = link->queue;
@@ -312,9 +313,8 @@ void queue_cleanup_hand_over(struct exchange_link *successor)
     LIST_FOR_EACH (link, &bridge->host->cleanups) {
         const struct queue_cleanup *self = CONTAINER_OF(link, struct queue_cleanup, link);
 
-        if (self->vhost == bridge->plan.vhost &&
-            str_equals(bridge->plan.name, str_from_c(self->exchange)) &&
-            str_equals(successor->link.upstream_name, str_from_c(self->upstream_exchange)) &&
+        if (self->vhost == bridge->plan.vhost && str_equals(bridge->plan.name, self->exchange) &&
+            str_equals(successor->link.upstream_name, self->upstream_exchange) &&
             strcmp(bridge->mover.source->vhost, self->address.uri.vhost) == 0) {
             upstream_queue_inherit(&successor->queue, &self->queue);
             return;
