@@ -130,12 +130,20 @@ static void send_message(struct feed *feed, const struct lane *lane, uint64_t po
 
 /* ---- the window ---- */
 
-/* Members that catch up get half of the window, so the others never wait for them. */
-bool feed_has_room(struct feed *feed)
+/* Members that catch up get half of the window, so the others never wait for them. A feed that has sent little may exceed
+ * it by half, because a queue with a burst takes all room that comes back. */
+static uint64_t room_of(const struct feed *feed)
 {
     uint64_t bytes = feed->peer->window.bytes;
 
-    if (feed->peer->in_flight < (feed->is_needed || feed->has_caught_up ? bytes : bytes / 2))
+    if (!feed->is_needed && !feed->has_caught_up)
+        return bytes / 2;
+    return feed->sent_bytes - feed->acked_bytes < bytes / 8 ? bytes + bytes / 2 : bytes;
+}
+
+bool feed_has_room(struct feed *feed)
+{
+    if (feed->peer->in_flight < room_of(feed))
         return true;
     if (!list_is_linked(&feed->waiting))
         list_push_back(&feed->peer->waiting, &feed->waiting);

@@ -32,9 +32,10 @@ struct replica_peer {
     uint32_t better_echoes; /* how many of its last answers said that it reaches more nodes */
     struct list waiting;    /* feeds that wait until `in_flight` falls */
     struct replica_window {
-        uint64_t bytes;      /* This limits `in_flight` (window.c). */
-        uint64_t fastest_ms; /* It is the shortest round trip of a BEAT. */
-        uint64_t shrunk_ms;
+        uint64_t bytes;     /* This limits `in_flight` (window.c). */
+        uint64_t base_ms;   /* A BEAT's round trip takes this long without the window's messages. */
+        uint64_t shrunk_ms; /* Later beats tell whether the last shrinking has helped ... */
+        uint64_t cause_ms;  /* ... against this round trip. It is 0 once that is known. */
     } window;
 };
 

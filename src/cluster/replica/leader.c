@@ -260,23 +260,35 @@ static void tell_clients(struct queue *queue, uint64_t round, bool has_failed)
         queue->host->events->loaded(queue);
 }
 
-/* A large round takes long on a slow link, but it will commit as long as the members acknowledge its parts. */
-static bool is_on_its_way(struct leader *leader)
+static bool is_receiving(const struct feed *feed)
 {
-    uint64_t round = round_at(leader, 0)->round;
-    bool is_awaited = false;
+    return feed->state == FEED_MATCHED &&
+           (feed->acked_bytes < feed->sent_bytes || list_is_linked(&feed->waiting)) &&
+           feed_stalled_ms(feed) < STALL_MS;
+}
+
+/* A large round takes long on a slow link, and so does a member that must catch up to restore the majority. But the round
+ * will commit as long as enough members make progress. */
+static bool is_on_its_way(const struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+    uint32_t lacking = 0;
+    uint32_t receiving = 0;
+    uint32_t done = 1;
 
     for (uint32_t i = 0; i < leader->feed_count; i++) {
         const struct feed *feed = leader->feeds[i];
 
-        if (!feed->is_needed || feed->acked_round >= round)
-            continue;
-        if (feed->state != FEED_MATCHED || feed->acked_bytes == feed->sent_bytes ||
-            feed_stalled_ms(feed) >= STALL_MS)
-            return false;
-        is_awaited = true;
+        if (feed->is_needed && feed->acked_round >= round_at(leader, 0)->round)
+            done++;
+        else if (is_receiving(feed))
+            receiving += feed->is_needed || replica_is_quorum(replica);
+        else
+            lacking += feed->is_needed;
     }
-    return is_awaited && may_commit(leader);
+    if (replica_is_quorum(replica))
+        return receiving > 0 && done + receiving >= replica_majority(replica, &replica->group);
+    return receiving > 0 && lacking == 0;
 }
 
 /* The messages stay in the queue, and are delivered if it recovers: a nack only says that nobody can promise it. */

@@ -13,26 +13,36 @@
 
 static uint64_t late_ms(const struct replica_window *window)
 {
-    return MAX((uint64_t)FRESH_MS / 2, MIN(window->fastest_ms, (uint64_t)FRESH_MS) + BEAT_MS);
+    return MAX((uint64_t)FRESH_MS / 2, MIN(window->base_ms, (uint64_t)FRESH_MS) + BEAT_MS);
 }
 
 void window_init(struct replica_window *window)
 {
-    *window = (struct replica_window){.bytes = WINDOW_FIRST_BYTES, .fastest_ms = UINT64_MAX};
+    *window = (struct replica_window){.bytes = WINDOW_FIRST_BYTES, .base_ms = UINT64_MAX};
 }
 
-/* Beats that were sent before the window shrank say nothing about its new size. */
+/* A delay that a smaller window does not shorten comes from the distance, or from other traffic, and is no reason to shrink
+ * further. Beats that have waited behind the former window say nothing about that. */
 void window_note_echo(struct replica_peer *peer, uint64_t now_ms)
 {
     struct replica_window *window = &peer->window;
     uint64_t took_ms = now_ms - peer->echo_ms;
 
-    window->fastest_ms = MIN(window->fastest_ms, took_ms);
-    if (took_ms <= late_ms(window) || peer->in_flight == 0 || peer->echo_ms < window->shrunk_ms)
+    window->base_ms = MIN(window->base_ms, took_ms);
+    if (peer->in_flight > 2 * window->bytes && window->cause_ms != 0)
+        window->shrunk_ms = now_ms;
+    if (peer->echo_ms < window->shrunk_ms)
+        return;
+    if ((peer->in_flight == 0 && peer->progress_ms < peer->echo_ms) ||
+        (window->cause_ms != 0 && took_ms > window->cause_ms - window->cause_ms / 5))
+        window->base_ms = took_ms;
+    window->cause_ms = 0;
+    if (took_ms <= late_ms(window) || peer->in_flight < window->bytes / 4)
         return;
     window->bytes =
         MAX(window->bytes * (late_ms(window) / 2) / took_ms, (uint64_t)WINDOW_MIN_BYTES);
     window->shrunk_ms = now_ms;
+    window->cause_ms = took_ms;
 }
 
 /* A window that is not used up has not been tried, and so does not grow. */
