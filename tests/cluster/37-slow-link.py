@@ -10,7 +10,7 @@ from replicated import PERSISTENT, QUORUM, mirror, send
 
 BODY = os.urandom(20_000)
 network = Network()
-a, b, c = hosts = network.cluster("abc", options=["--shards=2"])
+a, b, c = hosts = network.cluster("abc", options=["--shards=1"])
 
 
 def count_in_sync(queue):
@@ -59,6 +59,31 @@ def a_majority_confirms_without_the_slow_replica():
         with network.slow(c, 4):
             eq((burst(queue, 2000), count_in_sync(queue)), ({"basic.ack"}, 2))
         until(lambda: count_in_sync(queue) == 3, "the replica catches up", 60)
+
+
+@check
+def a_publisher_to_a_third_node_does_not_wait():
+    b.declare("near")
+    c.declare("far")
+    send(a, "near", [b"first"])
+    with concurrent.futures.ThreadPoolExecutor(1) as thread, network.slow(c, 1):
+        channel = a.connect().channel()  # Its close would wait behind the burst.
+        answers = thread.submit(burst, "far", 1000)
+        until(lambda: c.api.get("/queues/%2F/far")["messages"] > 20, "a full link")
+        channel.rpc("confirm.select")
+        for number in range(1, 101):
+            channel.publish("", "near", "small", PERSISTENT)
+            channel.confirms(1, first=number)
+        assert not answers.done()
+
+
+@check
+def publishes_wait_without_a_nack_while_the_majority_catches_up():
+    declare("needed", QUORUM)
+    with network.slow(c, 8):
+        eq((burst("needed", 1300), count_in_sync("needed")), ({"basic.ack"}, 2))
+        b.kill()
+        eq(burst("needed", 5), {"basic.ack"})
 
 
 main()

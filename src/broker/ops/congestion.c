@@ -21,6 +21,13 @@ static bool logs_are_behind(const struct session *session)
     return durable_is_behind(here);
 }
 
+static bool homes_are_behind(const struct session *session)
+{
+    return session->homes != 0 &&
+           (session->homes &
+            atomic_load_explicit(&session->broker->node->homes_behind, memory_order_relaxed));
+}
+
 static bool outruns_max_bytes(const struct session *session)
 {
     return mail_is_behind(session->broker, session->touched) && session->vhost &&
@@ -30,8 +37,9 @@ static bool outruns_max_bytes(const struct session *session)
 bool session_is_congested(const struct session *session)
 {
     return UNLIKELY(logs_are_behind(session) || dead_letters_are_behind(session) ||
-                    failover_is_behind(session) || memories_are_behind(session) ||
-                    delayed_entry_is_behind(session) || outruns_max_bytes(session) ||
+                    homes_are_behind(session) || failover_is_behind(session) ||
+                    memories_are_behind(session) || delayed_entry_is_behind(session) ||
+                    outruns_max_bytes(session) ||
                     session->over_quota_until_ms > session->broker->shard->now_ms) ||
            session_fills_rings(session);
 }

@@ -40,6 +40,6 @@ void restored_publish(struct session *session, const struct publication *publica
         return;
     }
     if (publish.leader.shard != here->shard->id)
-        session->touched |= 1ULL << publish.leader.shard;
+        session_note_target(session, &publish.leader);
     publish_numbered(here, &publish);
 }

@@ -204,7 +204,7 @@ static void send_one(struct sender *sender, uint32_t i, const struct message *me
     if (i == 0)
         sender->first_seq = publish.seq;
     if (publisher && sender->leader.shard != here->shard->id)
-        publisher->touched |= 1ULL << sender->leader.shard;
+        session_note_target(publisher, &sender->leader);
     kept->state = KEPT_SENT;
     publish_numbered(here, &publish);
 }

@@ -284,11 +284,13 @@ bool session_fills_links(const struct session *session)
 {
     const struct node *node = session->broker->node;
     const struct route_cache *route = session->route;
+    uint64_t full = atomic_load_explicit(&node->full_homes, memory_order_relaxed);
 
-    if (LIKELY(!atomic_load_explicit(&node->has_full_link, memory_order_relaxed)) || !route)
+    if (LIKELY(full == 0) || !route)
         return false;
     for (uint32_t i = 0; i < route->count; i++)
-        if (route->targets[i].shard == node_link_shard(node))
+        if (route->targets[i].shard == node_link_shard(node) &&
+            (full & home_bit(route->targets[i].slot)))
             return true;
     return false;
 }

@@ -147,6 +147,6 @@ HOT void publish_part_send(struct broker_shard *here, const struct publish_part 
     }
     session = session_find(here, part->session.slot, part->session.generation);
     if (session)
-        session->touched |= 1ULL << target->shard;
+        session_note_target(session, target);
     mail_publish(here, part, target, message);
 }

@@ -35,7 +35,8 @@ HOT void remote_fanout_send(struct remote_fanout *fanout, struct session *sessio
 {
     if (LIKELY(fanout->count == 0))
         return;
-    session->touched |= 1ULL << node_link_shard(session->broker->node);
+    for (uint32_t i = 0; i < fanout->count; i++)
+        session_note_target(session, &fanout->targets[i]);
     session->broker->work += (uint64_t)fanout->count * TARGET_WORK;
     mail_fanout(session->broker, part, fanout);
 }

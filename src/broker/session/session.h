@@ -243,9 +243,10 @@ struct session {
     bool is_throttled;  /* a pause or a quota may concern its publishes (throttle.h) */
     bool awaits_resume; /* a publish waits for a paused queue of `route` (throttle.h) */
     uint32_t next_subscription;
-    uint32_t prefetch;  /* of new consumers */
-    uint64_t next_tag;  /* delivery tags given out so far */
-    uint64_t touched;   /* bit i: this session has sent work to shard i */
+    uint32_t prefetch; /* of new consumers */
+    uint64_t next_tag; /* delivery tags given out so far */
+    uint64_t touched;  /* bit i: this session has sent work to shard i */
+    uint64_t homes; /* It has a home_bit for each other node that this session has published to. */
     struct list active; /* on connection->active_sessions */
     struct list unsafe; /* on connection->safety.sessions */
     struct places places;
@@ -310,6 +311,13 @@ bool session_fills_rings(const struct session *session);
 /* Did its last publish go to another node, while a link is full? All shards are woken when that ends. It does not matter whether
  * the other node is behind with its dead letters, or two nodes that send each other theirs would wait for ever. */
 bool session_fills_links(const struct session *session);
+/* The session publishes to this queue of another shard or node, and from now on waits when that is behind. */
+static inline void session_note_target(struct session *session, const struct queue_ref *target)
+{
+    session->touched |= 1ULL << target->shard;
+    if (target->shard == node_link_shard(session->broker->node))
+        session->homes |= home_bit(target->slot);
+}
 /* The session may have become congested, so connection_is_congested must look at it. */
 static inline void session_note_activity(struct session *session)
 {

@@ -140,12 +140,15 @@ struct node {
     _Atomic uint64_t disk_free_bytes; /* by disk_watch.h */
     _Atomic uint64_t open_files;      /* likewise */
     _Atomic uint64_t
-        shards_behind;          /* bit i: queues of shard i are behind with their dead letters */
-    _Atomic uint32_t alarms;    /* enum alarm bits */
-    _Atomic bool has_full_link; /* the output to some other node is over its limit */
-    _Atomic bool has_failed;    /* the log: nothing is promised any more */
-    _Atomic bool is_drained;    /* under maintenance: no clients */
-    _Atomic bool ignores_disk;  /* an administrator's wish: the alarm stays as it is */
+        shards_behind; /* bit i: queues of shard i are behind with their dead letters */
+    /* These two have a home_bit for each other node whose link's output is over its limit. The second also has those
+     * whose queues are behind. */
+    _Atomic uint64_t full_homes;
+    _Atomic uint64_t homes_behind;
+    _Atomic uint32_t alarms;   /* enum alarm bits */
+    _Atomic bool has_failed;   /* the log: nothing is promised any more */
+    _Atomic bool is_drained;   /* under maintenance: no clients */
+    _Atomic bool ignores_disk; /* an administrator's wish: the alarm stays as it is */
 };
 
 /* The last shard of a node with links. It has neither clients nor queues, but queues of other nodes look from here as if they
@@ -205,6 +208,12 @@ static inline uint64_t node_uptime_s(const struct node *node)
 
 /* As set_cluster_name or the configuration says. Valid within a shard's turn, or under a reclaim_pin. */
 struct str node_cluster_name(const struct node *node);
+
+/* `number` is the slot of a remote queue's ref. Nodes may share a bit, and then wait for each other. */
+static inline uint64_t home_bit(uint32_t number)
+{
+    return 1ULL << number % 64;
+}
 /* A table; valid as long. */
 struct str node_cluster_tags(const struct node *node);
 /* Made with the data directory; likewise. "": an import has brought none. */

@@ -56,13 +56,35 @@ static void wake_publishers(struct node *node)
         shard_poke(node->shards->shards[i]);
 }
 
+/* Only those who publish to a slow node wait for it. A node has a client by number from the first publish on. */
+static void find_homes_behind(struct peer_links *links)
+{
+    struct node *node = links->node;
+    uint64_t was_full = atomic_load(&node->full_homes);
+    uint64_t was_behind = atomic_load(&node->homes_behind);
+    uint32_t count = atomic_load(&node->peers.count);
+    uint64_t full = 0;
+    uint64_t behind = 0;
+
+    for (uint32_t number = 0; number < count; number++) {
+        const struct peer_client *client = links->by_number[number];
+
+        if (client && is_full(client, (was_full & home_bit(number)) != 0))
+            full |= home_bit(number);
+        if (client && client->is_up && (client->state & PEER_IS_BEHIND))
+            behind |= home_bit(number);
+    }
+    behind |= full;
+    if (full != was_full)
+        atomic_store(&node->full_homes, full);
+    if (behind != was_behind)
+        atomic_store(&node->homes_behind, behind);
+    if ((was_full & ~full) || (was_behind & ~behind))
+        wake_publishers(node);
+}
+
 void links_look_at_output(struct peer_links *links)
 {
-    uint64_t bit = 1ULL << links->here->shard->id;
-    bool was_behind = (atomic_load(&links->node->shards_behind) & bit) != 0;
-    bool was_full = atomic_load(&links->node->has_full_link);
-    bool has_full = false;
-    bool must_wait = false;
     bool exempt_links = true;
     bool had_alarm;
     uint32_t state = 0;
@@ -70,8 +92,6 @@ void links_look_at_output(struct peer_links *links)
 
     LIST_FOR_EACH (link, &links->clients) {
         const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
-        has_full |= is_full(client, was_full);
-        must_wait |= has_full || (client->is_up && (client->state & PEER_IS_BEHIND));
         state |= client->state;
         exempt_links &= (client->state & (PEER_LOW_MEMORY | PEER_EXEMPTS_LINKS)) != PEER_LOW_MEMORY;
         if (client->room != 0 && (room == 0 || client->room < room))
@@ -81,14 +101,7 @@ void links_look_at_output(struct peer_links *links)
     memory_use_set_peer_excess(links->node, state & PEER_EXCESS_OUTPUT);
     link_memory_set_peers_exempt(links->node, exempt_links);
     had_alarm = node_alarms(links->node) != 0;
-    if (must_wait && !was_behind)
-        atomic_fetch_or(&links->node->shards_behind, bit);
-    else if (!must_wait && was_behind)
-        atomic_fetch_and(&links->node->shards_behind, ~bit);
-    if (has_full != was_full)
-        atomic_store(&links->node->has_full_link, has_full);
-    if ((was_behind && !must_wait) || (was_full && !has_full))
-        wake_publishers(links->node);
+    find_homes_behind(links);
     set_bits(&links->node->alarms, ALARM_FAR_MEMORY | ALARM_FAR_DISK,
              (state & PEER_LOW_MEMORY ? ALARM_FAR_MEMORY : 0U) |
                  (state & PEER_LOW_DISK ? ALARM_FAR_DISK : 0U));
