@@ -145,6 +145,9 @@ STEPS = [
     # In this history zeros begin behind the header of a part's last record, so that all its records look whole.
     background("torture-end", "test-full", "$BUILD/asan/torture --seed 1798950767988010030 --histories 1",
                "build-asan-tests"),
+    # In this history a destroyed sector has the checksum of one flipped bit.
+    background("torture-sector", "test-full", "$BUILD/asan/torture --seed 1799084649082002164 --histories 1",
+               "build-asan-tests"),
     background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
     # In this history a worker publishes its result first, and acknowledges the job in a transaction.
     background("promise-commit", "test-full", "$BUILD/asan/promise --seed 1798575650700004689 --histories 1",

@@ -300,10 +300,11 @@ static bool is_whole_batch_header(void *context)
 static bool is_whole_part(void *context)
 {
     const struct suspect *suspect = context;
+    bool needs_sample = suspect->may_be_torn || load_u32(suspect->at + SAMPLE_AT) != 0;
     struct part_header part;
 
     return part_header_read(suspect->at, suspect->left, suspect->seed, &part) == 0 &&
-           (!suspect->may_be_torn || part_sample_agrees(suspect->at));
+           (!needs_sample || part_sample_agrees(suspect->at));
 }
 
 static bool is_whole_frame(void *context)

@@ -152,7 +152,8 @@ MUST_CHECK int frame_header_read(const uint8_t *at, size_t left, struct frame_he
 /* Each corrects one flipped bit in what the function above has refused (one_bit.h). It returns the number of that bit, or
  * NO_BIT if the damage is greater; then nothing is changed. */
 uint64_t batch_header_repair(uint8_t *at, uint32_t seed);
-/* `may_be_torn`: the part's sample must agree, too. Programs before 0.12.0 wrote none. */
+/* The part's sample must agree too, because a destroyed sector can pass for one bit. Programs before 0.12.0 wrote no sample,
+ * and their parts are repaired unless `may_be_torn`. */
 uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed, bool may_be_torn);
 uint64_t frame_repair(uint8_t *at, size_t left);
 

@@ -88,6 +88,9 @@ static void test_a_torn_part_does_not_pass_for_a_flipped_bit(void **state)
         data[PART_HEADER_BYTES + i] ^= polynomial[i];
     bit_flip(data, 8 * (PART_HEADER_BYTES + 20));
     assert_true(part_repair(data, BYTES, SEED, true) == NO_BIT);
+    assert_true(part_repair(data, BYTES, SEED, false) == NO_BIT);
+    memset(data + PART_CHECKED_BYTES, 0, PART_HEADER_BYTES - PART_CHECKED_BYTES); /* as in 0.11.0 */
+    assert_true(part_repair(data, BYTES, SEED, true) == NO_BIT);
     assert_true(part_repair(data, BYTES, SEED, false) != NO_BIT);
 }
 
