@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A guard makes a change of an MQTT session's record, or of a retained message, depend on the node that has the session. */
+/* A guard makes a change of an MQTT session's record, or of a retained message, depend on what its author has seen. */
 #ifndef TOKKI_CORE_CATALOG_SESSION_GUARD_H
 #define TOKKI_CORE_CATALOG_SESSION_GUARD_H
 
