@@ -57,7 +57,10 @@ static int end_attempt(struct connect_race *race, uint32_t index, bool has_answe
         return attempt.fd;
     }
     close(attempt.fd);
-    return race->error = -error;
+    /* A refusal says more than the silence of another address. */
+    if (error != ETIMEDOUT || race->error != -ECONNREFUSED)
+        race->error = -error;
+    return race->error;
 }
 
 /* Waits until one attempt ends, and returns its result. -EINPROGRESS means that `until_ms` has come first. */

@@ -133,7 +133,7 @@ def ldap_server_hangs():
 
 @check
 def ldap_server_is_only_slow():
-    """The bind is held until the server has answered the broker's probe, and no other server gets the password."""
+    """The bind is held until the server has answered the broker's probe, and the other server gets only a probe."""
     with ldap_broker(FIRST, SECOND) as (broker, port, first, second):
         held, free = threading.Event(), first.flows
         first.flows = held
@@ -146,7 +146,15 @@ def ldap_server_is_only_slow():
 
         threading.Thread(target=answer_late).start()
         log_in(broker)
-        eq(second.callers, 0)
+        eq(second.callers, 1)
+
+
+@check
+def a_slow_ldap_server_is_not_left_for_one_that_is_down():
+    with ldap_broker(FIRST, "127.0.0.9") as (broker, port, first, second):
+        first.flows.clear()
+        threading.Timer(5, first.flows.set).start()  # This is longer than the broker waits for a server that hangs.
+        log_in(broker)
 
 
 @check

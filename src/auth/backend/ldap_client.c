@@ -484,38 +484,88 @@ static bool is_running(void *context)
     return !atomic_load(client->settings.stops);
 }
 
-/* An anonymous bind on a second connection tells a server that hangs from one that is slow to check a password. A refusal
- * is a sign of life, too. */
+/* A probe is an anonymous bind on a connection of its own, and a refusal counts as an answer. Takes `fd`, which may be an error. */
+static bool answers_probe(struct ldap_client *client, int fd, size_t host)
+{
+    struct ldap_link probe = {.client = client};
+    LDAPMessage *answer = NULL;
+    int code;
+    int id;
+
+    if (open_link(&probe, fd, host, PROBE_MS) == 0 &&
+        client->ldap.bind(probe.line->handle, "", LDAP_SASL_SIMPLE, &(struct berval){0}, NULL, NULL,
+                          &id) == LDAP_SUCCESS)
+        answer = await(&probe, id, &code);
+    client->ldap.free_message(answer);
+    close_link(&probe);
+    return answer != NULL;
+}
+
+/* This tells a server that hangs from one that is slow to check a password. */
 static bool does_server_hang(const struct ldap_line *line)
 {
     struct ldap_client *client = line->client;
     struct connect_race race = {.timeout_ms = PROBE_MS, .goes_on = is_running, .context = client};
-    struct ldap_link probe = {.client = client};
     uint64_t until_ms = clock_mono_ms() + PROBE_MS;
     int fd = race_try(&race, (const struct sockaddr *)&line->address, line->address_len);
-    int code;
-    int id;
 
     if (fd < 0)
         fd = race_next(&race);
     race_fini(&race);
-    if (open_link(&probe, fd, line->host, PROBE_MS) == 0 &&
-        client->ldap.bind(probe.line->handle, "", LDAP_SASL_SIMPLE, &(struct berval){0}, NULL, NULL,
-                          &id) == LDAP_SUCCESS)
-        client->ldap.free_message(await(&probe, id, &code));
-    close_link(&probe);
-    return clock_mono_ms() >= until_ms;
+    return !answers_probe(client, fd, line->host) && clock_mono_ms() >= until_ms;
 }
 
-/* Returns true if neither the request under way nor a probe gets an answer. */
-static bool is_waiting_in_vain(const struct ldap_line *line)
+static bool is_unanswered(void *context)
+{
+    const struct ldap_line *line = context;
+
+    return has_time(line) && poll(&(struct pollfd){.fd = line->fd, .events = POLLIN}, 1, 0) == 0;
+}
+
+static bool leads_to_same_server(const struct ldap_line *line, int fd)
+{
+    struct sockaddr_storage address;
+    socklen_t len = sizeof address;
+
+    return getpeername(fd, (struct sockaddr *)&address, &len) == 0 && len == line->address_len &&
+           memcmp(&address, &line->address, len) == 0;
+}
+
+/* To leave a slow server for one that is down, or as slow, would only cost the login, or count a wrong password twice. */
+static bool does_another_server_answer(struct ldap_line *line)
+{
+    struct ldap_client *client = line->client;
+    struct connect_race race = {
+        .hosts = client->hosts,
+        .host_count = client->settings.servers.count,
+        .first_host = line->host + 1,
+        .port = (uint16_t)client->settings.port,
+        .timeout_ms = PROBE_MS,
+        .goes_on = is_unanswered,
+        .context = line,
+    };
+    bool answers = false;
+    int fd;
+
+    while (!answers && is_unanswered(line) && (fd = race_next(&race)) >= 0) {
+        if (leads_to_same_server(line, fd))
+            close(fd);
+        else
+            answers = answers_probe(client, fd, race.winner);
+    }
+    race_fini(&race);
+    return answers;
+}
+
+/* Returns true if neither the request under way nor a probe gets an answer, although another server gives one. */
+static bool is_waiting_in_vain(struct ldap_line *line)
 {
     struct pollfd socket = {.fd = line->fd, .events = POLLIN};
 
     for (uint32_t waited_ms = 0; waited_ms < PROBE_MS; waited_ms += LOOK_MS)
         if (!has_time(line) || poll(&socket, 1, LOOK_MS) != 0)
             return false;
-    return does_server_hang(line) && poll(&socket, 1, 0) == 0;
+    return does_another_server_answer(line) && does_server_hang(line) && is_unanswered(line);
 }
 
 /* If another server could be asked, a server that hangs does not get the whole timeout. */
