@@ -219,6 +219,7 @@ static void end_faults(struct sim *sim, bool starts_nodes)
         for (uint32_t k = 0; k < sim->node_count; k++) {
             struct sim_link *link = &sim->links[i][k];
             link->forth.held_until_ms = link->back.held_until_ms = link->blocked_until_ms = 0;
+            network_end_slowness(sim, &link->forth);
         }
     }
     sim_step(sim);

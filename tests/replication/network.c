@@ -60,6 +60,13 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
         *RING_PUSH(is_forth ? &link->forth.packets : &link->back.packets, struct packet) = packet;
 }
 
+void network_end_slowness(const struct sim *sim, struct wire *wire)
+{
+    for (uint32_t i = 0; i < wire->packets.count && wire->busy_until_ms > sim->now_ms; i++)
+        RING_AT(&wire->packets, struct packet, i)->due_ms = sim->now_ms;
+    wire->busy_until_ms = 0;
+}
+
 void network_cut_short(struct wire *wire)
 {
     for (uint32_t i = 0; i < wire->packets.count; i++)

@@ -340,6 +340,8 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
 void network_turn(struct sim_node *node);
 /* The wire loses its notes from the first one about another lane than 0, as if the link had ended there. */
 void network_cut_short(struct wire *wire);
+/* What waits on a slow link arrives at once. */
+void network_end_slowness(const struct sim *sim, struct wire *wire);
 void network_drop_node(struct sim_node *node);
 
 /* agreement.c */
