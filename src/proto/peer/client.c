@@ -470,5 +470,7 @@ void clients_free(struct peer_links *links)
         outstanding_fini(&client->outstanding);
         mem_free((void *)(uintptr_t)client->name.data);
         mem_free(client);
+        /* The close of the next link looks at the clients by number. */
+        memset(links->by_number, 0, sizeof links->by_number);
     }
 }
