@@ -227,7 +227,7 @@ static void check_stream(const struct stream_client *auditor, uint32_t stream)
     const struct sim *sim = auditor->base.sim;
     uint64_t id =
         stream_facts_of(find_stream(auditor, stream), PUBLISHER).tracked[TRACKED_SEQUENCE];
-    uint64_t last_batch = STREAM_NONE;
+    uint64_t last_batch = 0;
 
     for (uint32_t number = 1; number <= auditor->entries->count; number++) {
         const struct known_entry *entry = &auditor->entries->all[number];
