@@ -176,7 +176,7 @@ static bool sweep_chunks(struct exchange_memory *memory)
     return true;
 }
 
-/* Each message may give its key a time of its own, so a sweep visits all keys. */
+/* Each message may set the TTL of its deduplication key, so keys do not expire in order, and a sweep visits all of them. */
 static void on_sweep_timer(struct timer *timer)
 {
     struct exchange_memory *memory = CONTAINER_OF(timer, struct exchange_memory, sweep.timer);

@@ -165,7 +165,7 @@ static void on_flow(void *self)
     (void)self;
 }
 
-/* A user who may not touch the substitute has made none. */
+/* A refusal for the substitute (" T") is ignored: if the link's user has no permission for that name, it has no such queue. */
 static bool is_refused(const struct queue_cleanup *self, const struct end_reply *reply)
 {
     return reply->code != 0 && reply->code != AMQP_NOT_FOUND && self->next != NAME_SUBSTITUTE;

@@ -200,7 +200,8 @@ static void on_substitute_declared(void *bridge, const struct end_reply *reply)
         keep_arguments(bridge, reply->text);
 }
 
-/* A substitute has no consumer while the former queue is emptied, so it could expire behind a backlog. */
+/* The link does not consume from the substitute until the outdated queue is empty. With x-expires, the substitute could
+ * expire meanwhile, so a large backlog or a stalled destination postpones the replacement. */
 static void begin_replacement(struct bridge *bridge)
 {
     struct upstream_queue *queue = queue_of(bridge);
@@ -218,7 +219,7 @@ static void begin_replacement(struct bridge *bridge)
         keep_arguments(bridge, STR("it is replaced when its backlog has been forwarded"));
 }
 
-/* A user who may not see a substitute has made none. */
+/* If the link's user has no permission for the substitute's name, the link cannot have declared one. So 403 counts as 404. */
 static bool has_search_failed(struct bridge *bridge, const struct end_reply *reply)
 {
     return reply->code != AMQP_ACCESS_REFUSED && has_failed(bridge, reply, AMQP_NOT_FOUND);
@@ -268,7 +269,8 @@ static void on_substitute_counted(void *bridge, const struct end_reply *reply)
                                   : "");
 }
 
-/* A queue that has the new name already keeps its arguments until the former one is gone. */
+/* After a rename of the cluster, the upstream has refused the queue with the new name. If that exists with other arguments,
+ * the link uses it as it is, because it replaces only one queue at a time. */
 static void on_counted_after_rename(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
