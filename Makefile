@@ -155,10 +155,10 @@ differ-protocols: build ## random programs of the other protocols on RabbitMQ 3.
 	@tools/rabbitmq 4 install
 	tests/differ/protocols/run --bin $(BUILD)/release/tokkimq $(ARGS)
 
-differ-links: build ## links with streams, temporary queues, large headers and changed definitions, to and from RabbitMQ 3.13 and 4.2
+differ-links: build ## links with streams, temporary queues, large headers, changed definitions and Korean names, to and from RabbitMQ 3.13 and 4.2
 	@tools/rabbitmq 3 install
 	@tools/rabbitmq 4 install
-	for target in rabbitmq3 rabbitmq4; do TOKKI_BIN=$(abspath $(BUILD))/release/tokkimq tests/run --target $$target --suite links --slow 4 16-kept 17-stream 18-large 19-federation || exit; done
+	for target in rabbitmq3 rabbitmq4; do TOKKI_BIN=$(abspath $(BUILD))/release/tokkimq tests/run --target $$target --suite links --slow 4 16-kept 17-stream 18-large 19-federation 26-korean || exit; done
 
 PEER_OPTIONS = $(foreach peer,$(PEERS),--peer $(peer))
 

@@ -25,6 +25,14 @@ static inline bool text_skip(struct str *rest, struct str prefix)
     return true;
 }
 
+static inline bool text_is_ascii(struct str text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if ((uint8_t)text.data[i] >= 0x80)
+            return false;
+    return true;
+}
+
 /* Without blanks at both ends, and without the \r of a line. */
 static inline struct str text_trim(struct str s)
 {

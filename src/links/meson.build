@@ -32,6 +32,7 @@ sources += files(
   'endpoint/remote_connection.c',
   'endpoint/remote_consumer.c',
   'endpoint/rewrite.c',
+  'endpoint/silent_refusal.c',
   'endpoint/snappy.c',
   'endpoint/stream_batch.c',
   'run/admission.c',

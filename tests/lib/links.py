@@ -56,7 +56,7 @@ class Site:
         self.broker, self.vhost = broker, vhost or unique("v")
         self.api.put(f"/vhosts/{self.vhost}")
         self.api.put(f"/permissions/{self.vhost}/guest", dict.fromkeys(("configure", "write", "read"), ".*"))
-        self.local, self.uri = f"amqp:///{self.vhost}", self.uri_at(broker.port)
+        self.local, self.uri = f"amqp:///{quote(self.vhost)}", self.uri_at(broker.port)
         self.ch = self.channel()
 
     @property
@@ -64,7 +64,7 @@ class Site:
         return Api(self.broker.http_port())
 
     def uri_at(self, port):
-        return f"amqp://guest:guest@127.0.0.1:{port}/{self.vhost}"
+        return f"amqp://guest:guest@127.0.0.1:{port}/{quote(self.vhost)}"
 
     def channel(self):
         return connect(port=self.broker.port, vhost=self.vhost).channel()

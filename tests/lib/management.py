@@ -4,6 +4,8 @@ import base64
 import http.client
 import json
 import os
+import string
+from urllib.parse import quote
 
 
 class Api:
@@ -27,7 +29,7 @@ class Api:
             body = json.dumps(body).encode()
             headers.setdefault("Content-Type", "application/json")
         try:
-            connection.request(method, self.prefix + path, body, headers)
+            connection.request(method, quote(self.prefix + path, string.printable), body, headers)
             answer = connection.getresponse()
             return answer.status, answer.headers, answer.read()
         finally:

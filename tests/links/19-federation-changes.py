@@ -6,7 +6,7 @@ import itertools
 import threading
 
 from broker import SLOW
-from harness import TARGET, check, eq, main, skip, until
+from harness import check, eq, main, until
 from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 FOLLOWS_UP = {"pattern": "^x$", "definition": {"federation-upstream": "up"}}
@@ -171,8 +171,6 @@ def or_the_upstream_gets_another_address_halfway():
 
 @check
 def a_long_korean_name_does_not_prevent_the_replacement():
-    if TARGET == "rabbitmq3":
-        skip("a link with this name does not start at RabbitMQ 3.13 (known-faults.md)")
     up, down, name = Site(other), Site(ours), "토끼" * 5
     down.ch.bind(down.queue("out"), down.ch.exchange(name, "topic", durable=True), "k")
     down.set("federation-upstream", "up", uri=up.uri)

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -113,18 +114,10 @@ const struct vhost_view *end_local_view(const struct end *end)
     return vhost ? catalog_view(vhost) : NULL;
 }
 
-static bool is_ascii(struct str text)
-{
-    for (size_t i = 0; i < text.len; i++)
-        if ((uint8_t)text.data[i] >= 0x80)
-            return false;
-    return true;
-}
-
 bool end_can_refuse(const struct end *end, struct str queue)
 {
     return end->is_local || end->is_tokkimq ||
-           (is_ascii(queue) && is_ascii(str_from_c(end->vhost)));
+           (text_is_ascii(queue) && text_is_ascii(str_from_c(end->vhost)));
 }
 
 /* ---- requests ---- */

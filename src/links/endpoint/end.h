@@ -211,7 +211,8 @@ struct workers *end_site_http_workers(struct end_site *site);
 /* Requests are AMQP 0-9-1 methods, whatever the end speaks. They are copied and run one after the other. `then` may be
  * NULL, and may run before this returns. A refusal fails the end. */
 void end_ask(struct end *end, uint32_t method, const void *args, end_replied *then);
-/* The same, but `then` gets a refusal, too. It resets the channel, so try before basic.qos and confirm.select. */
+/* The same, but `then` gets a refusal, too. It resets the channel, so try before basic.qos and confirm.select. A silent
+ * one (silent_refusal.h) also deletes the end's exclusive queues. */
 void end_try(struct end *end, uint32_t method, const void *args, end_replied *then);
 /* Returns false if a refusal that names this queue may crash RabbitMQ's connection, as it does for names outside ASCII. */
 bool end_can_refuse(const struct end *end, struct str queue);

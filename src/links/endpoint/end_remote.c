@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/content.h"
 #include "links/endpoint/remote_consumer.h"
+#include "links/endpoint/silent_refusal.h"
 #include "proto/amqp091/conn.h"
 
 /* A channel of RabbitMQ delivers nothing while it binds. */
@@ -39,6 +40,8 @@ struct remote_end {
     bool has_timed_out; /* The consumer waits for its restart on a reopened channel. */
     uint32_t awaited;   /* the method that answers the request under way */
     uint16_t asked_channel;
+    struct silent_refusal refusal; /* of the request under way */
+    bool has_traffic;   /* It has done more than to work on queues, exchanges and bindings. */
     uint32_t opening;   /* channels without their open-ok */
     uint32_t ack_batch; /* 0: each ack is sent at once */
     uint64_t acked;     /* The owner has acknowledged all up to this tag, ... */
@@ -315,6 +318,26 @@ static void on_received(struct remote_channel *channel)
     remote_consumer_follow_spool(&remote_of(channel)->consumer);
 }
 
+/* The end goes on over a new connection, unless the old one had a consumer, publishes or the end's own queue. */
+static void on_crashed(struct remote_channel *channel, const char *reason)
+{
+    struct remote_end *self = remote_of(channel);
+    struct end *end = &self->end;
+    bool is_refusal = end->is_asking && self->refusal.code != 0;
+    char why[END_ERROR_MAX];
+
+    if (!is_refusal || self->has_traffic || end->owns_queue) {
+        end_fail(end, "%s", is_refusal ? self->refusal.text : reason);
+        return;
+    }
+    end->is_open = channel->needs_close = false;
+    self->opening = 0;
+    end_answer(end, &(struct end_reply){.code = self->refusal.code,
+                                        .text = str_from_c(self->refusal.text)});
+    if (!end->is_closed && !remote_channel_reconnect(channel, why))
+        end_fail(end, "%s", why);
+}
+
 static void on_left(struct remote_channel *channel)
 {
     struct remote_end *self = remote_of(channel);
@@ -364,6 +387,8 @@ static void remote_request(struct end *end, uint32_t method, const union amqp_ar
 
     send_acks(self);
     remote_consumer_note_request(&self->consumer, method, args);
+    silent_refusal_expect(&self->refusal, end, method, args);
+    self->has_traffic |= method >> 16 != AMQP_CLASS_EXCHANGE && method >> 16 != AMQP_CLASS_QUEUE;
     if (method == AMQP_BASIC_QOS && self->channel.client->address.sharing_key != 0)
         self->ack_batch = args->basic_qos.prefetch_count / ACKS_PER_PREFETCH;
     self->asked_channel = is_command ? COMMAND_CHANNEL : self->channel.number;
@@ -404,6 +429,7 @@ static void remote_publish(struct end *end, const struct parcel *parcel)
                  header_bytes(parcel), channel->client->frame_max);
     if (end->is_closed)
         return;
+    remote_of(channel)->has_traffic = true;
     amqp_client_send(channel->client, channel->number, AMQP_BASIC_PUBLISH, &publish);
     amqp_client_send_content(channel->client, channel->number, message->properties, message->body);
     remote_channel_update_flow(channel);
@@ -472,8 +498,15 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
         .pause = remote_pause,
         .close = remote_close,
     };
-    static const struct remote_channel_events events = {on_connected, on_method,   on_content,
-                                                        is_urgent,    on_received, on_left};
+    static const struct remote_channel_events events = {
+        .connected = on_connected,
+        .method = on_method,
+        .content = on_content,
+        .is_urgent = is_urgent,
+        .received = on_received,
+        .crashed = on_crashed,
+        .left = on_left,
+    };
     struct remote_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);

@@ -262,8 +262,15 @@ static bool is_urgent(struct amqp_client *client, uint32_t method, const union a
 
 static void on_failed(struct amqp_client *client, const char *reason)
 {
-    list_remove(&connection_of(client)->link);
-    LIST_FOR_EACH (link, &connection_of(client)->channels)
+    struct remote_connection *self = connection_of(client);
+
+    list_remove(&self->link);
+    if (!self->is_shared && strcmp(reason, "INTERNAL_ERROR") == 0) {
+        struct remote_channel *channel = channel_of(self->channels.next);
+        channel->events->crashed(channel, reason);
+        return;
+    }
+    LIST_FOR_EACH (link, &self->channels)
         end_fail(channel_of(link)->end, "%s", reason);
 }
 
@@ -329,6 +336,16 @@ static struct remote_connection *open_connection(const struct end *first,
     return self;
 }
 
+static void attach(struct remote_connection *self, struct remote_channel *channel)
+{
+    channel->connection = self;
+    channel->client = &self->client;
+    list_push_back(&self->channels, &channel->link);
+    self->open_ends++;
+    if (self->client.state == CLIENT_OPEN)
+        connect_channel(self, channel);
+}
+
 bool remote_channel_join(struct remote_channel *channel, const struct address *address,
                          struct str title, char why[END_ERROR_MAX])
 {
@@ -337,12 +354,23 @@ bool remote_channel_join(struct remote_channel *channel, const struct address *a
 
     if (!self && !(self = open_connection(channel->end, address, title, why)))
         return false;
-    channel->connection = self;
-    channel->client = &self->client;
-    list_push_back(&self->channels, &channel->link);
-    self->open_ends++;
-    if (self->client.state == CLIENT_OPEN)
-        connect_channel(self, channel);
+    attach(self, channel);
+    return true;
+}
+
+/* The crashed client keeps its address until the turn ends, and then frees its connection. */
+bool remote_channel_reconnect(struct remote_channel *channel, char why[END_ERROR_MAX])
+{
+    const struct amqp_client *crashed = channel->client;
+    struct remote_connection *self =
+        open_connection(channel->end, &crashed->address, crashed->title, why);
+
+    if (!self)
+        return false;
+    list_remove(&channel->link);
+    channel->number = 0;
+    channel->excess_bytes = 0;
+    attach(self, channel);
     return true;
 }
 

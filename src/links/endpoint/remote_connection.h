@@ -18,6 +18,8 @@ struct remote_channel_events {
     /* Only an end that shares nothing gets these two events of its client (amqp_client.h). */
     bool (*is_urgent)(struct remote_channel *channel, uint32_t method, const union amqp_args *args);
     void (*received)(struct remote_channel *channel);
+    /* The server has ended a connection that is not shared with a bare INTERNAL_ERROR. The end fails or reconnects. */
+    void (*crashed)(struct remote_channel *channel, const char *reason);
     /* This comes at the end of the turn of remote_channel_leave. The storage is free. */
     void (*left)(struct remote_channel *channel);
 };
@@ -41,6 +43,8 @@ struct remote_channel {
 /* Finds a connection with the address's sharing key, or opens one. False: `why` says what is wrong. */
 MUST_CHECK bool remote_channel_join(struct remote_channel *channel, const struct address *address,
                                     struct str title, char why[END_ERROR_MAX]);
+/* Moves the channel from its crashed connection to a new one. False: `why` says what is wrong. */
+MUST_CHECK bool remote_channel_reconnect(struct remote_channel *channel, char why[END_ERROR_MAX]);
 /* The connection closes with its last end. */
 void remote_channel_leave(struct remote_channel *channel);
 /* Call this when the end was paused or resumed. */

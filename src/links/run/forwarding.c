@@ -428,11 +428,23 @@ void forwarding_hurry(struct forwarding *self)
 
 /* ---- the bridge ---- */
 
+/* A silent refusal (silent_refusal.h) would end the connection of all moves, and repeat their messages in transit. So
+ * where one is likely, the forwarding has its own connection, unless a limit may have kept the last one out. */
+static void choose_connection(struct bridge *bridge)
+{
+    struct forwarding *self = forwarding_of(bridge);
+
+    self->expects_crashes |=
+        bridge_has_remote_crashed(bridge) || !text_is_ascii(bridge->plan.vhost->name);
+    bridge->reads_alone = self->expects_crashes && (!bridge->reads_alone || self->rounds > 0);
+}
+
 static void prepare_destination(struct bridge *bridge)
 {
     struct amqp_exchange_declare declare = {
         .type = STR("direct"), .durable = true, .internal = true};
 
+    choose_connection(bridge);
     declare_own_queue(bridge->mover.destination, STR(OUTBOX_QUEUE), false);
     for (size_t i = 0; i < ARRAY_LEN(name_lists); i++) {
         declare.exchange = str_from_c(name_lists[i]);

@@ -54,6 +54,7 @@ struct forwarding {
     struct tap_strays strays;
     bool has_local_detour;     /* Only this broker has some route to a common queue. */
     bool needs_unproven_queue; /* The next round declares it. */
+    bool expects_crashes;      /* The other broker may end the connection instead of a refusal. */
     uint64_t round_began_ms;
     uint32_t rest_ms;           /* between two rounds */
     uint64_t wanted_ms;         /* A message waits for a round that begins at this time or later. */

@@ -290,7 +290,7 @@ static void on_declared(void *bridge, const struct end_reply *reply)
     struct upstream_queue *queue = queue_of(bridge);
     char substitute[256];
 
-    queue->is_declaring = queue->is_postponed = queue->lacks_room = false;
+    queue->is_postponed = queue->lacks_room = false;
     if (has_failed(bridge, reply, AMQP_PRECONDITION_FAILED))
         return;
     snprintf(queue->refusal, sizeof queue->refusal, "%.*s", STR_ARG(reply->text));
@@ -304,19 +304,9 @@ static void on_declared(void *bridge, const struct end_reply *reply)
         try_counting(bridge, queue->name, on_counted_after_refusal);
 }
 
-/* RabbitMQ crashes the connection instead of refusing a long name that is not ASCII. */
 static void declare_own_name(struct bridge *bridge)
 {
-    struct upstream_queue *queue = queue_of(bridge);
-
-    if (queue->is_declaring && bridge_has_remote_crashed(bridge) &&
-        !end_can_refuse(bridge->mover.source, str_from_c(queue->name))) {
-        on_declared(bridge, &(struct end_reply){.code = AMQP_PRECONDITION_FAILED,
-                                                .text = STR("the queue cannot be declared")});
-        return;
-    }
-    queue->is_declaring = true;
-    try_declaring(bridge, queue->name, on_declared);
+    try_declaring(bridge, queue_of(bridge)->name, on_declared);
 }
 
 /* ---- the former queue ---- */

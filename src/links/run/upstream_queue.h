@@ -29,8 +29,7 @@ struct upstream_queue {
     bool reads_former;
     bool is_postponed; /* `name` has outdated arguments, and may be replaceable later. */
     bool has_warned;
-    bool was_used;     /* This link or its predecessor has consumed under `cluster_name`. */
-    bool is_declaring; /* The declaration of `name` has had no answer. */
+    bool was_used; /* This link or its predecessor has consumed under `cluster_name`. */
     bool
         lacks_room; /* `name` could not be made, perhaps because the lock took the last free queue. */
     char refusal[END_ERROR_MAX]; /* The upstream has refused to declare `name` with this text. */

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Links with Korean names work at a RabbitMQ that ends the connection where it should refuse a request.
+import contextlib
+import socket
+import struct
+
+from forwarding import FORWARDING, TAP, await_binding, forward, subscribe
+from harness import TOKKI, check, eq, main, unique, until
+from links import Cable, Site, ctl, numbers, start_other, start_ours
+
+CHANNEL_CLOSE = struct.pack(">HH", 20, 40)
+CRASH = struct.pack(">HHHB14sHH", 10, 50, 541, 14, b"INTERNAL_ERROR", 0, 0)
+NAMES = (("v", "토끼"), ("가상", "plain"), ("v", "토끼" * 30))  # a vhost, and an exchange or queue
+ours, other = start_ours(), start_other()
+ctl(ours, "set_cluster_name", "ours")
+
+
+class LikeRabbitMQ3(Cable):
+    """It makes a TokkiMQ look like RabbitMQ 3.13, which crashes at each refusal with a Korean character."""
+
+    def relay(self, source, sink):
+        if not TOKKI or source.getpeername()[1] != other.port:
+            return super().relay(source, sink)
+        frames = source.makefile("rb")
+        with contextlib.suppress(OSError):
+            while len(head := frames.read(7)) == 7:
+                rest = frames.read(int.from_bytes(head[3:], "big") + 1)
+                if head[0] == 1 and rest.startswith(CHANNEL_CLOSE) and not rest[7:7 + rest[6]].isascii():
+                    source.shutdown(socket.SHUT_RDWR)
+                    sink.sendall(struct.pack(">BHI", 1, 0, len(CRASH)) + CRASH + b"\xce")
+                    break
+                sink.sendall(head + rest.replace(b"tokkimq_version", b"another_version"))
+            sink.shutdown(socket.SHUT_WR)
+
+
+def sites(vhost="v"):
+    """Returns this site, the other one, and a URI of the other one."""
+    there = Site(other, unique(vhost))
+    return Site(ours, there.vhost), there, there.uri_at(LikeRabbitMQ3(other.port).port)
+
+
+def channels_of(site, queue):
+    rows = site.api.get(f"/consumers/{site.vhost}")
+    return [row["channel_details"].get("name") for row in rows if row["queue"]["name"] == queue]
+
+
+@check
+def a_federated_exchange_starts_follows_an_edit_and_cleans_up():
+    for vhost, name in NAMES:
+        here, there, uri = sites(vhost)
+        here.ch.bind(here.queue("out"), here.ch.exchange(name, "topic", durable=True), "k")
+        here.set("federation-upstream", "up", uri=uri)
+        here.federate(f"^{name}$")
+        there.fill("k", ["first"], name)
+        eq(here.bodies("out", 1), ["first"])
+        here.set("federation-upstream", "up", uri=uri, message_ttl=600_000)
+
+        def is_replaced():
+            rows = there.api.get(f"/queues/{there.vhost}")
+            return [(row["name"][-2:], row["arguments"].get("x-message-ttl")) for row in rows] == [("rs", 600_000)]
+
+        until(is_replaced, "the new queue")
+        there.fill("k", ["second"], name)
+        eq(here.bodies("out", 1), ["second"])
+        here.api.delete(f"/policies/{here.vhost}/federate")
+        until(lambda: there.names("queues") == [], "the cleanup")
+
+
+@check
+def a_federated_queue_declares_its_upstream():
+    for vhost, name in NAMES:
+        here, there, uri = sites(vhost)
+        here.queue(name)
+        here.set("federation-upstream", "up", uri=uri)
+        here.federate(f"^{name}$")
+        there.fill(name, numbers(3))
+        eq(here.bodies(name, 3), numbers(3))
+
+
+@check
+def a_shovel_declares_its_source_and_its_destination():
+    for vhost, name in NAMES:
+        here, there, uri = sites(vhost)
+        here.shovel(src_uri=uri, src_queue=name, dest_uri=uri, dest_queue=name + "2")
+        there.fill(name, numbers(3))
+        eq(there.bodies(name + "2", 3), numbers(3))
+
+
+@check
+def a_refusal_that_stops_a_link_is_explained():
+    here, there, uri = sites()
+    name = "토끼" * 42
+    here.shovel(state=None, src_uri=uri, src_queue=name, src_predeclared=True, dest_uri=here.local, dest_queue="q")
+    here.status(reason="RabbitMQ has refused queue.declare of '토끼")
+
+
+@check
+def a_refused_request_of_a_migration_repeats_no_message():
+    here, there, there.uri = sites("가상")
+    here.queue("full", x_max_length=0, x_overflow="reject-publish")
+    there.fill(there.queue("full"), ["waits"])
+    ends = {"src_uri": there.uri, "dest_uri": here.local, "dest_protocol": "local"}
+    here.ch.exchange("x", "topic", durable=True), there.ch.exchange("x", "topic", durable=True)
+    here.ch.exchange("y", "topic", durable=True), there.ch.exchange("y", "topic", durable=True)
+    management = Cable(other.http_port())
+    forward(here, there, http_port=management.port)
+    here.shovel("import-from full", None, migration="followed-queue", src_queue="full", dest_queue="full", **ends)
+    here.status(FORWARDING, ready=True)
+    consumer = until(lambda: list(filter(None, channels_of(there, "full"))))
+    management.flows.clear()  # The forwarding does not learn that the exchange is gone, and binds to it.
+    there.ch.rpc("exchange.delete", exchange="x")
+    here.ch.bind(here.ch.queue(exclusive=True), "x", "refused")
+    subscriber = subscribe(here, "y", "k")
+    await_binding(there, TAP, "k")
+    management.flows.set()
+    there.fill("k", ["arrives"], "y")
+    eq(subscriber.delivery().body, b"arrives")
+    eq(channels_of(there, "full"), consumer)
+
+
+main()
