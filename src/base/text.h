@@ -25,6 +25,18 @@ static inline bool text_skip(struct str *rest, struct str prefix)
     return true;
 }
 
+/* The target of an HTTP request may be a whole URL, as some proxies send it. Returns what follows its host. */
+static inline struct str text_path_of_target(struct str target)
+{
+    struct str rest = target;
+    const char *path;
+
+    if (!text_skip(&rest, STR("http://")) && !text_skip(&rest, STR("https://")))
+        return target;
+    path = memchr(rest.data, '/', rest.len);
+    return path ? str_of(path, (size_t)(rest.data + rest.len - path)) : target;
+}
+
 static inline bool text_is_ascii(struct str text)
 {
     for (size_t i = 0; i < text.len; i++)

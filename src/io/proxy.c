@@ -2,6 +2,7 @@
 /* Not one byte behind the header may be read here: what follows is somebody else's. */
 #include "io/proxy.h"
 
+#include "base/cursor.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "io/stream.h"
@@ -18,6 +19,9 @@
 #define TEXT_MAX 107U
 #define BINARY_BYTES 16U /* before the addresses */
 #define HEADER_MAX 536U  /* with what a balancer may add behind them */
+#define EXTENSION_TLS 0x20U
+#define EXTENSION_TLS_VERSION 0x21U
+#define EXTENSION_TLS_SUITE 0x23U
 
 static const char binary_begin[12] = "\r\n\r\n\0\r\nQUIT\n";
 
@@ -82,6 +86,27 @@ static void set_peer(struct sockaddr_storage *peer, int family, const void *addr
     }
 }
 
+static void set_server(struct proxy_transport *self, int family, const void *address, uint16_t port)
+{
+    struct proxy_facts *facts = &self->transport.stream->proxied;
+
+    memcpy(facts->server, address,
+           family == AF_INET ? sizeof(struct in_addr) : sizeof(struct in6_addr));
+    facts->port = port;
+    facts->family = (uint16_t)family;
+}
+
+bool proxy_find_server(const struct stream *stream, struct sockaddr_storage *out)
+{
+    const struct proxy_facts *facts = &stream->proxied;
+    socklen_t len = sizeof *out;
+
+    if (facts->family == AF_UNSPEC)
+        return getsockname(stream->fd, (struct sockaddr *)out, &len) == 0;
+    set_peer(out, facts->family, facts->server, facts->port);
+    return true;
+}
+
 static bool read_port(const char *text, uint16_t *out)
 {
     char *end;
@@ -116,24 +141,65 @@ static bool read_text(struct proxy_transport *self)
     if (rest || !read_port(words[4], &port) || inet_pton(family, words[2], address) != 1)
         return false;
     set_peer(self->peer, family, address, port);
+    if (read_port(words[5], &port) && inet_pton(family, words[3], address) == 1)
+        set_server(self, family, address, port);
     return true;
+}
+
+/* Extensions have a type, a length and a value. Returns no data if this type is missing, or lies behind a broken one. */
+static struct str find_extension(struct cursor in, uint8_t wanted)
+{
+    while (cursor_left(&in) > 0) {
+        uint8_t type = cursor_u8(&in);
+        struct str value = cursor_str(&in, cursor_u16(&in));
+        if (in.failed)
+            break;
+        if (type == wanted)
+            return value;
+    }
+    return str_of(NULL, 0);
+}
+
+static void read_tls(struct proxy_transport *self, struct cursor extensions)
+{
+    struct str value = find_extension(extensions, EXTENSION_TLS);
+    struct cursor in = cursor_of_str(value.data ? value : STR(""));
+    bool has_tls = cursor_u8(&in) & 1U;
+
+    (void)cursor_u32(&in); /* the result of the certificate's verification */
+    if (has_tls && !in.failed)
+        self->transport.stream->proxied.tls = proxy_tls_words(
+            find_extension(in, EXTENSION_TLS_VERSION), find_extension(in, EXTENSION_TLS_SUITE));
+}
+
+static void read_addresses(struct proxy_transport *self, int family, size_t address_bytes)
+{
+    struct cursor in = cursor_of(self->header + BINARY_BYTES, self->len - BINARY_BYTES);
+    struct str client = cursor_str(&in, address_bytes);
+    struct str server = cursor_str(&in, address_bytes);
+    uint16_t client_port = cursor_u16(&in);
+    uint16_t server_port = cursor_u16(&in);
+
+    if (in.failed)
+        return;
+    set_peer(self->peer, family, client.data, client_port);
+    set_server(self, family, server.data, server_port);
+    read_tls(self, in);
 }
 
 static bool read_binary(struct proxy_transport *self)
 {
-    const uint8_t *addresses = self->header + BINARY_BYTES;
     uint8_t command = self->header[12];
     uint8_t family = self->header[13];
-    size_t left = self->len - BINARY_BYTES;
 
     if (command == 0x20) /* the balancer itself looks whether we live */
         return true;
     if (command != 0x21)
         return false;
-    if (family == 0x11 && left >= 12)
-        set_peer(self->peer, AF_INET, addresses, (uint16_t)(addresses[8] * 256 + addresses[9]));
-    else if (family == 0x21 && left >= 36)
-        set_peer(self->peer, AF_INET6, addresses, (uint16_t)(addresses[32] * 256 + addresses[33]));
+    if (family == 0x11)
+        read_addresses(self, AF_INET, sizeof(struct in_addr));
+    else if (family == 0x21)
+        read_addresses(self, AF_INET6, sizeof(struct in6_addr));
     return true;
 }
 

@@ -569,6 +569,7 @@ int stream_attach(struct stream *stream, struct shard *shard, int fd, struct tra
     stream->sent_total = old.sent_total;
     stream->receives = old.receives;
     stream->sends = old.sends;
+    stream->proxied = old.proxied;
     return rc;
 }
 

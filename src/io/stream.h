@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "base/pool.h"
 #include "io/handler.h"
+#include "io/proxy_facts.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -78,6 +79,7 @@ struct stream {
     bool has_failed;
     bool is_paused;     /* not read: flow control */
     bool peer_has_left; /* stream_outlive_peer */
+    struct proxy_facts proxied;
 };
 
 /* Take the connected non-blocking socket `fd` and watch it. Errors: -errno (fd is closed). */

@@ -119,6 +119,8 @@ struct tls_facts {
 };
 /* False: the stream is plain, or its handshake is not over. */
 bool tls_facts_read(const struct stream *stream, struct tls_facts *out);
+/* The same for listings and events, where the TLS that a load balancer has ended counts too (proxy.h). */
+bool tls_facts_to_show(const struct stream *stream, struct tls_facts *out);
 
 /* Where the name of a user stands in his certificate. */
 enum tls_name_source {

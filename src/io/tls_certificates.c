@@ -17,6 +17,12 @@ static int64_t seconds_of(const ASN1_TIME *moment)
     return ASN1_TIME_to_tm(moment, &parts) == 1 ? timegm(&parts) : 0;
 }
 
+struct tls_period tls_period_of(const X509 *certificate)
+{
+    return (struct tls_period){seconds_of(X509_get0_notBefore(certificate)),
+                               seconds_of(X509_get0_notAfter(certificate))};
+}
+
 /* Returns the place for the next one. */
 static struct tls_certificate **append(struct tls_certificate **place, X509 *x509,
                                        struct arena *arena)
@@ -72,6 +78,49 @@ static void read_der(const char *hex, struct arena *arena, struct tls_certificat
     ERR_clear_error();
 }
 
+static int64_t end_of(const X509_CRL *list)
+{
+    return X509_CRL_get0_nextUpdate(list) ? seconds_of(X509_CRL_get0_nextUpdate(list)) : INT64_MAX;
+}
+
+static bool is_superseded(const X509_CRL *list, STACK_OF(X509_OBJECT) * objects)
+{
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        const X509_CRL *other = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (other && X509_CRL_cmp(list, other) == 0 && end_of(other) > end_of(list))
+            return true;
+    }
+    return false;
+}
+
+/* These are the lists in use, which differ from the files if those cannot be read. */
+static struct tls_period read_first_list(struct tls_context *context)
+{
+    SSL *ssl = tls_connection_new(context);
+    X509_STORE *store = SSL_CTX_get_cert_store(SSL_get_SSL_CTX(ssl));
+    struct tls_period first = {.ends_s = INT64_MAX};
+    STACK_OF(X509_OBJECT) * objects;
+
+    BUG_ON(X509_STORE_lock(store) != 1, "OpenSSL cannot lock a store");
+    objects = X509_STORE_get0_objects(store);
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (list && end_of(list) < first.ends_s && !is_superseded(list, objects))
+            first = (struct tls_period){seconds_of(X509_CRL_get0_lastUpdate(list)), end_of(list)};
+    }
+    (void)X509_STORE_unlock(store);
+    SSL_free(ssl);
+    return first;
+}
+
+static bool needs_current_lists(const struct tls_settings *settings)
+{
+    const struct tls_revocations *lists = &settings->revocations;
+
+    return settings->asks_client && lists->count > 0 && lists->download_ms == 0 &&
+           lists->check != TLS_REVOCATION_BEST_EFFORT;
+}
+
 void tls_certificates_read(struct tls_context *context, struct arena *arena,
                            struct tls_certificates *out)
 {
@@ -81,6 +130,10 @@ void tls_certificates_read(struct tls_context *context, struct arena *arena,
     *out = (struct tls_certificates){
         .own.name = arena_copy(arena, str_from_c(settings->certificate_file)).data};
     read_own(context, arena, &out->own.first);
+    if (needs_current_lists(settings)) {
+        out->lists = arena_copy(arena, str_from_c(settings->revocations.paths[0])).data;
+        out->first_list = read_first_list(context);
+    }
     if (!settings->authorities_file)
         return;
     out->authorities.name = arena_copy(arena, str_from_c(settings->authorities_file)).data;

@@ -6,6 +6,14 @@
 #include "base/arena.h"
 #include "io/tls.h"
 
+struct x509_st;
+
+/* These are seconds since 1970. */
+struct tls_period {
+    int64_t begins_s;
+    int64_t ends_s;
+};
+
 struct tls_certificate {
     struct tls_certificate *next;
     int64_t begins_s; /* since 1970 */
@@ -22,7 +30,12 @@ struct tls_certificates {
     /* This is the chain that new clients get. It is not the file's if that was replaced by one that cannot be used. */
     struct tls_certificate_file own;
     struct tls_certificate_file authorities;
+    /* This is the first file or directory of revocation lists. It is NULL unless an outdated list refuses clients. */
+    const char *lists;
+    struct tls_period first_list; /* Of each issuer's newest list, this one ends first. */
 };
+
+struct tls_period tls_period_of(const struct x509_st *certificate);
 
 /* Everything that `out` points to is in `arena`. `context` is one of tls_context_new. Any thread that may read files. */
 void tls_certificates_read(struct tls_context *context, struct arena *arena,

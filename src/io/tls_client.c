@@ -32,6 +32,7 @@ static int use_authorities(const struct tls_client_options *options, SSL_CTX *ss
     /* The store is replaced, because libcurl may have put authorities of its own into it. */
     BUG_ON(!store, "OpenSSL makes no certificate store");
     SSL_CTX_set_cert_store(ssl, store);
+    tls_tell_namesakes_apart(store);
     /* Every certificate of the file is trusted, also one that is not self-signed. */
     (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     if (options->der.authorities)

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files and names of the configuration become OpenSSL's context, which can be replaced while clients come. */
 #include "base/bug.h"
+#include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/tls_certificates.h"
 #include "io/tls_der.h"
 #include "io/tls_internal.h"
 #include "io/tls_trust_store.h"
@@ -29,6 +31,7 @@ struct tls_context {
     pthread_mutex_t mutex;
     SSL_CTX *current;       /* under the mutex */
     int64_t changed[FILES]; /* likewise: times of the files when they were read */
+    int64_t retry_s;  /* likewise: the files are read again then, even if unchanged; 0: never */
     tls_equip *equip; /* makes `current` for the first client; NULL: it is there from the start */
     void *equip_context;
 };
@@ -203,6 +206,7 @@ static int use_authorities(SSL_CTX *ssl, const struct tls_settings *settings, ch
     }
     if (der ? !tls_der_use_authorities(ssl, der) : !use_authorities_file(ssl, name))
         return tls_complain(error, "cannot use the CA certificates", name);
+    tls_tell_namesakes_apart(SSL_CTX_get_cert_store(ssl));
     SSL_CTX_set_verify_depth(ssl, (int)settings->depth);
     SSL_CTX_set_verify(
         ssl, SSL_VERIFY_PEER | (settings->needs_client ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
@@ -359,11 +363,32 @@ static bool equip_late(struct tls_context *self)
     return self->current != NULL;
 }
 
+/* A renewal never replaces a valid certificate by one that is not. Clocks differ, so a new one is often a moment early.
+ * It is tried again when it begins or the old one ends. The caller holds the mutex. */
+static int check_renewal(struct tls_context *self, SSL_CTX *fresh, char error[TLS_ERROR_MAX])
+{
+    struct tls_period old = self->current ? tls_period_of(SSL_CTX_get0_certificate(self->current))
+                                          : (struct tls_period){0};
+    struct tls_period new = tls_period_of(SSL_CTX_get0_certificate(fresh));
+    int64_t now_s = (int64_t)clock_wall_s();
+    bool is_early = now_s < new.begins_s;
+
+    self->retry_s = 0;
+    if (now_s < old.begins_s || now_s >= old.ends_s || (!is_early && now_s < new.ends_s))
+        return 0;
+    self->retry_s = is_early ? MIN(new.begins_s, old.ends_s) : old.ends_s;
+    (void)snprintf(error, TLS_ERROR_MAX, "cannot use the certificate '%.200s': %s",
+                   self->settings.certificate_file,
+                   is_early ? "it is not valid yet, and comes into use when it is"
+                            : "it has expired");
+    return ERR_USAGE;
+}
+
 int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
 {
     int64_t changed[FILES];
     SSL_CTX *fresh;
-    SSL_CTX *old;
+    SSL_CTX *unused;
     int rc;
 
     read_times(self, changed); /* before: a change meanwhile is seen the next time */
@@ -371,12 +396,14 @@ int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
     if (rc != 0)
         return rc;
     pthread_mutex_lock(&self->mutex);
-    old = self->current;
-    self->current = fresh;
+    rc = check_renewal(self, fresh, error);
+    unused = rc == 0 ? self->current : fresh;
+    if (rc == 0)
+        self->current = fresh;
     memcpy(self->changed, changed, sizeof changed);
     pthread_mutex_unlock(&self->mutex);
-    SSL_CTX_free(old); /* connections that have it keep it */
-    return 0;
+    SSL_CTX_free(unused); /* connections that have it keep it */
+    return rc;
 }
 
 const struct trust_store *tls_context_trust_store(const struct tls_context *self)
@@ -394,8 +421,11 @@ void tls_context_refresh(struct tls_context *self)
         return; /* A change is tried only once, so it waits for a moment when files can be read. */
     read_times(self, now);
     pthread_mutex_lock(&self->mutex);
-    is_outdated = memcmp(now, self->changed, sizeof now) != 0;
+    is_outdated = memcmp(now, self->changed, sizeof now) != 0 ||
+                  (self->retry_s != 0 && (int64_t)clock_wall_s() >= self->retry_s);
     memcpy(self->changed, now, sizeof now); /* what is wrong is told once */
+    if (is_outdated)
+        self->retry_s = 0;
     pthread_mutex_unlock(&self->mutex);
     if (!is_outdated)
         return;

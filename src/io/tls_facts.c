@@ -147,6 +147,19 @@ bool tls_facts_read(const struct stream *stream, struct tls_facts *out)
     return true;
 }
 
+bool tls_facts_to_show(const struct stream *stream, struct tls_facts *out)
+{
+    const struct tls_words *words = &stream->proxied.tls;
+
+    if (tls_facts_read(stream, out))
+        return true;
+    *out = (struct tls_facts){.protocol = words->protocol,
+                              .key_exchange = words->key_exchange,
+                              .cipher = words->cipher,
+                              .hash = words->hash};
+    return words->protocol != NULL;
+}
+
 /* ---- the name of a user ---- */
 
 static bool add_text(const ASN1_STRING *value, char out[TLS_NAME_MAX])

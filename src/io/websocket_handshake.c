@@ -180,6 +180,17 @@ static bool exceeds_header_limits(struct str headers, const struct websocket_req
     return false;
 }
 
+static struct str without_last_slash(struct str path)
+{
+    return path.len > 0 && path.data[path.len - 1] == '/' ? str_of(path.data, path.len - 1) : path;
+}
+
+/* As in RabbitMQ, a slash at the end does not count. Proxies add one when they replace a prefix. */
+static bool is_same_path(struct str target, struct str path)
+{
+    return str_equals(without_last_slash(text_path_of_target(target)), without_last_slash(path));
+}
+
 /* `request` begins behind "GET ". */
 static void answer(struct str request, const struct websocket_rules *rules,
                    struct websocket_answer *out)
@@ -196,7 +207,7 @@ static void answer(struct str request, const struct websocket_rules *rules,
     else if (exceeds_header_limits(request, &rules->request))
         reject(out, "431 Request Header Fields Too Large",
                "the headers exceed a limit in cowboy_opts");
-    else if (!str_equals(text_cut(&target, '?'), str_from_c(rules->path)))
+    else if (!is_same_path(text_cut(&target, '?'), str_from_c(rules->path)))
         reject(out, "404 Not Found", "there is no WebSocket at this path");
     else if (!str_equals(text_trim(line), STR("HTTP/1.1")) ||
              !header_has(request, "Connection", STR("upgrade")) ||

@@ -360,6 +360,7 @@ static bool open_socket(struct client *client, const struct handover *from)
     client->broker = broker_of(from->shard);
     client->peer = *from->peer;
     client->stream.events = &client_stream_events;
+    client->stream.proxied = from->proxied;
     rc = stream_attach(&client->stream, from->shard, from->fd, from->transport);
     if (rc != 0) {
         log_warn("cannot add a new connection to the event loop; it is closed. Check the free "

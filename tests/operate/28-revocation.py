@@ -61,12 +61,12 @@ DistributionPoint.is_open.set()
 class Certificate:
     """`file` has its key and its chain, without the root."""
 
-    def __init__(self, issuer=None, is_ca=False, end=TOMORROW):
+    def __init__(self, issuer=None, is_ca=False, end=TOMORROW, begin=BEGIN, name=None):
         self.key = ec.generate_private_key(ec.SECP256R1())
-        self.name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, unique("name"))])
+        self.name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name or unique("name"))])
         self.serial, signer = x509.random_serial_number(), issuer or self
         draft = x509.CertificateBuilder(
-            signer.name, self.name, self.key.public_key(), self.serial, date(BEGIN), date(end)
+            signer.name, self.name, self.key.public_key(), self.serial, date(begin), date(end)
         )
         draft = draft.add_extension(x509.BasicConstraints(is_ca, None), True)
         draft = draft.add_extension(x509.SubjectAlternativeName([x509.DNSName("localhost")]), False)
@@ -270,6 +270,69 @@ def no_session_outlasts_its_certificate_its_ca_or_its_list():
             time.sleep(0.3)
         eq(outcomes(clients), {"refused"})
         eq(outcomes(lasting) - {"admitted"}, {"resumed"})
+
+
+def serving(certificate, authorities=b""):
+    port = free_port()
+    conf = f"listeners.ssl.1 = {port}\nssl_options.certfile = {certificate}\nssl_options.keyfile = {certificate}\n"
+    if authorities:
+        conf += f"ssl_options.cacertfile = {write(authorities)}\nssl_options.verify = verify_peer\n"
+    return conf, port
+
+
+def certificate_findings(broker):
+    entries = Api(broker.http_port()).get("/findings")
+    return {entry["cause"] for entry in entries if entry["kind"] == "certificate"} - {"expiring"}
+
+
+@check
+def two_cas_with_one_name_both_count_and_a_third_does_not():
+    old, new, stranger = (Certificate(is_ca=True, name="CA") for _ in range(3))
+    conf, port = serving(PEERS["valid"].file, old.pem + new.pem)
+    service = LoginService(lambda kind, fields: "allow management", PEERS["valid"].file)
+    service.server.RequestHandlerClass.protocol_version = "HTTP/1.0"
+    conf += "auth_backends.1 = http\n" + service.settings().replace("127.0.0.1", "localhost")
+    with Configured(conf + f"\nauth_http.ssl_options.cacertfile = {write(old.pem, new.pem)}") as broker:
+        for authority, is_trusted in (old, True), (new, True), (stranger, False):
+            eq(Visitor(port, Certificate(authority)).visit(), "admitted" if is_trusted else "refused")
+            service.server.socket.context.load_cert_chain(Certificate(authority).file)
+            eq(Api(broker.http_port(), unique("user")).send("GET", "/whoami")[0] == 200, is_trusted)
+
+
+@check
+def a_renewal_replaces_a_valid_certificate_only_by_a_valid_one():
+    def renew(certificate):
+        with open(certificate.file, "rb") as file:
+            return write(file.read(), name="renewed")
+
+    def served():
+        return ssl.get_server_certificate(("127.0.0.1", port)).encode()
+
+    conf, port = serving(renew(PEERS["valid"]))
+    with Configured(conf) as broker:
+        for wrong, reason in ({"end": BEGIN + 1}, "it has expired"), ({"begin": TOMORROW - 1}, "not valid yet"):
+            renew(Certificate(root, **wrong))
+            broker.ctl("reload")
+            until(lambda: reason.encode() in broker.log(), reason)
+            eq(served(), PEERS["valid"].pem)
+        renew(early := Certificate(root, begin=time.time() + 2))
+        until(lambda: broker.ctl("reload") is not None and served() == early.pem, "the new certificate")
+
+
+@check
+def dates_that_keep_clients_out_are_findings():
+    current = root.revokes(), good.revokes()
+    for crl_check, lists, wanted in (
+        ("true", (*current, stale.revokes(end=BEGIN + 1)), {"crl_expired"}),
+        ("true", (*current, stale.revokes(end=time.time() + 300), root.revokes(end=BEGIN + 1)), {"crl_expiring"}),
+        ("best_effort", (*current, stale.revokes(end=BEGIN + 1)), set()),
+    ):
+        conf, _ = listeners(crl_check, write(*lists))
+        early = Certificate(root, begin=TOMORROW - 1).file
+        conf += f"prometheus.ssl.port = {free_port()}\n"
+        conf += f"prometheus.ssl.certfile = {early}\nprometheus.ssl.keyfile = {early}"
+        with Configured(conf, plugins="[rabbitmq_management,rabbitmq_prometheus].") as broker:
+            eq(until(lambda: certificate_findings(broker)), {"not_yet_valid"} | wanted)
 
 
 main()

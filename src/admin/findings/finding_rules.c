@@ -51,6 +51,22 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} TLS certificates have expired",
         .detail = "{name} on {node} expired {seconds} ago.",
         .advice = "Replace the file."},
+    [FINDING_CERTIFICATE_EARLY] = {
+        .kind = "certificate", .cause = "not_yet_valid", .object = ABOUT_CERTIFICATE,
+        .is_critical = true, .end_s = 5,
+        .figures = {"seconds"},
+        .title = "A TLS certificate is not valid yet",
+        .title_of_many = "{count} TLS certificates are not valid yet",
+        .detail = "{name} on {node} becomes valid in {seconds}.",
+        .advice = "Check the node's clock, or replace the file."},
+    [FINDING_CRL_EXPIRED] = {
+        .kind = "certificate", .cause = "crl_expired", .object = ABOUT_CERTIFICATE,
+        .is_critical = true, .end_s = 5,
+        .figures = {"seconds"},
+        .title = "A revocation list has expired: the clients of its CA are refused",
+        .title_of_many = "{count} revocation lists have expired",
+        .detail = "A list in {name} on {node} expired {seconds} ago.",
+        .advice = "Replace the file."},
     [FINDING_VHOST_BYTES] = {
         .kind = "vhost_limit", .cause = "max_bytes", .object = ABOUT_VHOST, .is_critical = true,
         .end_s = 15,
@@ -342,6 +358,14 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title = "A TLS certificate expires in {seconds}",
         .title_of_many = "{count} TLS certificates expire soon",
         .detail = "It is in {name} on {node}.",
+        .advice = "Replace the file."},
+    [FINDING_CRL_EXPIRING] = {
+        .kind = "certificate", .cause = "crl_expiring", .object = ABOUT_CERTIFICATE,
+        .end_s = 5,
+        .figures = {"seconds"},
+        .title = "A revocation list expires in {seconds}",
+        .title_of_many = "{count} revocation lists expire soon",
+        .detail = "It is in {name} on {node}. The clients of its CA will be refused.",
         .advice = "Replace the file."},
     [FINDING_CHURN] = {
         .kind = "connection_churn", .object = ABOUT_USER,

@@ -19,10 +19,12 @@
 #include "io/tls_certificates.h"
 #include "links/run/bridges.h"
 
+#include <limits.h>
 #include <stdio.h>
 
 #define ALARM_SOON_S 7200
 #define CERTIFICATE_SOON_S (30LL * 86400)
+#define CRL_SOON_DIVISOR 10
 #define CERTIFICATES_KEPT_MS 30000U
 /* A backup is overdue after two intervals and so much more. */
 #define BACKUP_GRACE_S 10U
@@ -151,19 +153,51 @@ static void add_vhosts(const struct node *node, struct listing *symptoms)
 
 /* ---- certificates ---- */
 
-/* A file is of no use any more when the first of its certificates expires. */
-static void note_ends(json_t *ends, const struct tls_certificates *certificates)
+/* The file has this finding during `when`, with the time to or since `moment_s`. Listeners may share a file. */
+static void note_date(json_t *dates, const char *path, enum finding_type type,
+                      struct tls_period when, int64_t moment_s)
 {
-    const struct tls_certificate_file *files[] = {&certificates->own, &certificates->authorities};
+    char key[PATH_MAX + 16];
 
-    for (size_t i = 0; i < 2; i++) {
-        int64_t ends_s = INT64_MAX;
+    (void)snprintf(key, sizeof key, "%d %s", type, path);
+    json_object_set_new_nocheck(dates, key,
+                                json_pack("[i, I, I, I]", type, (json_int_t)when.begins_s,
+                                          (json_int_t)when.ends_s, (json_int_t)moment_s));
+}
 
-        for (const struct tls_certificate *one = files[i]->first; one; one = one->next)
-            ends_s = MIN(ends_s, one->ends_s);
-        if (files[i]->name && files[i]->first)
-            json_object_set_new_nocheck(ends, files[i]->name, json_integer(ends_s));
-    }
+/* A file is of no use any more when the first of its certificates expires. */
+static void note_file(json_t *dates, const struct tls_certificate_file *file)
+{
+    int64_t ends_s = INT64_MAX;
+
+    if (!file->name || !file->first)
+        return;
+    for (const struct tls_certificate *one = file->first; one; one = one->next)
+        ends_s = MIN(ends_s, one->ends_s);
+    note_date(dates, file->name, FINDING_CERTIFICATE_EXPIRING,
+              (struct tls_period){ends_s - CERTIFICATE_SOON_S, ends_s}, ends_s);
+    note_date(dates, file->name, FINDING_CERTIFICATE_EXPIRED,
+              (struct tls_period){ends_s, INT64_MAX}, ends_s);
+}
+
+/* Revocation lists live for hours or for months, so the warning comes in the last part of a list's life. */
+static void note_dates(json_t *dates, const struct tls_certificates *certificates)
+{
+    const struct tls_period list = certificates->first_list;
+    int64_t begins_s = certificates->own.first->begins_s;
+
+    note_file(dates, &certificates->own);
+    note_file(dates, &certificates->authorities);
+    note_date(dates, certificates->own.name, FINDING_CERTIFICATE_EARLY,
+              (struct tls_period){0, begins_s}, begins_s);
+    if (!certificates->lists || list.ends_s == INT64_MAX)
+        return;
+    note_date(dates, certificates->lists, FINDING_CRL_EXPIRING,
+              (struct tls_period){list.ends_s - (list.ends_s - list.begins_s) / CRL_SOON_DIVISOR,
+                                  list.ends_s},
+              list.ends_s);
+    note_date(dates, certificates->lists, FINDING_CRL_EXPIRED,
+              (struct tls_period){list.ends_s, INT64_MAX}, list.ends_s);
 }
 
 static json_t *read_certificates(const struct request *request)
@@ -177,27 +211,28 @@ static json_t *read_certificates(const struct request *request)
         {HTTP_METRICS, open_ports_numbers(request->ports, HTTP_METRICS).tls},
     };
     struct tls_certificates certificates;
-    json_t *ends = json_object();
+    json_t *dates = json_object();
     struct arena arena = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(http); i++)
         if (http[i].port != 0 && open_ports_certificates(request->ports, http[i].role, http[i].port,
                                                          &arena, &certificates))
-            note_ends(ends, &certificates);
+            note_dates(dates, &certificates);
     for (uint32_t i = 0; i < request->node->port_count; i++)
         if (request->node->ports[i].tls) {
             tls_certificates_read(request->node->ports[i].tls, &arena, &certificates);
-            note_ends(ends, &certificates);
+            note_dates(dates, &certificates);
         }
     arena_fini(&arena);
-    return ends;
+    return dates;
 }
 
 static void add_certificates(const struct request *request, struct symptom_memory *memory,
                              struct listing *symptoms)
 {
-    const char *path;
-    json_t *end;
+    int64_t now_s = (int64_t)clock_wall_s();
+    const char *key;
+    json_t *date;
 
     if (!memory->certificates ||
         clock_mono_ms() - memory->certificates_ms >= CERTIFICATES_KEPT_MS) {
@@ -205,15 +240,18 @@ static void add_certificates(const struct request *request, struct symptom_memor
         memory->certificates = read_certificates(request);
         memory->certificates_ms = clock_mono_ms();
     }
-    json_object_foreach(memory->certificates, path, end)
+    json_object_foreach(memory->certificates, key, date)
     {
-        int64_t left_s = json_integer_value(end) - (int64_t)clock_wall_s();
-        enum finding_type type =
-            left_s > 0 ? FINDING_CERTIFICATE_EXPIRING : FINDING_CERTIFICATE_EXPIRED;
+        json_int_t from_s;
+        json_int_t until_s;
+        json_int_t moment_s;
+        int type;
 
-        if (left_s < CERTIFICATE_SOON_S)
-            symptom_add(symptoms, type, NO_VHOST, str_from_c(path))->figures[0] =
-                (double)llabs(left_s);
+        if (json_unpack(date, "[i, I, I, I]", &type, &from_s, &until_s, &moment_s) == 0 &&
+            from_s <= now_s && now_s < until_s)
+            symptom_add(symptoms, (enum finding_type)type, NO_VHOST,
+                        str_from_c(strchr(key, ' ') + 1))
+                ->figures[0] = (double)llabs(moment_s - now_s);
     }
 }
 

@@ -337,6 +337,7 @@ static void *on_address(void *context, const char *address, struct MHD_Connectio
     size_t bytes;
     size_t len;
 
+    address = text_path_of_target(str_from_c(address)).data;
     step_back(address);
     if (prefix && strncmp(address, prefix, strlen(prefix)) == 0 && address[strlen(prefix)] == '/')
         address += strlen(prefix);

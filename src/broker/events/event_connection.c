@@ -68,7 +68,8 @@ static void describe(const struct connection *connection, struct about *out)
     connection->events->describe(connection, &out->description);
     ends = connection_ends_of(&out->description);
     connection_names_fill(&ends, &out->names);
-    out->has_tls = connection->port && connection->port->tls;
+    out->has_tls = connection->port &&
+                   (connection->port->tls || out->description.stream->proxied.tls.protocol);
 }
 
 static void put_pid(struct event *event, const char *name, const struct connection *connection,
@@ -133,7 +134,7 @@ static void put_certificate(struct event *event, const struct about *about)
 {
     struct tls_facts facts;
 
-    if (!about->has_tls || !tls_facts_read(about->description.stream, &facts))
+    if (!about->has_tls || !tls_facts_to_show(about->description.stream, &facts))
         facts = (struct tls_facts){.protocol = "", .key_exchange = "", .cipher = "", .hash = ""};
     event_put_text(event, "peer_cert_subject", str_from_c(facts.subject));
     event_put_text(event, "peer_cert_issuer", str_from_c(facts.issuer));

@@ -2,7 +2,7 @@
 /* Addresses are copied on the connection's shard; texts can be made anywhere. */
 #include "broker/state/connection_name.h"
 
-#include "io/stream.h"
+#include "io/proxy.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,11 +10,11 @@
 struct connection_ends connection_ends_of(const struct connection_description *description)
 {
     struct connection_ends ends = {.direct_id = description->direct_id};
-    socklen_t len = sizeof ends.server;
+    struct sockaddr_storage server;
 
     memcpy(&ends.client, description->peer, sizeof ends.client);
-    if (getsockname(description->stream->fd, (struct sockaddr *)&ends.server, &len) != 0)
-        ends.server.sin6_family = AF_UNSPEC; /* it is closed already */
+    if (proxy_find_server(description->stream, &server))
+        memcpy(&ends.server, &server, sizeof ends.server);
     return ends;
 }
 

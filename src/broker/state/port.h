@@ -5,6 +5,7 @@
 
 #include "auth/user/address_range.h"
 #include "io/listener.h"
+#include "io/proxy_facts.h"
 #include "io/websocket_handshake.h"
 
 struct tls_context;
@@ -20,6 +21,7 @@ struct handover {
     struct shard *shard;
     struct port *port;
     const struct sockaddr_storage *peer;
+    struct proxy_facts proxied;
     int fd;
     struct transport *transport; /* or NULL */
     uint8_t *input;              /* heap: all that the client has sent */

@@ -4,6 +4,7 @@
 
 #include "broker/state/pid.h"
 #include "core/table.h"
+#include "io/proxy.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -28,12 +29,11 @@ static struct str client_name(const struct amqp_conn *conn)
 static void format_ends(const struct amqp_conn *conn, char *out, size_t cap)
 {
     struct sockaddr_storage local = {0};
-    socklen_t len = sizeof local;
     char client[ADDRESS_TEXT_MAX];
     char server[ADDRESS_TEXT_MAX] = "?";
 
     address_format(&conn->peer, client);
-    if (conn->stream.fd != -1 && getsockname(conn->stream.fd, (struct sockaddr *)&local, &len) == 0)
+    if (proxy_find_server(&conn->stream, &local))
         address_format(&local, server);
     snprintf(out, cap, "%s -> %s", client, server);
 }

@@ -121,8 +121,10 @@ static void move_to_shard(struct amqp_conn *conn)
 /* TLS may have its session tickets left to send. */
 static void hand_over(struct amqp_conn *conn)
 {
-    struct handover handover = {
-        .shard = conn->stream.shard, .port = conn->base.port, .peer = &conn->peer};
+    struct handover handover = {.shard = conn->stream.shard,
+                                .port = conn->base.port,
+                                .peer = &conn->peer,
+                                .proxied = conn->stream.proxied};
 
     if (stream_holds_output(&conn->stream))
         stream_send(&conn->stream);

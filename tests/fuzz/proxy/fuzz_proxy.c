@@ -19,6 +19,7 @@ struct outcome {
     bool is_accepted;
     size_t consumed;
     struct sockaddr_storage peer;
+    struct proxy_facts facts;
 };
 
 static void read_header(struct str input, size_t piece, struct outcome *out)
@@ -42,6 +43,7 @@ static void read_header(struct str input, size_t piece, struct outcome *out)
     }
     BUG_ON(ioctl(ends[1], FIONREAD, &unread) != 0, "the socket does not tell what is unread");
     out->is_accepted = !stream.transport;
+    out->facts = stream.proxied;
     out->consumed = out->is_accepted ? sent - (size_t)unread : 0;
     if (stream.transport)
         stream.transport->ops->free(stream.transport);
@@ -58,6 +60,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_header(input, INPUT_MAX, &whole);
     read_header(input, 1 + size % 23, &cut);
     BUG_ON(whole.is_accepted != cut.is_accepted || whole.consumed != cut.consumed ||
+               whole.facts.port != cut.facts.port ||
+               whole.facts.tls.cipher != cut.facts.tls.cipher ||
                memcmp((const char *)&whole.peer, (const char *)&cut.peer, sizeof cut.peer) != 0,
            "the header depends on the pieces");
     return 0;

@@ -44,7 +44,7 @@ static void add_tls(struct listing *listing, struct connection_row *row,
 {
     struct tls_facts facts;
 
-    if (tls_facts_read(stream, &facts))
+    if (tls_facts_to_show(stream, &facts))
         row->tls = listing_keep(listing, str_of((const char *)&facts, sizeof facts));
 }
 
@@ -62,9 +62,9 @@ static void add_connection(struct listing *listing, struct connection *connectio
         row->vhost = connection->vhost->name; /* a handle stays valid */
     connection->events->describe(connection, &row->about);
     row->ends = connection_ends_of(&row->about);
-    row->has_tls = connection->port && connection->port->tls;
     add_traffic(row, row->about.stream);
     add_tls(listing, row, row->about.stream);
+    row->has_tls = row->tls.len > 0 || (connection->port && connection->port->tls);
     row->about.client_properties = listing_keep(listing, row->about.client_properties);
     row->about.details = listing_keep(listing, row->about.details);
     row->counted = connection_reading(listing, connection);
