@@ -2,6 +2,7 @@
 # The link to one node is slow: a burst for its replica stops no other queue, and is not refused. timeout: 200
 import concurrent.futures
 import os
+import time
 
 import streams
 from harness import check, eq, main, until
@@ -59,6 +60,28 @@ def a_majority_confirms_without_the_slow_replica():
         with network.slow(c, 4):
             eq((burst(queue, 2000), count_in_sync(queue)), ({"basic.ack"}, 2))
         until(lambda: count_in_sync(queue) == 3, "the replica catches up", 60)
+
+
+@check
+def a_replica_that_falls_behind_a_steady_flow_is_left_behind_and_gets_no_leaders():
+    queues = [f"steady{number}" for number in range(4)]
+    idle = [f"idle{number}" for number in range(6)]
+    for queue in queues + idle:
+        declare(queue, QUORUM)
+    with network.slow(c, 2):
+        began = time.monotonic()
+        with a.visit() as channel:
+            channel.rpc("confirm.select")
+            for number in range(1200):  # This is about twice what the link carries, for twelve seconds.
+                channel.publish("", queues[number % 4], BODY[:5000], PERSISTENT)
+                time.sleep(max(0.0, began + number / 100 - time.monotonic()))
+            eq([count_in_sync(queue) for queue in queues], [2] * 4)
+            channel.confirms(1200)
+        eq(a.tool("drain", tool="rabbitmq-upgrade")[0], 0)
+        eq({b.api.get(f"/queues/%2F/{queue}")["leader"] for queue in idle}, {b.name})
+    eq(a.tool("revive", tool="rabbitmq-upgrade")[0], 0)
+    for queue in queues + idle:
+        a.api.delete(f"/queues/%2F/{queue}")
 
 
 @check

@@ -148,26 +148,52 @@ bool replica_keep_lead(struct replica *replica, uint32_t ms)
     return true;
 }
 
-/* A node under maintenance is only better than a node that stops. NULL: there is none. */
-static const struct group_member *find_successor_from(struct replica *replica, uint64_t start)
+enum fitness { FITNESS_NONE, FITNESS_DRAINED, FITNESS_SLOW, FITNESS_GOOD };
+
+/* A node under maintenance is only better than a node that stops. */
+static enum fitness fitness_of(struct replica *replica, uint32_t node)
 {
     struct replica_host *host = replica->host;
+
+    if (!can_lead(replica->leader, node))
+        return FITNESS_NONE;
+    if (host->events->is_drained(host, node))
+        return host->is_leaving ? FITNESS_DRAINED : FITNESS_NONE;
+    return host_now(host) < members_feed(replica->leader, node)->peer->window.slow_until_ms
+               ? FITNESS_SLOW
+               : FITNESS_GOOD;
+}
+
+/* Returns the first member from `start` on whose fitness is at least this, or NULL. */
+static const struct group_member *find_fit(struct replica *replica, uint64_t start,
+                                           enum fitness least)
+{
     const struct replica_group *group = &replica->group;
 
-    for (uint32_t i = 0; i < (host->is_leaving ? 2 : 1) * group->count; i++) {
+    for (uint32_t i = 0; i < group->count; i++) {
         const struct group_member *member = &group->members[(start + i) % group->count];
-        if (can_lead(replica->leader, member->node) &&
-            (i >= group->count || !host->events->is_drained(host, member->node)))
+        if (fitness_of(replica, member->node) >= least)
             return member;
     }
     return NULL;
 }
 
-/* Members are tried in the order in which they would stand for an election. */
+/* Returns NULL if no member can lead. */
+static const struct group_member *find_successor_from(struct replica *replica, uint64_t start,
+                                                      enum fitness wanted)
+{
+    const struct group_member *member = NULL;
+
+    for (; !member && wanted > FITNESS_NONE; wanted--)
+        member = find_fit(replica, start, wanted);
+    return member;
+}
+
+/* Members are tried in the order in which they would stand for an election. Those behind a slow link come last. */
 static const struct group_member *find_successor(struct replica *replica)
 {
-    return find_successor_from(replica,
-                               replica_is_quorum(replica) ? replica->queue->ref.incarnation : 0);
+    return find_successor_from(
+        replica, replica_is_quorum(replica) ? replica->queue->ref.incarnation : 0, FITNESS_GOOD);
 }
 
 enum replica_answer replica_hand_over_to_any(struct replica *replica)
@@ -232,7 +258,8 @@ void handover_for_unreadable(struct leader *leader)
         return;
     }
     successor =
-        self ? find_successor_from(replica, (uint64_t)(self - replica->group.members)) : NULL;
+        self ? find_successor_from(replica, (uint64_t)(self - replica->group.members), FITNESS_SLOW)
+             : NULL;
     if (!successor || replica_hand_over(replica, successor->node) != REPLICA_BEGUN)
         return;
     /* A stream quarantines nothing, so only the next failed read shows that the chunk is still wanted. */

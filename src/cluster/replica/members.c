@@ -149,11 +149,30 @@ static bool lags(const struct feed *feed)
            host_now(feed->replica->host) >= leader->lag_ms + LAG_MS;
 }
 
-/* Rule 15. A mirrored queue has no majority, so its publishers wait for a slow mirror. */
+/* Returns the last round that a majority has, or 0. */
+static uint64_t round_of_majority(const struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+    uint64_t last = 0;
+
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        uint64_t round = leader->feeds[i]->acked_round;
+        uint32_t copies = 1;
+
+        for (uint32_t j = 0; j < leader->feed_count; j++)
+            copies += leader->feeds[j]->is_needed && leader->feeds[j]->acked_round >= round;
+        if (copies >= replica_majority(replica, &replica->group))
+            last = MAX(last, round);
+    }
+    return last;
+}
+
+/* Rule 15. The round to reach is the majority's newest one, because a member that falls ever further behind a steady flow
+ * still acknowledges each next round soon. A mirrored queue has no majority, so its publishers wait for a slow mirror. */
 void members_watch_lag(struct leader *leader, const struct open_round *oldest)
 {
     const struct replica *replica = leader->replica;
-    uint32_t copies = 1;
+    uint64_t round;
 
     if (LIKELY(host_now(replica->host) < oldest->sealed_ms + STALL_MS - LAG_MS) ||
         !replica_is_quorum(replica))
@@ -161,14 +180,14 @@ void members_watch_lag(struct leader *leader, const struct open_round *oldest)
     for (uint32_t i = 0; i < leader->feed_count; i++) {
         struct feed *feed = leader->feeds[i];
 
-        copies += feed->is_needed && feed->acked_round >= oldest->round;
         if (!feed->is_needed && members_awaits(feed) && lags(feed))
             feed_reset(feed);
     }
-    if (copies < replica_majority(replica, &replica->group)) {
+    round = round_of_majority(leader);
+    if (round < MAX(oldest->round, leader->lag_round)) {
         leader->lag_round = 0;
-    } else if (leader->lag_round != oldest->round) {
-        leader->lag_round = oldest->round;
+    } else if (leader->lag_round < oldest->round) {
+        leader->lag_round = round;
         leader->lag_ms = host_now(replica->host);
     }
 }

@@ -10,6 +10,8 @@
 #define WINDOW_MAX_BYTES (4U * 1024U * 1024U)
 /* The window grows by this part of the acknowledged bytes. It overshoots by as much until a late beat comes back. */
 #define GROWTH_DIVISOR 4U
+/* A node counts as slow for so long after a late beat. On a full link, the window causes one every few seconds. */
+#define SLOW_MS 20000U
 
 static uint64_t late_ms(const struct replica_window *window)
 {
@@ -29,6 +31,8 @@ void window_note_echo(struct replica_peer *peer, uint64_t now_ms)
     uint64_t took_ms = now_ms - peer->echo_ms;
 
     window->base_ms = MIN(window->base_ms, took_ms);
+    if (took_ms > FRESH_MS / 2)
+        window->slow_until_ms = now_ms + SLOW_MS;
     if (peer->in_flight > 2 * window->bytes && window->cause_ms != 0)
         window->shrunk_ms = now_ms;
     if (peer->echo_ms < window->shrunk_ms)
