@@ -18,6 +18,18 @@
 /* No event tells that a transport has sent its last bytes, so a closing client is polled. */
 #define CLOSE_POLL_MS 100U
 #define UNREAD_GRACE_MS 100U
+/* A stop or drain waits at most this long for a connection that is behind its client. */
+#define RESPITE_MS 3000U
+#define RESPITE_POLL_MS 10U
+
+/* A dismissal that waits. Owner: its client. Thread: the client's shard. Freed by: end_respite. */
+struct client_respite {
+    struct client *client;
+    struct timer timer;
+    uint64_t until_ms;
+    enum client_dismissal why;
+    char reason[];
+};
 
 static uint64_t now_ms(const struct client *client)
 {
@@ -93,9 +105,19 @@ static bool end_output(struct client *client)
     return true;
 }
 
+static void end_respite(struct client *client)
+{
+    if (!client->respite)
+        return;
+    timer_stop(&client->broker->shard->timers, &client->respite->timer);
+    mem_free(client->respite);
+    client->respite = NULL;
+}
+
 static void leave(struct client *client)
 {
     wake_at(client, UINT64_MAX);
+    end_respite(client);
     atomic_fetch_sub(&client->base.port->clients, 1);
     flow_fini(&client->flow);
     broker_remove_connection(client->broker, &client->base);
@@ -159,15 +181,20 @@ void client_schedule(struct client *client)
     shard_defer(client->broker->shard, &client->step, on_step);
 }
 
+static void close_gates(struct client *client)
+{
+    LIST_FOR_EACH (link, &client->base.sessions)
+        session_set_gate(CONTAINER_OF(link, struct session, link), GATE_CLOSING, true);
+}
+
 void client_close(struct client *client)
 {
     if (client->state >= CLIENT_CLOSING)
         return;
     client_log_end(client, LOG_INFO, "");
     client->state = CLIENT_CLOSING;
-    client->deadline_ms = now_ms(client) + CLOSE_MS;
-    LIST_FOR_EACH (link, &client->base.sessions)
-        session_set_gate(CONTAINER_OF(link, struct session, link), GATE_CLOSING, true);
+    client->deadline_ms = now_ms(client) + (client->broker->shard->stopping ? LINGER_MS : CLOSE_MS);
+    close_gates(client);
     client_forget_login(client);
     flow_forget(&client->flow);
     wake_at(client, now_ms(client) + CLOSE_POLL_MS);
@@ -283,12 +310,52 @@ void client_set_heartbeat(struct client *client, uint32_t silence_ms, uint32_t h
 
 /* ---- what the broker asks for ---- */
 
+static bool is_behind(const struct client *client)
+{
+    return client->state == CLIENT_OPEN && client->ops->is_behind && client->ops->is_behind(client);
+}
+
+static void on_respite_poll(struct timer *timer)
+{
+    struct client_respite *respite = CONTAINER_OF(timer, struct client_respite, timer);
+    struct client *client = respite->client;
+
+    if (is_behind(client) && now_ms(client) < respite->until_ms) {
+        timer_start(&client->broker->shard->timers, timer, now_ms(client) + RESPITE_POLL_MS);
+        return;
+    }
+    if (client->state == CLIENT_OPEN)
+        client_dismiss(client, respite->why, respite->reason);
+    end_respite(client);
+}
+
+/* A connection that is behind gets no more deliveries, but handles its input until it has caught up. */
+static void dismiss_when_caught_up(struct client *client, enum client_dismissal why,
+                                   const char *reason)
+{
+    size_t bytes = strlen(reason) + 1;
+    struct client_respite *respite;
+
+    if (!is_behind(client)) {
+        client_dismiss(client, why, reason);
+        return;
+    }
+    end_respite(client);
+    respite = client->respite = mem_alloc(sizeof *respite + bytes);
+    *respite = (struct client_respite){
+        .client = client, .until_ms = now_ms(client) + RESPITE_MS, .why = why};
+    memcpy(respite->reason, reason, bytes);
+    timer_init(&respite->timer, on_respite_poll);
+    timer_start(&client->broker->shard->timers, &respite->timer, now_ms(client) + RESPITE_POLL_MS);
+    close_gates(client);
+}
+
 static void on_stop(struct connection *base)
 {
     struct client *client = CONTAINER_OF(base, struct client, base);
 
-    client_dismiss(client, DISMISS_SHUTDOWN,
-                   "broker forced connection closure with reason 'shutdown'");
+    dismiss_when_caught_up(client, DISMISS_SHUTDOWN,
+                           "broker forced connection closure with reason 'shutdown'");
     client->deadline_ms = MIN(client->deadline_ms, now_ms(client) + LINGER_MS);
 }
 
@@ -298,7 +365,11 @@ static bool on_close(struct connection *base, const char *reason)
 
     if (client->state > CLIENT_OPEN)
         return false;
-    client_dismiss(client, DISMISS_FORCED, reason);
+    /* Only a drain can wait. Any later reason, such as the deletion of the user, counts at once. */
+    if (atomic_load(&client->broker->node->is_drained) && !client->respite)
+        dismiss_when_caught_up(client, DISMISS_FORCED, reason);
+    else
+        client_dismiss(client, DISMISS_FORCED, reason);
     return true;
 }
 

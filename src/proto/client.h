@@ -46,6 +46,7 @@ enum client_verdict {
 enum client_dismissal { DISMISS_SHUTDOWN, DISMISS_FORCED, DISMISS_SILENT, DISMISS_NO_MEMORY };
 
 struct client;
+struct client_respite;
 
 /* What the protocol does. All are called on the client's shard. */
 struct client_ops {
@@ -65,6 +66,9 @@ struct client_ops {
     void (*answered)(struct client *client);
     /* Tell an open client why it is closed after this. */
     void (*dismissed)(struct client *client, enum client_dismissal why, const char *reason);
+    /* Returns whether the connection is working off frames that take long. A stop or drain then gives it some seconds
+     * before it is dismissed, because its client may have sent its last frame long ago. May be NULL. */
+    bool (*is_behind)(const struct client *client);
     /* Write a heartbeat. May be NULL when client_set_heartbeat never asks for one. */
     void (*heartbeat)(struct client *client);
     /* Returns the bytes of deliveries that have waited `for_ms` for the client's credit. It may be NULL if the protocol
@@ -121,7 +125,8 @@ struct client {
     uint32_t waits;
     struct login *login;
     struct inquiry *inquiry;
-    struct str wanted_vhost; /* heap, during the login */
+    struct client_respite *respite; /* heap, while a dismissal waits for ops->is_behind */
+    struct str wanted_vhost;        /* heap, during the login */
     const char *mechanism;
     struct str challenged_user; /* It is on the heap while a challenge has no answer. */
     enum client_end_step end_step;
@@ -185,6 +190,12 @@ static inline bool client_is_waiting(const struct client *client)
 static inline bool client_only_publishes(const struct client *client)
 {
     return client->holdings == HOLDS_NOTHING && !client_is_waiting(client);
+}
+
+/* Does a stop or drain wait for this connection (client_ops.is_behind)? */
+static inline bool client_has_respite(const struct client *client)
+{
+    return client->respite != NULL;
 }
 
 /* Can the client still send something? */

@@ -178,7 +178,11 @@ static HOT size_t on_parse(struct client *client, struct str input)
         conn->held_bytes = 0;
         client->flow.has_published = true;
     }
-    return rc == 0 && handle(conn, &packet) == 0 ? packet.size : 0;
+    if (rc == 0 && handle(conn, &packet) == 0)
+        return packet.size;
+    if (conn->retains_pending > 0)
+        mqtt_retain_ahead(conn, str_of(input.data + packet.size, input.len - packet.size));
+    return 0;
 }
 
 /* ---- output that had to wait ---- */
@@ -293,6 +297,12 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
                       reason);
 }
 
+static bool is_behind(const struct client *client)
+{
+    return client->broker->shard->now_ms <
+           CONTAINER_OF(client, const struct mqtt_conn, client)->retains_until_ms;
+}
+
 /* ---- begin and end ---- */
 
 /* The connection keeps its session, and so its will, until another one asks for the client id (session_steps.c): a
@@ -349,6 +359,7 @@ static const struct client_ops client_ops = {
     .parsed = flush,
     .logged_in = on_logged_in,
     .dismissed = on_dismissed,
+    .is_behind = is_behind,
     .describe = mqtt_describe,
     .stalled_bytes = mqtt_outbox_stalled_bytes,
     .stop_consuming = stop_consuming,

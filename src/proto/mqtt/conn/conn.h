@@ -71,6 +71,8 @@ struct mqtt_conn {
     bool has_retained;       /* the PUBLISH in work is stored, and not routed yet */
     bool met_full_queue;     /* with the publish whose acknowledgement is added next */
 
+    uint16_t retains_pending;  /* retained messages that the catalog has not answered yet */
+    uint16_t retained_ahead;   /* stored retained messages behind the PUBLISH in work */
     uint32_t held_bytes;       /* whole packets of the input that wait for an alarm to end */
     uint64_t retains_until_ms; /* Until then, more packets may wait behind a retained message. */
     size_t copied_in_alarm;    /* bytes of retained messages */
@@ -141,6 +143,9 @@ enum mqtt_reason mqtt_reason_of(const struct refusal *refusal);
 
 int mqtt_on_connect(struct mqtt_conn *conn, const struct mqtt_packet *packet);
 int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet);
+/* The PUBLISH in work waits for the catalog. If the connection is about to be closed, this also stores the retained messages
+ * at the beginning of `rest`, the input behind that packet. */
+void mqtt_retain_ahead(struct mqtt_conn *conn, struct str rest);
 /* Does this complete packet delete a retained message that exists? */
 bool mqtt_deletes_retained(const struct mqtt_conn *conn, const struct mqtt_packet *packet);
 int mqtt_on_subscribe(struct mqtt_conn *conn,

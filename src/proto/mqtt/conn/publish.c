@@ -47,12 +47,16 @@ const struct mqtt_fault *mqtt_check_message(const struct mqtt_conn *conn,
 
 /* In this time the connection reads the packets that have arrived while it waited. */
 #define NEXT_PACKET_MS 50U
+/* These limit what mqtt_retain_ahead stores at a time, because mqtt.max_retained_bytes counts it only afterwards. */
+#define AHEAD_MESSAGES_MAX 256U
+#define AHEAD_BYTES_MAX (64U * 1024U)
 
 static void on_retained(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_conn *conn = mqtt_conn_of(operation->context);
 
-    conn->retains_until_ms = here->shard->now_ms + NEXT_PACKET_MS;
+    if (--conn->retains_pending == 0)
+        conn->retains_until_ms = here->shard->now_ms + NEXT_PACKET_MS;
     if (operation->refusal.code != 0)
         mqtt_fail(conn, MQTT_UNAVAILABLE, "%s", operation->refusal.text);
     else if (retained_was_overtaken(operation))
@@ -74,10 +78,58 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
                       "retained messages have reached mqtt.max_retained_bytes");
     conn->retains_until_ms = UINT64_MAX;
+    conn->retains_pending++;
     operation = client_operation(&conn->client, on_retained);
     retained_put(conn->client.broker, vhost, key, message, mqtt_session_stored_key(conn->session),
                  &operation);
     return ERR_AGAIN;
+}
+
+/* Returns false if the packet must wait for its turn. That is also where a fault or a refusal is reported. */
+static bool look_ahead(struct mqtt_conn *conn, const struct mqtt_packet *packet)
+{
+    struct mqtt_publish publish;
+    struct mqtt_message *message = &publish.message;
+    struct mqtt_property alias;
+    struct refusal refusal;
+    struct mqtt_name key;
+
+    if (packet->type != MQTT_PUBLISH || packet->size > conn->input_max_bytes ||
+        mqtt_read_publish(packet, conn->version, &publish) || message->qos > 0)
+        return false;
+    /* An alias must keep its topic for the packets before this one. */
+    if (message->topic.len > 0 && mqtt_property_find(message->properties, MQTT_TOPIC_ALIAS, &alias))
+        return false;
+    if (resolve_alias(&conn->received_aliases, message) ||
+        mqtt_check_message(conn, message, &key) ||
+        mqtt_check_publish(conn, message->topic, mqtt_name_str(&key), &refusal) != 0)
+        return false;
+    if (!message->retain)
+        return true;
+    if (retain(conn, message, mqtt_name_str(&key), &refusal) == ERR_REFUSED)
+        return false;
+    conn->retained_ahead++;
+    return true;
+}
+
+static bool must_hurry(const struct mqtt_conn *conn)
+{
+    return client_has_respite(&conn->client) ||
+           (conn->session && conn->client.broker->shard->now_ms < conn->session->takeover_ms);
+}
+
+/* A cluster takes about as long for many retained messages as for one. They are still stored before they are routed, so a
+ * new subscriber ends with the newest one. It may get that one before older ones, so this is done only in a hurry. */
+COLD void mqtt_retain_ahead(struct mqtt_conn *conn, struct str rest)
+{
+    struct mqtt_packet packet;
+
+    if (!must_hurry(conn) || flow_may_hold(&conn->client.flow))
+        return;
+    rest.len = MIN(rest.len, (size_t)AHEAD_BYTES_MAX);
+    while (conn->client.state == CLIENT_OPEN && conn->retained_ahead < AHEAD_MESSAGES_MAX &&
+           rest.len > 0 && mqtt_read_packet(rest, &packet) == 0 && look_ahead(conn, &packet))
+        rest = str_of(rest.data + packet.size, rest.len - packet.size);
 }
 
 /* ---- publishing ---- */
@@ -88,6 +140,10 @@ static int prepare(struct mqtt_conn *conn, const struct mqtt_message *message, s
 {
     int rc = mqtt_check_publish(conn, message->topic, key, refusal);
 
+    if (message->retain && !conn->has_retained && conn->retained_ahead > 0) {
+        conn->retained_ahead--;
+        conn->has_retained = true;
+    }
     /* A refusal of a message without a confirm would fail the whole transaction, so that ends first. */
     if (rc == 0 && message->qos == 0 && mqtt_qos2_has_transaction(conn->qos2))
         return ERR_AGAIN;
