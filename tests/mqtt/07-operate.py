@@ -224,6 +224,32 @@ def an_imported_session_has_its_shared_subscriptions():
 
 
 @check
+def an_import_does_not_bind_for_a_session_that_has_left_its_group():
+    def members():
+        rows = b.api.get("/bindings")
+        return sorted(row["arguments"]["x-mqtt-client-id"] for row in rows if row["routing_key"] == "chores")
+
+    filter = "$share/left/chores"
+    offline, online, clean, loyal = (b.lasting(id).subscribe(filter) for id in ("offline", "online", "clean", "loyal"))
+    loyal.disconnect()
+    definitions = b.api.get("/definitions")
+    for member in offline, online:
+        member.unsubscribe(filter)
+    offline.disconnect()
+    clean = b.client("clean")
+    b.client().publish("chores", "before")
+    b.api.call("POST", "/definitions", definitions)
+    until(lambda: members() == ["loyal"], "the end of the others' bindings")
+    b.lasting("loyal").gets("before")
+    online.subscribe(filter)
+    b.client("loyal").disconnect()
+    clean.publish("chores", "after")
+    online.gets("after")
+    online.unsubscribe(filter)
+    eq(b.queues_with(filter), {})
+
+
+@check
 def a_restore_of_queues_warns_of_retained_messages():
     node = MqttNode(name="r")
     node.lasting("worker").subscribe("own").disconnect()

@@ -33,6 +33,22 @@ def a_group_that_is_older_than_the_cluster_gets_replicas_unless_a_policy_objects
 
 
 @check
+def an_import_does_not_bind_for_a_session_of_another_node_that_has_left_its_group():
+    def members():
+        rows = a.api.get("/bindings")
+        return [row["arguments"]["x-mqtt-client-id"] for row in rows if row["routing_key"] == "chores"]
+
+    leaver, loyal = (b.lasting(id).subscribe("$share/left/chores") for id in ("leaver", "loyal"))
+    definitions = {"bindings": [row for row in b.api.get("/definitions")["bindings"] if row["routing_key"] == "chores"]}
+    leaver.unsubscribe("$share/left/chores")
+    a.api.call("POST", "/definitions", definitions)
+    until(lambda: members() == ["loyal"], "the end of the binding")
+    c.client().publish("chores", "work")
+    loyal.gets("work")
+    loyal.unsubscribe("$share/left/chores")
+
+
+@check
 def retained_messages_are_on_all_nodes():
     for payload in os.urandom(3_000_000), b"small":
         a.client().publish("state/x", payload, retain=True)

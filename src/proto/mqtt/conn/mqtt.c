@@ -20,8 +20,8 @@ struct session_notice {
     struct mqtt_service *service;
     struct vhost *vhost;
     struct str session_key;
-    bool is_wanted; /* session_record_ask */
-    struct str imported_share;
+    bool is_wanted;       /* session_record_ask */
+    struct bind imported; /* the member's binding; all zero if there was no import */
 };
 
 static void deliver_notice(struct operation *operation, struct broker_shard *here)
@@ -29,9 +29,8 @@ static void deliver_notice(struct operation *operation, struct broker_shard *her
     struct session_notice *notice = CONTAINER_OF(operation, struct session_notice, operation);
     struct mqtt_shard *shard = notice->service->shards[here->shard->id];
 
-    if (notice->imported_share.len > 0)
-        mqtt_session_import_share(shard, notice->vhost, notice->session_key,
-                                  notice->imported_share);
+    if (notice->imported.destination.len > 0)
+        mqtt_session_import_share(shard, &notice->imported);
     else
         mqtt_session_check(shard, notice->vhost, notice->session_key, notice->is_wanted);
     operation_return(operation, here);
@@ -40,14 +39,19 @@ static void deliver_notice(struct operation *operation, struct broker_shard *her
 
 static void send_notice(struct broker_shard *here, const struct session_notice *request)
 {
+    const struct bind *bind = &request->imported;
     struct session_notice *notice;
 
     if (!calls_try_hold(here->shard))
         return;
     notice = operation_new(here, request, sizeof *request,
-                           request->session_key.len + request->imported_share.len);
+                           request->session_key.len + bind->source.len + bind->destination.len +
+                               bind->routing_key.len + bind->arguments.len);
     operation_keep(&notice->operation, &notice->session_key);
-    operation_keep(&notice->operation, &notice->imported_share);
+    operation_keep(&notice->operation, &notice->imported.source);
+    operation_keep(&notice->operation, &notice->imported.destination);
+    operation_keep(&notice->operation, &notice->imported.routing_key);
+    operation_keep(&notice->operation, &notice->imported.arguments);
     operation_send(&notice->operation, here, mqtt_shard_for(notice->service, notice->session_key),
                    deliver_notice);
 }
@@ -168,10 +172,12 @@ static void on_imported(struct settings_watcher *watcher, struct broker_shard *h
                         const struct bind *bind)
 {
     struct session_notice notice = {.service = CONTAINER_OF(watcher, struct mqtt_service, watcher),
-                                    .vhost = bind->vhost};
+                                    .vhost = bind->vhost,
+                                    .imported = mqtt_share_copy_binding(bind)};
+    struct str filter;
 
     if (!atomic_load(&here->node->peers.has_old_node) &&
-        mqtt_share_read_member(bind, &notice.session_key, &notice.imported_share))
+        mqtt_share_read_member(bind, &notice.session_key, &filter))
         send_notice(here, &notice);
 }
 

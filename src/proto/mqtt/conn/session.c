@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/limits/share_overhead.h"
+#include "broker/ops/operation_exchange.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/late_wills.h"
@@ -236,22 +237,36 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
     wake(session);
 }
 
-/* A binding does not tell the options of a shared subscription. With QoS 1 the member loses nothing. */
-void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
-                               struct str session_key, struct str filter)
+/* A record without a user may be of an import that a restart has interrupted, and so lack some of its groups. */
+static bool is_outside_group(const struct session_record *record, struct str filter)
 {
-    struct mqtt_session *session = find(shard, vhost, session_key);
-    struct session_record record;
+    return record->user.len > 0 && !mqtt_shares_have(record, filter);
+}
 
-    if (!session && !session_record_read(broker_view(shard->broker, vhost), session_key, &record)) {
-        session = find_or_add(shard, vhost, session_key);
+/* A binding does not tell the options of a shared subscription. With QoS 1 the member loses nothing. */
+void mqtt_session_import_share(struct mqtt_shard *shard, const struct bind *bind)
+{
+    struct mqtt_session *session;
+    struct session_record record;
+    struct str session_key;
+    struct str filter;
+    bool has_record;
+
+    if (!mqtt_share_read_member(bind, &session_key, &filter))
+        return;
+    session = find(shard, bind->vhost, session_key);
+    has_record = session_record_read(broker_view(shard->broker, bind->vhost), session_key, &record);
+    if (!session && !has_record) {
+        session = find_or_add(shard, bind->vhost, session_key);
         mqtt_session_adopt(session, NULL);
         session->exists = session->is_imported = true;
     }
-    if (!session || !session->is_imported || !session->is_ours || session->is_ending)
-        return;
-    (void)mqtt_shares_set(session, filter, &(struct mqtt_options){.qos = 1});
-    wake(session);
+    if (session && session->is_imported && session->is_ours && !session->is_ending) {
+        (void)mqtt_shares_set(session, filter, &(struct mqtt_options){.qos = 1});
+        wake(session);
+    } else if (is_outside_group(session && session->is_ours ? &session->record : &record, filter)) {
+        mqtt_share_undo_import(shard->broker, bind);
+    }
 }
 
 void mqtt_session_revoke(struct mqtt_session *session)

@@ -7,6 +7,7 @@
 #include "proto/mqtt/store/service.h"
 #include "proto/mqtt/store/session_record.h"
 
+struct bind;
 struct mqtt_conn;
 struct rights;
 
@@ -76,9 +77,9 @@ void mqtt_session_drop_will(struct mqtt_session *session);
 /* The catalog's record may be new to this node, or another node wants the session. */
 void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str session_key,
                         bool is_wanted);
-/* An import has made the binding of this member. A session that the cluster has already keeps its own subscriptions. */
-void mqtt_session_import_share(struct mqtt_shard *shard, struct vhost *vhost,
-                               struct str session_key, struct str filter);
+/* An import has made the binding of this member. A session that the cluster has already keeps its own subscriptions, so
+ * the binding is removed again if it is not one of them. */
+void mqtt_session_import_share(struct mqtt_shard *shard, const struct bind *bind);
 /* Revokes the sessions that this internal user had last. */
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);
 /* No thread runs any more. */

@@ -10,6 +10,7 @@
 #include "broker/ops/operation_queue.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/table.h"
+#include "io/call.h"
 #include "proto/mqtt/conn/delivery.h"
 #include "proto/mqtt/conn/queues.h"
 
@@ -63,13 +64,22 @@ bool mqtt_share_read_member(const struct bind *bind, struct str *session_key, st
            session_key->len > 0 && session_key->len <= SESSION_KEY_MAX;
 }
 
+struct bind mqtt_share_copy_binding(const struct bind *bind)
+{
+    return (struct bind){.vhost = bind->vhost,
+                         .source = bind->source,
+                         .destination = bind->destination,
+                         .routing_key = bind->routing_key,
+                         .arguments = bind->arguments};
+}
+
 /* ---- the record ---- */
 
-bool mqtt_shares_have(const struct mqtt_session *session, struct str filter)
+bool mqtt_shares_have(const struct session_record *record, struct str filter)
 {
     struct table_value value;
 
-    return table_find(session->record.shares, filter, &value);
+    return table_find(record->shares, filter, &value);
 }
 
 static void write_shares(struct writer *w, struct str old, struct str filter,
@@ -270,4 +280,39 @@ void mqtt_share_leave(const struct mqtt_session *session, struct str filter,
     describe_membership(session, filter, &member);
     unbind_member(here, &member.bind, member.bind.source, member.bind.routing_key,
                   operation_new(here, operation, sizeof *operation, 0));
+}
+
+/* ---- imports ---- */
+
+static void on_import_settled(struct operation *operation, struct broker_shard *here)
+{
+    (void)operation;
+    calls_release(here->shard);
+}
+
+/* The client may have joined through another node meanwhile, and have relied on the imported binding. */
+static void on_import_undone(struct operation *operation, struct broker_shard *here)
+{
+    struct bind bind = mqtt_share_copy_binding(CONTAINER_OF(operation, struct bind, operation));
+    struct session_record record;
+    struct str session_key;
+    struct str filter;
+
+    bind.operation.done = on_import_settled;
+    if (mqtt_share_read_member(&bind, &session_key, &filter) &&
+        session_record_read(broker_view(here, bind.vhost), session_key, &record) &&
+        mqtt_shares_have(&record, filter))
+        bind_start(here, &bind);
+    else
+        on_import_settled(operation, here);
+}
+
+void mqtt_share_undo_import(struct broker_shard *here, const struct bind *bind)
+{
+    struct bind request = mqtt_share_copy_binding(bind);
+
+    request.operation.done = on_import_undone;
+    request.is_unbind = true;
+    calls_hold(here->shard);
+    bind_start(here, &request);
 }

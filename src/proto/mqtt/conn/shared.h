@@ -14,8 +14,10 @@ bool mqtt_share_queue_name(struct str filter, struct mqtt_name *out);
 
 /* Returns whether this is the binding of a member. The results borrow from it. */
 bool mqtt_share_read_member(const struct bind *bind, struct str *session_key, struct str *filter);
+/* Returns a new request for the same binding. It borrows from `bind`. */
+struct bind mqtt_share_copy_binding(const struct bind *bind);
 
-bool mqtt_shares_have(const struct mqtt_session *session, struct str filter);
+bool mqtt_shares_have(const struct session_record *record, struct str filter);
 /* Change the session's record in memory; `options` NULL: remove the filter. False: the record has no room. */
 bool mqtt_shares_set(struct mqtt_session *session, struct str filter,
                      const struct mqtt_options *options);
@@ -23,6 +25,10 @@ bool mqtt_shares_set(struct mqtt_session *session, struct str filter,
 /* Remove the session's binding, and the queue if that was the last. `operation` as for any request. */
 void mqtt_share_leave(const struct mqtt_session *session, struct str filter,
                       const struct operation *operation);
+
+/* Removes an imported binding whose session is not in the group. The queue stays, because the import may bring messages
+ * and other members for it. */
+void mqtt_share_undo_import(struct broker_shard *here, const struct bind *bind);
 
 /* ---- steps (conn.h) ---- */
 

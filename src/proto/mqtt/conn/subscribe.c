@@ -321,7 +321,7 @@ static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct 
 
     if (request->step == 0)
         request->was_subscribed =
-            wish->is_shared ? mqtt_shares_have(conn->session, wish->filter)
+            wish->is_shared ? mqtt_shares_have(&conn->session->record, wish->filter)
                             : mqtt_filters_have(&conn->filters, wish->key, wish->spelling);
     while (request->refusal.code == 0 && steps[request->step]) {
         int rc = steps[request->step](conn, wish);
