@@ -153,6 +153,21 @@ def a_session_from_imported_definitions():
 
 
 @ours
+def an_imported_session_expires_as_its_queues_say():
+    """RabbitMQ exports a session's expiry as x-expires, and leaves that out if the session never expires."""
+    with MqttNode("mqtt.max_session_expiry_interval_seconds = 1", "own") as own:
+        queues = {"mqtt-subscription-briefqos1": {"x-expires": 2500}, "mqtt-subscription-endlessqos1": {}}
+        rows = [{"vhost": "/", "name": name, "durable": True, "arguments": more} for name, more in queues.items()]
+        binding = {"vhost": "/", "source": "amq.topic", "destination_type": "queue", "routing_key": "news"}
+        bindings = [binding | {"destination": name} for name in queues]
+        own.api.call("POST", "/definitions", {"queues": rows, "bindings": bindings})
+        own.client().publish("news", "kept")
+        until(lambda: not own.queues_with("brief"), "the expiry")
+        assert not own.lasting("brief").connack.present
+        own.lasting("endless").gets("kept")
+
+
+@ours
 def a_subscription_replaces_what_others_have_bound_or_unbound():
     topic = unique()
     c = b.lasting().subscribe(topic, 0).subscribe(unique(), 1)
