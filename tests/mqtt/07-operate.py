@@ -291,6 +291,25 @@ def sessions_after_a_change_of_the_exchange():
 
 
 @check
+def a_stop_publishes_the_wills_that_wait_for_max_bytes():
+    node = MqttNode(name="w")
+    node.lasting("heir").subscribe("wills").subscribe("filler").disconnect()
+    leaving, staying = (node.client(id, will=("wills", id, 1, False, {})) for id in ("leaving", "staying"))
+    node.client().publish("filler", bytes(2 << 20))
+    node.api.put("/vhost-limits/%2F/max-bytes", {"value": 1 << 20})
+    until(lambda: any(row["state"] == "blocking" for row in node.api.get("/connections")), "the limit")
+    leaving.drop()
+    until(lambda: "leaving" not in str(node.api.get("/connections")), "the end of its connection")
+    eq(node.halt(), [])
+    staying.ends(0x8B)
+    node.start()
+    heir = node.lasting("heir")
+    eq(heir.receive().topic, "filler")
+    eq({heir.receive().payload for _ in range(2)}, {b"leaving", b"staying"})
+    eq(node.halt(), [])
+
+
+@check
 def other_settings():
     settings = [
         "allow_anonymous = false",

@@ -71,7 +71,8 @@ static void count_memory(struct mqtt_session *session)
 
 /* ---- working ----
  *
- * A working session keeps the shards from ending, so a node that stops still publishes wills and stores records. */
+ * A working session keeps the shards from ending, so a node that stops still publishes wills and stores records.
+ * A will that waits only in memory does the same until its session's next step, which sees the stop and publishes it. */
 
 static void stop_working(struct mqtt_session *session)
 {
@@ -89,10 +90,14 @@ static void on_step(struct deferred *work, struct shard *here)
     bool is_waiting;
 
     timer_stop(&here->timers, &session->timer);
+    session->has_held_will = false;
     is_waiting = mqtt_session_step(session);
     count_memory(session);
     if (is_waiting)
         return;
+    session->holds_stop = session->has_held_will;
+    if (session->holds_stop)
+        calls_hold(here);
     stop_working(session);
     if (!session->conn && !session->next && !session->exists)
         free_session(NULL, hamt_remove(&shard->sessions, &shard->edit, session->item.hash,
@@ -103,7 +108,9 @@ static void wake(struct mqtt_session *session)
 {
     if (session->is_working)
         return;
-    if (session->conn || session->next)
+    if (session->holds_stop)
+        session->holds_stop = false; /* The step takes that hold over. */
+    else if (session->conn || session->next)
         calls_hold(shard_of(session));
     else if (!calls_try_hold(shard_of(session)))
         return;

@@ -45,6 +45,8 @@ struct mqtt_session {
     bool has_own_end;     /* This node has stored that end before its start. */
     bool is_imported;     /* An import has begun it, and no client has had it since. */
     bool is_awaited;      /* `conn` waits until the record is stored */
+    bool has_held_will;   /* An alarm holds its will, which is only in memory. */
+    bool holds_stop;      /* The node must not end before the next step. */
     char session_key[];
 };
 

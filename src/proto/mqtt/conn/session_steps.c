@@ -299,6 +299,7 @@ static bool must_will_wait(struct mqtt_session *session)
         return false;
     if (!does_alarm_hold_will(session) && !awaits_links(session))
         return false;
+    session->has_held_will = !session->is_stored;
     mqtt_session_wake_in(session, ALARM_POLL_MS);
     return true;
 }
