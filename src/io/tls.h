@@ -77,7 +77,8 @@ MUST_CHECK int tls_context_new(const struct tls_settings *settings, struct tls_c
  * the client gets no connection. `context` stays. */
 typedef bool tls_equip(void *context, struct ssl_ctx_st *ssl);
 struct tls_context *tls_context_new_late(tls_equip *equip, void *context);
-/* Read the files again; connections from now on get what they hold. On an error all stays as it was. */
+/* Read the files again; connections from now on get what they hold. On an error the certificate stays as it was, and
+ * so does the rest unless only the certificate or its key is unusable. */
 MUST_CHECK int tls_context_reload(struct tls_context *context, char error[TLS_ERROR_MAX]);
 /* The same if one of them has changed since, with a line in the log. Cheap. */
 void tls_context_refresh(struct tls_context *context);

@@ -234,7 +234,19 @@ static void use_usual(SSL_CTX *ssl, bool resumes_sessions)
     (void)SSL_CTX_set_session_id_context(ssl, name, sizeof name - 1);
 }
 
-static int load(const struct tls_context *self, SSL_CTX **out, char *error)
+static int keep_certificate(SSL_CTX *ssl, SSL_CTX *old, char *error)
+{
+    STACK_OF(X509) *chain = NULL;
+
+    (void)SSL_CTX_get0_chain_certs(old, &chain);
+    return SSL_CTX_use_cert_and_key(ssl, SSL_CTX_get0_certificate(old),
+                                    SSL_CTX_get0_privatekey(old), chain, 1) == 1
+               ? 0
+               : tls_complain(error, "cannot keep", "the former certificate");
+}
+
+/* The certificate and its key are those of `kept`, unless that is NULL. */
+static int load(const struct tls_context *self, SSL_CTX *kept, SSL_CTX **out, char *error)
 {
     const struct tls_settings *settings = &self->settings;
     SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
@@ -247,7 +259,7 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
         (void)SSL_CTX_set_num_tickets(ssl, 0);
     tls_guard_resumption(ssl);
     tls_use_versions(ssl, settings->versions);
-    rc = tls_use_certificate(ssl, settings, error);
+    rc = kept ? keep_certificate(ssl, kept, error) : tls_use_certificate(ssl, settings, error);
     if (rc == 0)
         rc = tls_use_ciphers(ssl, settings, error);
     if (rc == 0)
@@ -364,19 +376,18 @@ static bool equip_late(struct tls_context *self)
 }
 
 /* A renewal never replaces a valid certificate by one that is not. Clocks differ, so a new one is often a moment early.
- * It is tried again when it begins or the old one ends. The caller holds the mutex. */
-static int check_renewal(struct tls_context *self, SSL_CTX *fresh, char error[TLS_ERROR_MAX])
+ * It is tried again at `*retry_s`, when it begins or the old one ends. */
+static int check_renewal(const struct tls_context *self, SSL_CTX *old, SSL_CTX *fresh,
+                         int64_t *retry_s, char error[TLS_ERROR_MAX])
 {
-    struct tls_period old = self->current ? tls_period_of(SSL_CTX_get0_certificate(self->current))
-                                          : (struct tls_period){0};
-    struct tls_period new = tls_period_of(SSL_CTX_get0_certificate(fresh));
+    struct tls_period before = tls_period_of(SSL_CTX_get0_certificate(old));
+    struct tls_period after = tls_period_of(SSL_CTX_get0_certificate(fresh));
     int64_t now_s = (int64_t)clock_wall_s();
-    bool is_early = now_s < new.begins_s;
+    bool is_early = now_s < after.begins_s;
 
-    self->retry_s = 0;
-    if (now_s < old.begins_s || now_s >= old.ends_s || (!is_early && now_s < new.ends_s))
+    if (now_s < before.begins_s || now_s >= before.ends_s || (!is_early && now_s < after.ends_s))
         return 0;
-    self->retry_s = is_early ? MIN(new.begins_s, old.ends_s) : old.ends_s;
+    *retry_s = is_early ? MIN(after.begins_s, before.ends_s) : before.ends_s;
     (void)snprintf(error, TLS_ERROR_MAX, "cannot use the certificate '%.200s': %s",
                    self->settings.certificate_file,
                    is_early ? "it is not valid yet, and comes into use when it is"
@@ -384,25 +395,43 @@ static int check_renewal(struct tls_context *self, SSL_CTX *fresh, char error[TL
     return ERR_USAGE;
 }
 
+/* Returns a reference to the context in use, or NULL before the first one. */
+static SSL_CTX *hold_current(struct tls_context *self)
+{
+    SSL_CTX *current;
+
+    pthread_mutex_lock(&self->mutex);
+    current = self->current;
+    BUG_ON(current && SSL_CTX_up_ref(current) != 1, "OpenSSL shares no context");
+    pthread_mutex_unlock(&self->mutex);
+    return current;
+}
+
+/* New CAs and revocation lists must not wait for a usable certificate, so they then come into use beside the old one. */
 int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
 {
+    SSL_CTX *old = hold_current(self);
+    SSL_CTX *fresh = NULL;
     int64_t changed[FILES];
-    SSL_CTX *fresh;
-    SSL_CTX *unused;
+    int64_t retry_s = 0;
     int rc;
 
     read_times(self, changed); /* before: a change meanwhile is seen the next time */
-    rc = load(self, &fresh, error);
-    if (rc != 0)
+    rc = load(self, NULL, &fresh, error);
+    if (rc == 0 && old && (rc = check_renewal(self, old, fresh, &retry_s, error)) != 0)
+        SSL_CTX_free(fresh);
+    if (rc != 0 && (!old || load(self, old, &fresh, error) != 0))
+        fresh = NULL;
+    SSL_CTX_free(old);
+    if (!fresh)
         return rc;
     pthread_mutex_lock(&self->mutex);
-    rc = check_renewal(self, fresh, error);
-    unused = rc == 0 ? self->current : fresh;
-    if (rc == 0)
-        self->current = fresh;
+    old = self->current;
+    self->current = fresh;
+    self->retry_s = retry_s;
     memcpy(self->changed, changed, sizeof changed);
     pthread_mutex_unlock(&self->mutex);
-    SSL_CTX_free(unused); /* connections that have it keep it */
+    SSL_CTX_free(old); /* connections that have it keep it */
     return rc;
 }
 

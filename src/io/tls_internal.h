@@ -62,7 +62,7 @@ int64_t tls_trust_store_stamp(const char *directory);
 void tls_guard_resumption(SSL_CTX *ssl);
 void tls_limit_resumption(X509_STORE_CTX *verification);
 
-/* Lets the store's verifications choose among CAs with the same name (tls_issuers.c). */
+/* Lets the store's verifications choose among CAs with the same name, and their lists (tls_issuers.c). */
 void tls_tell_namesakes_apart(X509_STORE *store);
 
 /* Makes one verification look its certificates up in the revocation lists (tls_revocation.c). */

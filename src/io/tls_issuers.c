@@ -48,7 +48,36 @@ static int find_issuer(X509 **issuer, X509_STORE_CTX *verification, X509 *certif
     return rc;
 }
 
+static bool has_namesakes(const X509_STORE_CTX *verification, const X509_NAME *name)
+{
+    STACK_OF(X509) *all =
+        X509_STORE_CTX_get1_certs((X509_STORE_CTX *)(uintptr_t)verification, name);
+    bool has_some = sk_X509_num(all) > 1;
+
+    sk_X509_pop_free(all, X509_free);
+    return has_some;
+}
+
+/* The same goes for revocation lists. A namesake's list would refuse good clients, or with best_effort admit revoked ones.
+ * OpenSSL asks for the lists of the certificate at the current depth. */
+static STACK_OF(X509_CRL) * find_lists(const X509_STORE_CTX *verification, const X509_NAME *name)
+{
+    STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(verification, name);
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
+    int depth = MIN(X509_STORE_CTX_get_error_depth(verification) + 1, sk_X509_num(chain) - 1);
+    EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(chain, depth));
+
+    (void)ERR_set_mark();
+    if (sk_X509_CRL_num(lists) > 1 || has_namesakes(verification, name))
+        for (int i = sk_X509_CRL_num(lists); i-- > 0;)
+            if (X509_CRL_verify(sk_X509_CRL_value(lists, i), key) != 1)
+                X509_CRL_free(sk_X509_CRL_delete(lists, i));
+    (void)ERR_pop_to_mark();
+    return lists;
+}
+
 void tls_tell_namesakes_apart(X509_STORE *store)
 {
+    X509_STORE_set_lookup_crls(store, find_lists);
     X509_STORE_set_get_issuer(store, find_issuer);
 }

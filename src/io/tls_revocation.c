@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 
@@ -103,6 +104,8 @@ static int check_above_anchor(X509_STORE_CTX *verification)
 static int conclude(X509_STORE_CTX *verification, int error)
 {
     X509_STORE_CTX_set_error(verification, error);
+    if (error == X509_V_OK)
+        ERR_clear_error(); /* The handshake would fail for what a bad signature has left there. */
     return error == X509_V_OK;
 }
 

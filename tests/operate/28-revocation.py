@@ -300,6 +300,41 @@ def two_cas_with_one_name_both_count_and_a_third_does_not():
 
 
 @check
+def each_of_two_cas_with_one_name_has_its_own_list():
+    authorities = [Certificate(is_ca=True, name="CA") for _ in range(2)]
+    clients = [(Certificate(authority), Certificate(authority)) for authority in authorities]
+    lists = [authority.revokes(revoked) for authority, (_, revoked) in zip(authorities, clients)]
+    for crl_check, count, wanted in (
+        ("true", 2, [True, False, True, False]),
+        ("best_effort", 2, [True, False, True, False]),
+        ("true", 1, [True, False, False, False]),
+        ("best_effort", 1, [True, False, True, True]),
+    ):
+        conf, port = serving(PEERS["valid"].file, b"".join(authority.pem for authority in authorities))
+        conf += f"ssl_options.crl_check = {crl_check}\nssl_options.crl_file = {write(*lists[:count])}"
+        with Configured(conf):
+            for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+                seen = [Visitor(port, client, version).visit() == "admitted" for pair in clients for client in pair]
+                eq(seen, wanted, f"{crl_check} with {count}")
+
+
+@check
+def a_new_list_does_not_wait_for_a_usable_certificate():
+    with open(PEERS["valid"].file, "rb") as valid, open(Certificate(root, begin=TOMORROW - 1).file, "rb") as early:
+        conf, port = serving(write(valid.read(), name="own"), root.pem)
+        unusable = early.read(), b"damaged"
+    conf += f"ssl_options.crl_check = peer\nssl_options.crl_file = {write(good.revokes(), name='list')}"
+    with Configured(conf) as broker:
+        for text in unusable:
+            client = Certificate(good)
+            eq(Visitor(port, client).visit(), "admitted")
+            write(text, name="own"), write(good.revokes(client), name="list")
+            broker.ctl("reload")
+            eq([Visitor(port, one).visit() for one in (client, PEERS["valid"])], ["refused", "admitted"])
+            eq(ssl.get_server_certificate(("127.0.0.1", port)).encode(), PEERS["valid"].pem)
+
+
+@check
 def a_renewal_replaces_a_valid_certificate_only_by_a_valid_one():
     def renew(certificate):
         with open(certificate.file, "rb") as file:

@@ -14,11 +14,12 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 COLUMNS = "name", "host", "port", "ssl", "ssl_protocol", "ssl_key_exchange", "ssl_cipher", "ssl_hash"
-stomp_port, web_port = free_port(), free_port()
+stomp_port, web_port, mqtt_port = free_port(), free_port(), free_port()
 broker = Configured(
     f"proxy_protocol = true\nloopback_users = none\nstomp.proxy_protocol = true\nstomp.listeners.tcp.1 = {stomp_port}\n"
-    f"web_stomp.tcp.port = {web_port}\nmanagement.path_prefix = /mq",
-    plugins="[rabbitmq_management,rabbitmq_stomp,rabbitmq_web_stomp].",
+    f"web_stomp.tcp.port = {web_port}\nmanagement.path_prefix = /mq\n"
+    f"mqtt.proxy_protocol = true\nmqtt.listeners.tcp.1 = {mqtt_port}",
+    plugins="[rabbitmq_management,rabbitmq_stomp,rabbitmq_web_stomp,rabbitmq_mqtt].",
     starts=False,
 )
 
@@ -78,6 +79,16 @@ def other_headers_show_what_they_have():
     client = connect(port=broker.port, before=b"PROXY TCP6 2001:db8::1 2001:db8::2 6000 5671\r\n")
     eq(shown(6000), ["[2001:db8::1]:6000 -> [2001:db8::2]:5671", "2001:db8::2", 5671, *plain])
     client.end()
+
+
+@check
+def the_listeners_port_chooses_the_vhost_of_mqtt():
+    api.put("/vhosts/listener"), api.put("/vhosts/balancer")
+    api.put("/global-parameters/mqtt_port_to_vhost_mapping", {"value": {mqtt_port: "listener", 443: "balancer"}})
+    login = b"\0\4MQTT\4\xc2\0\0\0\1c\0\5guest\0\5guest"
+    with dial(mqtt_port, header(7000, b"") + bytes([0x10, len(login)]) + login) as link:
+        eq(link.recv(4), b"\x20\2\0\0")
+        eq([row["vhost"] for row in api.get("/connections") if row["peer_port"] == 7000], ["listener"])
 
 
 @check

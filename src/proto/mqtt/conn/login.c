@@ -21,13 +21,12 @@ static void look_up_vhost(const struct mqtt_conn *conn, struct str parameter, st
         table_find_longstr(map.bytes, key, vhost);
 }
 
+/* As in RabbitMQ, it is the listener's port that counts, and not that of a load balancer. */
 static void look_up_port(const struct mqtt_conn *conn, struct str *vhost)
 {
-    const struct connection_description about = {.peer = &conn->client.peer,
-                                                 .stream = &conn->client.stream};
     char port[8];
 
-    snprintf(port, sizeof port, "%u", ntohs(connection_ends_of(&about).server.sin6_port));
+    snprintf(port, sizeof port, "%u", listener_port(conn->client.base.port->listener));
     look_up_vhost(conn, STR("mqtt_port_to_vhost_mapping"), str_from_c(port), vhost);
 }
 
