@@ -95,6 +95,9 @@ enum table_equality {
 bool table_value_equals(const struct table_value *a, const struct table_value *b,
                         enum table_equality how);
 
+/* Returns a hash of a valid table that does not depend on the order of its entries, nor on that in nested tables. */
+uint64_t table_hash_unordered(struct str table);
+
 /* Write the value as RabbitMQ prints it between the quotes of "received the value '10' of type
  * 'signedint'": longstr as it is, others in Erlang's notation (on one line, where RabbitMQ breaks
  * long ones). Ends with a NUL; cut at `cap` - 1 bytes. Returns the length written. */

@@ -108,3 +108,37 @@ bool table_value_equals(const struct table_value *a, const struct table_value *b
         return str_equals(a->bytes, b->bytes);
     }
 }
+
+static uint64_t hash_value(const struct table_value *value, uint64_t seed)
+{
+    uint64_t hash = str_hash(str_of(&value->tag, 1), seed);
+    struct table_value item;
+    struct table_iter iter;
+    char text[64];
+
+    if (value->tag == 'F') {
+        uint64_t nested = table_hash_unordered(value->bytes);
+        return str_hash(str_of(&nested, sizeof nested), hash);
+    }
+    if (value->tag == 'A') {
+        for (table_iter_init(&iter, value->bytes); array_next(&iter, &item);)
+            hash = hash_value(&item, hash);
+        return hash;
+    }
+    return str_hash(class_of(value->tag) == 'S'
+                        ? value->bytes
+                        : str_of(text, table_value_text(value, text, sizeof text)),
+                    hash);
+}
+
+uint64_t table_hash_unordered(struct str table)
+{
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+    uint64_t sum = 0;
+
+    for (table_iter_init(&iter, table); table_next(&iter, &name, &value);)
+        sum += hash_value(&value, str_hash(name, 0));
+    return sum;
+}

@@ -16,6 +16,24 @@ def plain(site, **more):
 
 
 @check
+def the_same_definition_with_keys_in_another_order_restarts_nothing():
+    site = Site(ours)
+    site.ch.exchange("x", "topic", durable=True)
+    site.queue("out", x_max_length=1, x_overflow="reject-publish")
+    value = {"src_uri": site.local, "src_exchange": "x", "src_exchange_key": "#", "src_prefetch_count": 1}
+    value |= {"dest_uri": site.local, "dest_queue": "out", "src_consumer_args": {"a": 1, "b": 2}}
+    site.shovel(**value)
+    site.fill("k", numbers(3), "x")
+    queues = site.names("queues")
+    site.set("shovel", "s", **dict(sorted({**value, "src_consumer_args": {"b": 2, "a": 1}}.items())))
+    site.shovel("later", src_uri=site.local, src_queue="a", dest_uri=site.local, dest_queue="b")
+    eq(site.names("queues"), sorted([*queues, "a", "b"]))
+    site.expect_with_duplicates("out", numbers(3))
+    site.set("shovel", "s", **{**value, "src_consumer_args": {"a": 2, "b": 1}})
+    until(lambda: not set(queues) <= set(site.names("queues")), "a restart for a real change")
+
+
+@check
 def status_restart_and_delete():
     here = Site(ours)
     here.shovel(**plain(here, reconnect_delay=0, internal=True, src_consumer_name="mover"))

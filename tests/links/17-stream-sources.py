@@ -5,12 +5,10 @@ import itertools
 import json
 import pathlib
 import time
-from urllib.parse import quote, unquote
 
 from fake_clock import HOUR, FakeClock
 from harness import TOKKI, check, eq, main, unique, until
 from links import Cable, Site, numbers, start_other, start_ours
-from wire import connect
 
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
@@ -282,10 +280,7 @@ def a_queue_whose_messages_have_offsets_loses_none():
 
 class KoreanSite(Site):
     def __init__(self, broker):
-        super().__init__(broker, quote(unique("주문")))
-
-    def channel(self):
-        return connect(port=self.broker.port, vhost=unquote(self.vhost)).channel()
+        super().__init__(broker, unique("주문"))
 
 
 @check

@@ -28,12 +28,19 @@ void host_forget(struct bridge_host *host, struct bridge *bridge)
     host_wake(host);
 }
 
+/* Tools write the keys of an unchanged definition in any order, and a restart would delete a src-exchange shovel's backlog. */
+static bool is_same_definition(struct str a, struct str b)
+{
+    return str_equals(a, b) ||
+           (a.len == b.len && table_hash_unordered(a) == table_hash_unordered(b));
+}
+
 static bool follows_plan(const struct bridge *bridge, const struct bridge_plan *plan)
 {
     return bridge->plan.incarnation == plan->incarnation &&
            bridge->plan.objection == plan->objection &&
            str_equals(bridge->plan.author, plan->author) &&
-           str_equals(bridge->plan.definition, plan->definition);
+           is_same_definition(bridge->plan.definition, plan->definition);
 }
 
 void host_want(struct bridge_host *host, const struct bridge_plan *plan, uint64_t id, bool is_here)

@@ -130,7 +130,19 @@ static bool misuses_login(const struct set_member *member, const struct setting 
            named.data && !str_equals(definition_text(member->overrides, key, named), named);
 }
 
-/* The member's overrides stand first in the definition, where a search finds them first. */
+/* Each key is written once, so that the order of the definition's entries means nothing. */
+static void write_with_overrides(struct writer *w, struct str own, struct str overrides)
+{
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    writer_str(w, overrides);
+    for (table_iter_init(&iter, own); table_next(&iter, &name, &value);)
+        if (!table_find(overrides, name, &(struct table_value){0}))
+            table_put(w, name, &value);
+}
+
 static void want_link(const struct federated *object, struct str upstream, struct set_member member)
 {
     struct bridge_plan plan = object->plan;
@@ -149,8 +161,7 @@ static void want_link(const struct federated *object, struct str upstream, struc
     if (own.len == 0)
         return;
     w = writer_of(mem_alloc(overrides.len + own.len), overrides.len + own.len);
-    writer_str(&w, overrides);
-    writer_str(&w, own);
+    write_with_overrides(&w, own, overrides);
     plan.upstream = upstream;
     plan.definition = writer_text(&w);
     plan.author = has_own_uri ? member.author : author_of(parameter);
