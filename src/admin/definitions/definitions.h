@@ -79,4 +79,7 @@ json_t *definitions_describe(const struct node *node, const struct str *vhost);
 /* All that is published in `catalog`, as if it were the node's. The caller's. Thread: a reader of that catalog. */
 json_t *definitions_describe_catalog(const struct node *node, const struct catalog *catalog);
 
+/* Replaces an Erlang module by the usual name of its queue type, and removes the key if it has null or "undefined". */
+void definitions_normalize_queue_type(json_t *object, const char *key);
+
 #endif

@@ -40,7 +40,7 @@ static const char *queue_type_of(const json_t *value)
     return NULL;
 }
 
-static void normalize_queue_type(json_t *object, const char *key)
+void definitions_normalize_queue_type(json_t *object, const char *key)
 {
     const json_t *value = json_object_get(object, key);
 
@@ -194,7 +194,7 @@ static json_t *metadata_of(const json_t *vhost)
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (is_told(json_object_get(vhost, keys[i])))
             json_object_set(metadata, keys[i], json_object_get(vhost, keys[i]));
-    normalize_queue_type(metadata, "default_queue_type");
+    definitions_normalize_queue_type(metadata, "default_queue_type");
     json_decref(former);
     return metadata;
 }
@@ -557,7 +557,7 @@ static bool read_queue_arguments(struct reader *reader, struct str vhost,
 
     if (!arguments)
         return false;
-    normalize_queue_type(arguments, "x-queue-type");
+    definitions_normalize_queue_type(arguments, "x-queue-type");
     if (!type && is_told(told) && json_string_length(told) > 0)
         reader_note(reader, "its 'type' is unknown and has no effect");
     if (type && !json_object_get(arguments, "x-queue-type") &&

@@ -139,6 +139,7 @@ static void declare_queue(struct import_call *self, struct broker_shard *here, s
         .arguments = wanted->arguments,
         .durable = wanted->durable,
         .auto_delete = wanted->auto_delete,
+        .is_of_import = true,
     };
     queue_declare_start(here, &declare);
 }

@@ -590,6 +590,16 @@ static const struct queue_record *find_existing(const struct queue_declare *decl
     return queue ? queue : view_find_queue(view, declare->name);
 }
 
+/* An import is no use of a queue. If it renewed x-expires, a job that repeats it would keep every unused queue. */
+static bool must_leave_alone(const struct queue_declare *declare, struct broker_shard *here,
+                             const struct queue_record *queue)
+{
+    return declare->is_of_import &&
+           policy_queue_effective(&here->policies, broker_view(here, declare->vhost), queue->name,
+                                  queue->arguments)
+                   .expires_ms != QUEUE_NO_TTL;
+}
+
 static void declare_look_up(struct operation *operation, struct broker_shard *here)
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
@@ -598,7 +608,7 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
                    : declare_check_new(declare, here->node);
 
     declare->own_name_len = 0;
-    if (rc != 0) {
+    if (rc != 0 || (queue && must_leave_alone(declare, here, queue))) {
         operation_return(operation, here);
     } else if (queue) {
         if (!str_equals(queue->name, declare->name)) {
@@ -619,7 +629,7 @@ struct str queue_default_type(const struct node_settings *settings, const struct
     struct str type;
 
     if (setting && table_find_longstr(setting->value, STR("default_queue_type"), &type) &&
-        type.len > 0)
+        type.len > 0 && !str_equals(type, STR("undefined"))) /* 0.11.0 stored that word. */
         return type;
     return settings->default_queue_type.len > 0 ? settings->default_queue_type : STR("classic");
 }

@@ -19,7 +19,8 @@ struct queue_declare {
     bool auto_delete;
     bool is_server_named; /* the broker has made up the name, which no client can guess */
     bool is_internal;     /* the broker needs it for its own state */
-    bool place_here;      /* a new one belongs on the shard that asks */
+    bool is_of_import;
+    bool place_here;  /* a new one belongs on the shard that asks */
     bool is_restored; /* It has the arguments of an earlier queue, which are taken as they are. */
     bool has_home;    /* A new one belongs on the node `home`, whatever its locator says. */
 

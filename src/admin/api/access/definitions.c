@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Definitions of the node, or of one vhost: all at once. */
+#include "admin/api/access/vhosts.h"
 #include "admin/api/routes.h"
 #include "admin/definitions/definitions.h"
 #include "admin/json/json.h"
@@ -99,8 +100,28 @@ static void answer_import(struct request *request, int rc, struct definitions *d
                        json_pack("{s:o}", "notes", json_of_text(lines_end(&definitions->notes))));
 }
 
+/* Returns the names of the document's vhosts that do not exist. */
+static json_t *list_new_vhosts(const struct request *request)
+{
+    json_t *names = json_array();
+    struct reclaim_pin pin;
+    json_t *entry;
+    size_t i;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    json_array_foreach(json_object_get(request->body, "vhosts"), i, entry)
+    {
+        json_t *name = json_object_get(entry, "name");
+        if (name && !catalog_find_vhost(request->node->catalog, json_text(name)))
+            json_array_append(names, name);
+    }
+    reclaim_unpin(request->node->reclaim, &pin);
+    return names;
+}
+
 static void import(struct request *request, const struct str *vhost)
 {
+    json_t *new_vhosts = list_new_vhosts(request);
     json_t *document = definitions_without_start_times(request->node, vhost, request->body);
     struct definitions definitions;
     int rc = 0;
@@ -116,6 +137,9 @@ static void import(struct request *request, const struct str *vhost)
     if (!request->skips_unchanged ||
         definitions_have_changed(&definitions, request->node, &request->body, 1))
         rc = definitions_import(&definitions, request->node, caller_identity(&request->caller));
+    for (size_t i = 0; rc == 0 && i < json_array_size(new_vhosts); i++)
+        rc = vhost_grant_to_creator(request, json_text(json_array_get(new_vhosts, i)));
+    json_decref(new_vhosts);
     answer_import(request, rc, &definitions);
     definitions_fini(&definitions);
     json_decref(document);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Limits of users and vhosts: numbers by name; a negative one is no limit. */
+#include "admin/api/access/limits.h"
+
 #include "admin/api/routes.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -59,11 +61,11 @@ static void get_limits_of_vhost(struct request *request)
 
 /* ---- changes ---- */
 
-static bool are_limits(struct request *request, const char *const *names)
+static bool are_limits(struct request *request, const json_t *limits, const char *const *names)
 {
     char reason[300];
 
-    if (json_are_limits(request->body, names, reason, sizeof reason))
+    if (json_are_limits(limits, names, reason, sizeof reason))
         return true;
     request_refuse(request, REQUEST_BAD, "%s", reason);
     return false;
@@ -94,19 +96,29 @@ static json_t *former_limits(const struct request *request)
     return copy;
 }
 
-/* What the body does not name stays. */
-static void patch_user_limits(struct request *request)
+bool user_limits_check(struct request *request, const json_t *limits)
 {
     static const char *const names[] = {"max-connections", "max-channels", LIMIT_PUBLISH_RATE,
                                         NULL};
-    json_t *limits;
 
-    if (!are_limits(request, names) || !request_finds_user(request, request->names[0]))
-        return;
-    limits = former_limits(request);
-    json_object_update(limits, (json_t *)(uintptr_t)request->body);
-    request_end(request, store(request, SETTING_USER_LIMITS, STR(""), request->names[0], limits));
-    json_decref(limits);
+    return are_limits(request, limits, names);
+}
+
+int user_limits_add(const struct request *request, const json_t *limits)
+{
+    json_t *all = former_limits(request);
+    int rc;
+
+    json_object_update(all, (json_t *)(uintptr_t)limits);
+    rc = store(request, SETTING_USER_LIMITS, STR(""), request->names[0], all);
+    json_decref(all);
+    return rc;
+}
+
+static void patch_user_limits(struct request *request)
+{
+    if (user_limits_check(request, request->body) && request_finds_user(request, request->names[0]))
+        request_end(request, user_limits_add(request, request->body));
 }
 
 static void put_vhost_limits(struct request *request)
@@ -117,7 +129,7 @@ static void put_vhost_limits(struct request *request)
     struct str vhost = request->names[0];
     struct refusal refusal;
 
-    if (!are_limits(request, names) || !request_finds_vhost(request, vhost))
+    if (!are_limits(request, request->body, names) || !request_finds_vhost(request, vhost))
         return;
     if (parameters_check_room(request->node, vhost, SETTING_VHOST_LIMITS, STR(""), &refusal) != 0 ||
         (bytes && share_check_limit(request->node, json_integer_value(bytes), &refusal) != 0))

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Users: name, password, tags. */
+#include "admin/api/access/limits.h"
 #include "admin/api/access/link_authors.h"
 #include "admin/api/routes.h"
 #include "admin/json/parameter_secrets.h"
@@ -197,6 +198,8 @@ static void store(struct request *request, struct user_draft *draft,
 {
     struct str name = request->names[0];
     bool was_there = condition == SETTING_MUST_EXIST || user_exists(request);
+    const json_t *limits = json_object_get(request->body, "limits");
+    bool has_limits = json_object_size(limits) > 0;
     char reason[300];
     int rc;
 
@@ -205,9 +208,11 @@ static void store(struct request *request, struct user_draft *draft,
     } else if (!user_draft_read(draft, &request->node->settings.passwords, request->body, reason,
                                 sizeof reason)) {
         request_refuse(request, REQUEST_BAD, "%s", reason);
-    } else {
+    } else if (!has_limits || user_limits_check(request, limits)) {
         rc = users_put(request->node, caller_identity(&request->caller), name, &draft->user,
                        draft->has_password ? &draft->password : NULL, condition);
+        if (rc == 0 && has_limits)
+            rc = user_limits_add(request, limits);
         if (rc == ERR_EXISTS)
             request_refuse(request, REQUEST_EXISTS, "User \"%.*s\" already exists", STR_ARG(name));
         else

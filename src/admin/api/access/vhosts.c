@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Virtual hosts. */
+#include "admin/api/access/vhosts.h"
+
 #include "admin/api/routes.h"
+#include "admin/definitions/definitions.h"
 #include "admin/json/json.h"
 #include "admin/request/message_stats.h"
 #include "admin/totals/sums.h"
+#include "auth/user/grants.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/control/administration.h"
@@ -118,6 +122,15 @@ static json_t *stored_metadata(const struct request *request)
     return metadata;
 }
 
+static bool has_metadata(const struct request *request)
+{
+    json_t *metadata = stored_metadata(request);
+    bool has_some = json_object_size(metadata) > 0;
+
+    json_decref(metadata);
+    return has_some;
+}
+
 /* With an unknown type, no client could declare a durable queue without naming one. Exports have "undefined". */
 static bool is_queue_type(struct str name)
 {
@@ -126,20 +139,31 @@ static bool is_queue_type(struct str name)
                                          name);
 }
 
-/* What is set already, changed by what the body names. False: the request was refused. */
-static bool read_metadata(struct request *request, json_t **out)
+/* What is set already, changed by what the body names. With `resets`, the rest is removed, except for the protection.
+ * The form of RabbitMQ's page has its own spelling of the queue type. False: the request was refused. */
+static bool read_metadata(struct request *request, bool resets, json_t **out)
 {
+    json_t *type = json_object_get(request->body, "default_queue_type");
     json_t *value;
 
-    if (!is_queue_type(json_text(json_object_get(request->body, "default_queue_type")))) {
+    if (!type)
+        type = json_object_get(request->body, "defaultqueuetype");
+    if (!is_queue_type(json_text(type))) {
         request_refuse(request, REQUEST_BAD,
                        "The default queue type must be classic, quorum or stream");
         return false;
     }
     *out = stored_metadata(request);
-    for (size_t i = 0; i < ARRAY_LEN(metadata_keys); i++)
-        if ((value = json_object_get(request->body, metadata_keys[i])))
+    for (size_t i = 0; i < ARRAY_LEN(metadata_keys); i++) {
+        value = json_object_get(request->body, metadata_keys[i]);
+        if (value && !json_is_null(value))
             json_object_set(*out, metadata_keys[i], value);
+        else if ((value || resets) && strcmp(metadata_keys[i], "protected_from_deletion") != 0)
+            json_object_del(*out, metadata_keys[i]);
+    }
+    if (type)
+        json_object_set(*out, "default_queue_type", type);
+    definitions_normalize_queue_type(*out, "default_queue_type");
     value = json_object_get(*out, "tags");
     if (!value || json_normalize_tags(*out))
         return true;
@@ -175,13 +199,22 @@ static int add_vhost(const struct request *request, const json_t *metadata)
     return rc;
 }
 
-/* Who makes a vhost over HTTP may use it, as in RabbitMQ. */
-static int grant_all(const struct request *request)
+int vhost_grant_to_creator(const struct request *request, struct str name)
 {
     const struct permission_patterns all = {{STR(".*"), STR(".*"), STR(".*")}};
+    struct str user = identity_name(&request->caller.identity);
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool is_due;
+    int rc = 0;
 
-    return permissions_put(request->node, caller_identity(&request->caller), request->names[0],
-                           identity_name(&request->caller.identity), &all);
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, name);
+    is_due = !request->caller.is_local && vhost && !grants_exist(catalog_view(vhost), user);
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (is_due)
+        rc = permissions_put(request->node, caller_identity(&request->caller), name, user, &all);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 /* Tracing is no property that is kept: it ends with the node. */
@@ -200,7 +233,7 @@ static void put_tracing(struct request *request)
         request_end(request, follow_tracing(request));
 }
 
-static void put_vhost(struct request *request)
+static void change_vhost(struct request *request, bool resets)
 {
     json_t *metadata;
     bool is_new;
@@ -210,7 +243,7 @@ static void put_vhost(struct request *request)
         request_refuse(request, REQUEST_BAD, "A virtual host needs a name");
         return;
     }
-    if (!read_metadata(request, &metadata))
+    if (!read_metadata(request, resets, &metadata))
         return;
     rc = add_vhost(request, metadata);
     is_new = rc == 0;
@@ -223,20 +256,26 @@ static void put_vhost(struct request *request)
             STR_ARG(request->names[0]), (unsigned long long)node_limits(request->node)->vhosts_max);
         return;
     }
-    if (rc == 0 && json_object_size(metadata) > 0)
+    if (rc == 0 && (json_object_size(metadata) > 0 || has_metadata(request)))
         rc = put_metadata(request, metadata);
-    if (rc == 0 && is_new && !request->caller.is_local)
-        rc = grant_all(request);
+    if (rc == 0 && is_new)
+        rc = vhost_grant_to_creator(request, request->names[0]);
     if (rc == 0)
         rc = follow_tracing(request);
     json_decref(metadata);
     request_end_put(request, rc, !is_new);
 }
 
+/* Over HTTP the body is the whole desired state, as in RabbitMQ. */
+static void put_vhost(struct request *request)
+{
+    change_vhost(request, !request->caller.is_local);
+}
+
 static void patch_vhost(struct request *request)
 {
     if (request_finds_vhost(request, request->names[0]))
-        put_vhost(request);
+        change_vhost(request, false);
 }
 
 static void delete_vhost(struct request *request)
