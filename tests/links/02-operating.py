@@ -31,6 +31,7 @@ def the_same_definition_with_keys_in_another_order_restarts_nothing():
     site.expect_with_duplicates("out", numbers(3))
     site.set("shovel", "s", **{**value, "src_consumer_args": {"a": 2, "b": 1}})
     until(lambda: not set(queues) <= set(site.names("queues")), "a restart for a real change")
+    site.delete_shovel(), site.delete_shovel("later")
 
 
 @check
