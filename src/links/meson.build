@@ -59,6 +59,7 @@ sources += files(
   'run/own_policies.c',
   'run/plans.c',
   'run/queue_cleanup.c',
+  'run/queue_doubt.c',
   'run/queue_lifetime.c',
   'run/queue_link.c',
   'run/protocol_choice.c',

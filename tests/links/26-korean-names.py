@@ -19,6 +19,8 @@ ctl(ours, "set_cluster_name", "ours")
 class LikeRabbitMQ3(Cable):
     """It makes a TokkiMQ look like RabbitMQ 3.13, which crashes at each refusal with a Korean character."""
 
+    crashes = 0
+
     def relay(self, source, sink):
         if not TOKKI or source.getpeername()[1] != other.port:
             return super().relay(source, sink)
@@ -27,6 +29,7 @@ class LikeRabbitMQ3(Cable):
             while len(head := frames.read(7)) == 7:
                 rest = frames.read(int.from_bytes(head[3:], "big") + 1)
                 if head[0] == 1 and rest.startswith(CHANNEL_CLOSE) and not rest[7:7 + rest[6]].isascii():
+                    self.crashes += 1
                     source.shutdown(socket.SHUT_RDWR)
                     sink.sendall(struct.pack(">BHI", 1, 0, len(CRASH)) + CRASH + b"\xce")
                     break
@@ -117,6 +120,56 @@ def a_refused_request_of_a_migration_repeats_no_message():
     there.fill("k", ["arrives"], "y")
     eq(subscriber.delivery().body, b"arrives")
     eq(channels_of(there, "full"), consumer)
+
+
+def move(here, there, queue, role="followed-queue", is_export=False):
+    ends = {"src_uri": there.uri, "dest_uri": here.local, "dest_protocol": "local"}
+    if is_export:
+        ends = {"src_uri": here.local, "dest_uri": there.uri, "src_protocol": "local"}
+    here.queue(queue), there.queue(queue)
+    here.shovel(queue, migration=role, src_queue=queue, dest_queue=queue, reconnect_delay=1, **ends)
+
+
+def consumer_at(site, queue):
+    channel = site.channel()
+    channel.consume(queue, no_ack=True)
+    return channel
+
+
+@check
+def the_move_of_a_deleted_queue_waits_until_it_is_back():
+    for vhost, name, role in ("v", "주문", "followed-queue"), ("가상", "order", "followed-queue"), ("v", "주문", "queue"):
+        here, there, there.uri = sites(vhost)
+        if role == "followed-queue":
+            forward(here, there)
+        move(here, there, name, role), move(here, there, "work", role)
+        orders, work = consumer_at(here, name), consumer_at(here, "work")
+        until(lambda: there.consumers(name) == 1)
+        there.ch.rpc("queue.delete", queue=name)
+        here.status(name, reason="NOT_FOUND")
+        there.fill(there.queue(name), ["is back"])
+        eq(orders.delivery().body, b"is back")
+        there.fill("work", ["arrives"])
+        eq(work.delivery().body, b"arrives")
+
+
+@check
+def a_queue_that_is_gone_or_exclusive_crashes_the_connection_only_once():
+    name = "주문" * 42
+    for is_export, is_replaced in (False, False), (False, True), (True, False):
+        there, cable = Site(other), LikeRabbitMQ3(other.port)
+        here, there.uri = Site(ours, there.vhost), there.uri_at(cable.port)
+        forward(here, there)
+        here.status(FORWARDING, ready=True)
+        move(here, there, name, is_export=is_export), move(here, there, "결제", is_export=is_export)
+        there.ch.rpc("queue.delete", queue=name)
+        if is_replaced:
+            there.ch.queue(name, exclusive=True)
+        here.status(name, reason="NOT_FOUND")
+        old, new = (here, there) if is_export else (there, here)
+        old.fill("결제", numbers(3))
+        eq(new.bodies("결제", 3), numbers(3))
+        assert cable.crashes <= 1, cable.crashes
 
 
 main()

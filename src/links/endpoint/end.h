@@ -163,8 +163,9 @@ struct end {
     bool gives_no_credit; /* Its owner sets this for a placeholder (run/source_keeper.h). */
     /* The owner of a source may set these two. */
     enum end_urgency urgency;
-    bool owns_queue;     /* The queue and its messages go when the end is closed. */
-    bool has_lost_queue; /* It fails because a mandatory message has found no queue. */
+    bool owns_queue; /* The queue and its messages go when the end is closed. */
+    bool
+        has_lost_queue; /* It fails because its consumer was cancelled, or a mandatory message has found no queue. */
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];

@@ -283,6 +283,7 @@ static void on_method(struct remote_channel *channel, uint16_t number, uint32_t 
         on_return(self, &args->basic_return);
         break;
     case AMQP_BASIC_CANCEL:
+        end->has_lost_queue = true;
         end_fail(end, "the consumer was cancelled: its queue is gone");
         break;
     case AMQP_CHANNEL_OPEN_OK:

@@ -265,6 +265,11 @@ static void set_error(struct bridge *bridge, bool at_source, const char *reason,
     memcpy(bridge->error, error, sizeof error);
 }
 
+void bridge_explain_wait(struct bridge *bridge, bool at_source, const char *reason)
+{
+    set_error(bridge, at_source, reason, true);
+}
+
 /* While the destination is out of reach, other consumers of the source may have its messages. Without confirms, a message
  * is in flight only if its retry has made the destination fail, and it must not block the link for ever. */
 static bool source_outlives_destination(struct bridge *bridge)
@@ -406,6 +411,8 @@ static void on_failed(void *context, struct end *end, const char *reason)
     const struct bridge_kind *kind = bridge->plan.kind;
     bool at_source = bridge->mover.has_source && end == bridge->mover.source;
 
+    if (kind->failing)
+        kind->failing(bridge, end, reason);
     if (at_source && bridge->stop == BRIDGE_STAYS && kind->expects_failure &&
         kind->expects_failure(bridge, reason))
         bridge->stop = BRIDGE_RESTARTS;
@@ -586,6 +593,18 @@ void bridge_activate(void *context, const struct end_reply *reply)
         mover_update_flow(&bridge->mover);
 }
 
+/* A deleted bridge connects only to clean up, which must not wait. */
+static void end_waiting(struct bridge *bridge)
+{
+    const struct bridge_kind *kind = bridge->plan.kind;
+    uint32_t wait_ms = kind->wait_ms && bridge->stop == BRIDGE_STAYS ? kind->wait_ms(bridge) : 0;
+
+    if (wait_ms > 0)
+        start_timer(bridge, wait_ms);
+    else if (check_definition(bridge))
+        open_destination(bridge);
+}
+
 static void on_timer(struct timer *timer)
 {
     struct bridge *bridge = CONTAINER_OF(timer, struct bridge, timer);
@@ -600,8 +619,8 @@ static void on_timer(struct timer *timer)
         open_source(bridge);
     else if (bridge->state == BRIDGE_STARTING)
         check_progress(bridge, bridge->mover.source);
-    else if (check_definition(bridge))
-        open_destination(bridge);
+    else
+        end_waiting(bridge);
 }
 
 static enum ack_mode ack_mode_of(struct str definition)

@@ -55,6 +55,10 @@ struct bridge_kind {
     void (*finished)(struct bridge *bridge); /* after BRIDGE_FINISHES */
     /* The source has failed. If this returns true, the bridge restarts at once and reports nothing. */
     bool (*expects_failure)(struct bridge *bridge, const char *reason);
+    /* This end has failed, and is still open. */
+    void (*failing)(struct bridge *bridge, const struct end *end, const char *reason);
+    /* The bridge is about to connect. Unless this returns 0, it waits so much longer and asks again. */
+    uint32_t (*wait_ms)(struct bridge *bridge);
     void (*fini)(struct bridge *bridge);
 };
 
@@ -154,6 +158,8 @@ struct broker_shard *bridge_broker(const struct bridge *bridge);
 const char *bridge_trouble(const struct bridge *bridge);
 /* Returns whether the last failure was a crash of RabbitMQ's connection, as after a failed conversion. */
 bool bridge_has_remote_crashed(const struct bridge *bridge);
+/* Replaces the error of a bridge that waits. */
+void bridge_explain_wait(struct bridge *bridge, bool at_source, const char *reason);
 /* Returns false for a few seconds after the source of a running bridge has failed. */
 bool bridge_may_declare_source(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);

@@ -17,6 +17,7 @@ struct bridge_host {
     uint32_t storing; /* stream offsets on their way to the catalog: a stop waits for them ... */
     uint32_t storing_last; /* ... and a scan for those of shovels that have stopped */
     uint32_t amqp10_moves; /* migrating queues that have an AMQP 1.0 connection */
+    uint64_t probed_ms;    /* The last probe of queue_doubt.h began at this time. */
     uint32_t started;      /* by the scan at hand */
     uint64_t scan;
     uint64_t next_scan_ms; /* not before */

@@ -10,6 +10,7 @@
 #include "links/run/host.h"
 #include "links/run/migrated_message.h"
 #include "links/run/protocol_choice.h"
+#include "links/run/queue_doubt.h"
 #include "links/run/regular_deaths.h"
 #include "links/run/stream_offset.h"
 #include "links/run/stricter_limit.h"
@@ -51,6 +52,7 @@ struct queue_move {
     struct stream_offset offset;
     struct protocol_choice choice;
     struct request_backlog backlog;
+    struct queue_doubt doubt;
     struct str queue;
     struct str filter_properties;
     bool is_followed;
@@ -697,6 +699,8 @@ static void on_stopping(struct bridge *bridge)
     struct queue_move *self = move_of(bridge);
 
     stream_offset_stop(&self->offset, bridge);
+    if (bridge->stop >= BRIDGE_LEAVES)
+        queue_doubt_end(&self->doubt);
     self->linger_ends_ms =
         self->is_consuming && bridge->stop == BRIDGE_SWITCHES && !self->choice.is_stream
             ? now_ms(self) + LINGER_MS
@@ -736,6 +740,16 @@ static void on_failed(struct bridge *bridge)
     else if (self->is_consuming && self->choice.conversion == CONVERSION_TRUSTED)
         self->has_passed_returns = false;
     end_turn(self);
+}
+
+static void on_failing(struct bridge *bridge, const struct end *end, const char *reason)
+{
+    queue_doubt_note_failure(&move_of(bridge)->doubt, bridge, move_of(bridge)->queue, end, reason);
+}
+
+static uint32_t wait_ms(struct bridge *bridge)
+{
+    return queue_doubt_wait_ms(&move_of(bridge)->doubt);
 }
 
 static void fini(struct bridge *bridge)
@@ -778,5 +792,7 @@ const struct bridge_kind queue_move_kind = {
     .clean_up = clean_up,
     .stopping = on_stopping,
     .failed = on_failed,
+    .failing = on_failing,
+    .wait_ms = wait_ms,
     .fini = fini,
 };
