@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Two brokers with MQTT and streams, for the tests of import-from and export-to."""
+import http.client
+import http.server
 import json
 import os
+import threading
 
 import stream_client
 from broker import free_port
@@ -38,19 +41,48 @@ def start_remote():
     return rabbit
 
 
+def relay_management(broker, edit):
+    """Returns the port of a relay to its API. For each GET, `edit(path, status, body)` returns a status and a body."""
+
+    class Relay(http.server.BaseHTTPRequestHandler):
+        def relay(self):
+            request = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            headers = {name: self.headers[name] for name in ("Authorization", "Content-Type") if name in self.headers}
+            connection = http.client.HTTPConnection("127.0.0.1", broker.http_port())
+            connection.request(self.command, self.path, request, headers)
+            answer = connection.getresponse()
+            status, body = answer.status, answer.read()
+            connection.close()
+            if self.command == "GET":
+                status, body = edit(self.path, status, body)
+            self.send_response(status)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_GET = do_PUT = do_POST = do_DELETE = relay
+
+        def log_message(self, *_):
+            pass
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.server_port
+
+
 class Move:
     """The move of a new vhost from `old` to `new`."""
 
-    def __init__(self, command, ours, remote):
+    def __init__(self, command, ours, remote, vhost=None):
         self.command, self.ours, self.remote = command, ours, remote
-        self.port = None  # A relay may stand in for the AMQP port of the remote broker.
+        self.port = self.http_port = None  # Relays may stand in for these ports of the remote broker.
         source, target = (remote, ours) if command == "import-from" else (ours, remote)
-        self.old = Site(source)
+        self.old = Site(source, vhost)
         self.new = Site(target, self.old.vhost)
 
     def run(self, *options, code=0, login="guest:guest"):
         uri = f"amqp://{login}@127.0.0.1:{self.port or self.remote.port}"
-        url = f"http://127.0.0.1:{self.remote.http_port()}"
+        url = f"http://127.0.0.1:{self.http_port or self.remote.http_port()}"
         return ctl(self.ours, self.command, uri, "--management", url, "-p", self.old.vhost, *options, code=code)
 
     def report(self, **options):

@@ -8,6 +8,7 @@ import struct
 from forwarding import FORWARDING, TAP, await_binding, forward, subscribe
 from harness import TOKKI, check, eq, main, unique, until
 from links import Cable, Site, ctl, numbers, start_other, start_ours
+from moving import Move, relay_management
 
 CHANNEL_CLOSE = struct.pack(">HH", 20, 40)
 CRASH = struct.pack(">HHHB14sHH", 10, 50, 541, 14, b"INTERNAL_ERROR", 0, 0)
@@ -170,6 +171,26 @@ def a_queue_that_is_gone_or_exclusive_crashes_the_connection_only_once():
         old.fill("결제", numbers(3))
         eq(new.bodies("결제", 3), numbers(3))
         assert cable.crashes <= 1, cable.crashes
+
+
+@check
+def a_single_vhost_moves_although_rabbitmq_4_cannot_export_it():
+    def like_rabbitmq_4(path, status, body):
+        return (500, b"") if TOKKI and path.startswith("/api/definitions/%") else (status, body)
+
+    for command in "import-from", "export-to":
+        run = Move(command, ours, other, unique("판매처"))
+        old, new, run.http_port = run.old, run.new, relay_management(other, like_rabbitmq_4)
+        Site(old.broker).queue("of another vhost")
+        old.ch.bind(old.queue("q"), old.ch.exchange("x", "topic", durable=True), "k")
+        old.api.put(f"/policies/{old.vhost}/p", {"pattern": "^q$", "definition": {"max-length": 9}})
+        old.fill("q", ["first"])
+        assert "0 vhosts, 0 users, 1 policies, 1 exchanges, 1 queues, 1 bindings" in run.run()
+        old.fill(old.queue("late"), ["late"])
+        run.run("--no-definitions")
+        new.fill("k", ["second"], "x")
+        eq((new.names("queues"), new.names("policies")), (["late", "q"], ["p"]))
+        eq(new.bodies("q", 2) + new.bodies("late", 1), ["first", "second", "late"])
 
 
 main()

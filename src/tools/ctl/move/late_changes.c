@@ -266,7 +266,7 @@ static json_t *read_target(struct move *move)
 {
     static const char *const listings[][2] = {
         {"exchanges", "vhost,name"}, {"queues", "vhost,name"}, {"bindings", NULL}};
-    json_t *all = side_get(&move->target, "definitions", move->options.vhost, NULL);
+    json_t *all = side_get_definitions(&move->target, move->options.vhost);
 
     for (size_t i = 0; all && i < ARRAY_LEN(listings); i++) {
         json_t *listed =

@@ -139,6 +139,41 @@ json_t *side_get(struct side *side, const char *what, const char *vhost, const c
     return side_call(side, "GET", path.data, NULL);
 }
 
+/* Returns what GET /api/definitions/VHOST has: no users or permissions, and objects without their vhost. */
+static json_t *definitions_of_vhost(const json_t *all, const char *vhost)
+{
+    static const char *const kinds[] = {"parameters", "policies", "queues", "exchanges",
+                                        "bindings"};
+    json_t *part = json_object();
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        json_t *list = json_array();
+
+        FOR_EACH_OBJECT (object, json_object_get(all, kinds[i])) {
+            if (!object_says(object, "vhost", vhost))
+                continue;
+            json_object_del(object, "vhost");
+            json_array_append(list, object);
+        }
+        json_object_set_new(part, kinds[i], list);
+    }
+    return part;
+}
+
+/* RabbitMQ 4.2 fails to export a single vhost with a Korean name, but it can export all vhosts. */
+json_t *side_get_definitions(struct side *side, const char *vhost)
+{
+    json_t *answer = side_get(side, "definitions", vhost, NULL);
+    json_t *all;
+
+    if (side->status != 500 || !vhost || text_is_ascii(str_from_c(vhost)))
+        return answer;
+    all = side_get(side, "definitions", NULL, NULL);
+    answer = all ? definitions_of_vhost(all, vhost) : NULL;
+    json_decref(all);
+    return answer;
+}
+
 int side_complain(const struct side *side, const char *action)
 {
     print_errorf("cannot %s %s: %s%s", action, side->shown, side->error,

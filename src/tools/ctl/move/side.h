@@ -33,6 +33,8 @@ const char *side_path(struct side *side, const char *path, const char *name);
 json_t *side_call(struct side *side, const char *method, const char *path, const json_t *body);
 /* Reads /api/WHAT, of one vhost unless that is NULL. `columns` may be NULL for all. The result is that of side_call. */
 json_t *side_get(struct side *side, const char *what, const char *vhost, const char *columns);
+/* Reads the definitions, of one vhost unless that is NULL. The result is that of side_call. */
+json_t *side_get_definitions(struct side *side, const char *vhost);
 /* Prints the last error as "cannot ACTION BROKER: ...", and returns the exit code. */
 int side_complain(const struct side *side, const char *action);
 

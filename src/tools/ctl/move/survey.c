@@ -229,7 +229,7 @@ int survey_take(struct move *move)
     const char *vhost = move->options.vhost;
 
     survey_fini(survey);
-    survey->definitions = side_get(&move->source, "definitions", vhost, NULL);
+    survey->definitions = side_get_definitions(&move->source, vhost);
     if (!survey->definitions && !(move->options.is_dry_run && move->source.status == 401))
         return side_complain(&move->source, "read the definitions of");
     survey->queues = survey_queues(move, &move->source);
