@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
 # An interrupted move loses no message that is on its last delivery.
+import json
 import uuid
 
 from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import ctl, numbers
-from moving import Move, amqp10, start_remote, start_with_plugins
+from moving import Move, amqp10, relay_management, start_remote, start_with_plugins
 from proton import Message
 
 DROPPED = "tokkimq.migration.dropped"
@@ -116,6 +117,32 @@ def a_message_that_rabbitmq_cannot_convert_survives_a_limit_of_0():
     move.old.api.delete(f"/policies/{move.old.vhost}/own")
     move.run("--mixed", "once")
     eq((set(move.new.ch.drain("once") + move.new.ch.drain(DROPPED)), leftovers(move.old)), (set(numbers(21)), []))
+
+
+@check
+def the_last_step_does_not_wait_for_the_consumer_of_a_deleted_queue():
+    def like_rabbitmq_3(path, status, body):
+        if TOKKI and path.startswith("/api/consumers/"):
+            row = {"consumer_tag": "tokkimq.migration.uncounted", "channel_details": []}
+            rows = [{**row, "queue": {"name": name, "vhost": old.vhost}} for name in deleted]
+            body = json.dumps(json.loads(body) + rows).encode()
+        return status, body
+
+    move, deleted = Move("import-from", ours, remote), ("gone", "replaced")
+    old, move.http_port = move.old, relay_management(remote, like_rabbitmq_3)
+    for name in "stays", *deleted:
+        old.queue(name, x_queue_type="quorum", x_delivery_limit=5)
+    move.run("--follow")
+    for name in deleted:
+        move.new.ch.consume(name)
+    until(lambda: set(deleted) <= {row["queue"]["name"] for row in old.api.get(f"/consumers/{old.vhost}")})
+    until(lambda: [old.consumers(name) for name in deleted] == [1, 1])
+    for name in deleted:
+        old.ch.rpc("queue.delete", queue=name)
+    old.queue("replaced", x_queue_type="quorum", x_delivery_limit=5)
+    assert DROPPED in leftovers(old)
+    move.run("--no-definitions")
+    eq(leftovers(old), [])
 
 
 @check

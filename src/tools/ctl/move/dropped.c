@@ -45,6 +45,14 @@ static bool change(const struct place *place, const char *method, const char *ki
     return has_worked;
 }
 
+static int complain(const struct place *place, const char *action)
+{
+    struct side *side = place->side;
+
+    return side_complain(
+        side, arena_print(&side->arena, "%s in vhost '%s' of", action, place->vhost).data);
+}
+
 /* ---- the beginning ---- */
 
 static bool outrank_limits(const struct place *place)
@@ -96,7 +104,7 @@ int dropped_begin(struct move *move)
         if (set_up(&place))
             continue;
         if (place.side->status / 100 != 4)
-            return side_complain(place.side, "set up a dead-letter queue at");
+            return complain(&place, "set up a dead-letter queue");
         json_object_clear(queues);
         escape_print_line(
             stderr, "Warning: Quorum queues of vhost '%s' have a delivery limit. " DROPPED_RISK,
@@ -107,12 +115,33 @@ int dropped_begin(struct move *move)
 
 /* ---- the end ---- */
 
+/* RabbitMQ 3.13 goes on listing the consumers of a deleted quorum queue, but without their channels. A new consumer may
+ * lack its channel too, so the queue must be gone, or be a successor that has no consumer. */
+static bool is_left_over(const json_t *consumer, const json_t *queues)
+{
+    const json_t *queue =
+        objects_first(queues, "name", json_string_in(json_object_get(consumer, "queue"), "name"));
+    const json_t *count = json_object_get(queue, "consumers");
+
+    if (!queues || json_object_size(json_object_get(consumer, "channel_details")) > 0)
+        return false;
+    return !queue || (json_is_integer(count) && json_integer_value(count) == 0);
+}
+
 /* The remote broker requeues for a shovel whose node has lost power only when it misses the heartbeats. */
 static bool has_shovel_consumer(const struct place *remote)
 {
-    json_t *consumers = side_get(remote->side, "consumers", remote->vhost, "consumer_tag");
-    bool has_any = objects_first(consumers, "consumer_tag", MIGRATION_UNCOUNTED_TAG) != NULL;
+    json_t *consumers =
+        side_get(remote->side, "consumers", remote->vhost, "consumer_tag,queue,channel_details");
+    json_t *queues = NULL;
+    bool has_any = false;
 
+    if (objects_first(consumers, "consumer_tag", MIGRATION_UNCOUNTED_TAG))
+        queues = side_get(remote->side, "queues", remote->vhost, "name,consumers");
+    FOR_EACH_OBJECT (consumer, consumers)
+        has_any |= object_says(consumer, "consumer_tag", MIGRATION_UNCOUNTED_TAG) &&
+                   !is_left_over(consumer, queues);
+    json_decref(queues);
     json_decref(consumers);
     return has_any;
 }
@@ -186,7 +215,7 @@ static int import_kept(struct move *move, const struct place *remote, json_t *qu
     int code;
 
     if (!declare_queue(&own) || !outrank_limits(&own))
-        return side_complain(own.side, "declare queue '" MIGRATION_DROPPED "' on");
+        return complain(&own, "declare queue '" MIGRATION_DROPPED "'");
     code = transfer_run(move, &(struct account){.queues = &row, .count = 1});
     account_print_queue(&row, move);
     if (code == EXIT_SUCCESS && (row.outcome != OUTCOME_DONE || !await_shovels(move, remote)))
@@ -200,11 +229,11 @@ static int end_at(struct move *move, struct place *place, json_t *queue)
     int code = EXIT_SUCCESS;
 
     if (is_remote && !end_dead_lettering(move, place))
-        return side_complain(place->side, "remove the move's dead-letter policy from");
+        return complain(place, "remove the move's dead-letter policy");
     if (is_remote && !move->options.is_export && !is_empty(place))
         code = import_kept(move, place, queue);
     if (code == EXIT_SUCCESS && !name_or_delete(place))
-        return side_complain(place->side, "delete queue '" MIGRATION_DROPPED "' of");
+        return complain(place, "delete queue '" MIGRATION_DROPPED "'");
     return code;
 }
 
