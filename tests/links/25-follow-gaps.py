@@ -213,6 +213,24 @@ def a_message_that_only_bcc_has_led_to_the_tap_is_logged():
 
 
 @check
+def the_shovel_of_a_queue_that_was_deleted_here_removes_its_exchange():
+    def own_exchanges():
+        return [name for name in there.names("exchanges") if name.startswith(FORWARDING)]
+
+    for command in "export-to", "import-from":
+        move = Move(command, ours, remote)
+        here, there = (move.old, move.new) if command == "export-to" else (move.new, move.old)
+        move.old.queue("q")
+        move.run("--follow")
+        there.ch.consume("q")
+        until(lambda: own_exchanges() and here.consumers("q") == 1)
+        here.ch.rpc("queue.delete", queue="q")
+        here.status(f"{command} q", reason="NOT_FOUND")
+        move.run("--stop")
+        eq(own_exchanges(), [])
+
+
+@check
 def all_stop_cleanly():
     eq(ours.stop() + remote.stop(), [])
 

@@ -103,10 +103,12 @@ static void free_bridge(struct deferred *work, struct shard *shard)
 static void finish_stop(struct bridge *bridge)
 {
     enum bridge_stop why = bridge->stop;
-    /* AMQP 1.0 cannot delete anything, so the bridge connects once more to clean up. */
-    bool reopens =
-        why == BRIDGE_IS_DELETED && bridge->amqp10_definition.len > 0 && !bridge->host->is_stopping;
+    /* The bridge connects once more to clean up if it does not run, or if it speaks AMQP 1.0, which cannot delete. */
+    bool reopens = why == BRIDGE_IS_DELETED && !bridge->host->is_stopping &&
+                   (bridge->amqp10_definition.len > 0 ||
+                    (bridge->needs_clean_up && bridge->state < BRIDGE_RUNNING));
 
+    bridge->needs_clean_up &= why != BRIDGE_IS_DELETED;
     wind_down_end(bridge);
     redelivery_end_wait(bridge);
     if (why != BRIDGE_RESTARTS)

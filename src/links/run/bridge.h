@@ -130,6 +130,7 @@ struct bridge {
     uint64_t answers;             /* ... and its count at the last look */
     bool has_switched;            /* Its last stop was BRIDGE_SWITCHES. */
     bool has_drained;             /* While DRAINING, it only waits for its last requests. */
+    bool needs_clean_up;          /* If the kind sets this, `clean_up` is worth a new connection. */
     bool is_reversed;             /* The definition's source is the destination. */
     struct str amqp10_definition; /* If the kind sets this, a remote end is opened with AMQP 1.0. */
     uint16_t

@@ -633,6 +633,12 @@ static void read_definition(struct queue_move *self, struct str definition)
              (unsigned long long)str_hash(self->queue, 0));
 }
 
+static void on_exchange_declared(void *bridge, const struct end_reply *reply)
+{
+    (void)reply;
+    ((struct bridge *)bridge)->needs_clean_up = true;
+}
+
 static void prepare_destination(struct bridge *bridge)
 {
     struct queue_move *self = move_of(bridge);
@@ -643,13 +649,13 @@ static void prepare_destination(struct bridge *bridge)
     if (!self->queue.data)
         read_definition(self, bridge->plan.definition);
     destination_room_reset(&bridge->mover);
-    if (has_turn(self))
+    if (has_turn(self) || bridge->stop == BRIDGE_IS_DELETED)
         return;
     end_count(end, self->queue, NULL);
     if (end->is_local)
         return;
     declare.exchange = str_from_c(self->exchange);
-    end_ask(end, AMQP_EXCHANGE_DECLARE, &declare, NULL);
+    end_ask(end, AMQP_EXCHANGE_DECLARE, &declare, on_exchange_declared);
     end_ask(end, AMQP_QUEUE_BIND,
             &(struct amqp_queue_bind){.queue = self->queue, .exchange = declare.exchange}, NULL);
 }
