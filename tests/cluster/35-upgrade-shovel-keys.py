@@ -69,6 +69,19 @@ def a_shovel_with_an_offset_over_amqp10_runs_on_the_upgraded_node():
 
 
 @check
+def a_shovel_with_a_long_address_runs_on_the_upgraded_node():
+    site, source = Site(new), Site(remote)
+    source.fill(source.queue("가" * 28), ["a"])
+    uri = f"amqp://guest:guest@127.0.0.1:{remote.port}?hostname=vhost:{source.vhost}"
+    for name in NAMES:
+        site.shovel(name, src_protocol="amqp10", src_uri=uri, src_address="/queues/" + "%EA%B0%80" * 28,
+                    dest_uri=site.local, dest_queue=site.queue("out"))
+    eq(site.bodies("out", 1), ["a"])
+    await_shovels(site, [new.name])
+    site.api.delete(f"/vhosts/{site.vhost}")
+
+
+@check
 def queues_on_an_old_node_are_imported():
     move = Move("import-from", new, remote)
     on_old_node = Site(old, move.old.vhost)

@@ -117,6 +117,21 @@ def a_static_shovel():
 
 
 @check
+def addresses_may_have_the_longest_korean_names():
+    here, there, name = Site(ours), Site(other), "가" * 85
+    there.ch.bind(there.queue("out"), there.ch.exchange(name, "direct", durable=True), name)
+    there.fill(there.queue(name), numbers(3))
+    source, target = f"/queues/{quote(name)}", f"/exchanges/{quote(name)}/{quote(name)}"
+    ends = dict(src_protocol="amqp10", src_uri=there.uri, dest_protocol="amqp10", dest_uri=there.uri)
+    row = here.shovel(src_address=source, dest_address=target, dest_add_forward_headers=True, **ends)
+    eq((row["src_address"], row["dest_address"]), (source, target))
+    eq(there.bodies("out", 3), numbers(3))
+    here.shovel("missing", None, src_address=target, dest_address=target[:-9] + "/" * 9, **ends)
+    here.status("missing", state="terminated", src_address=target)
+    here.set("shovel", "longer", 400, src_address=source, dest_address=target + "x", **ends)
+
+
+@check
 def all_stop_cleanly():
     eq(ours.stop() + other.stop(), [])
 

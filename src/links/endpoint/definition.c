@@ -141,13 +141,16 @@ static void check_value(const struct definition_key *key, const struct table_val
 {
     bool is_in_range = table_tag_is_integer(value->tag) && value->integer >= key->least &&
                        value->integer <= key->most;
+    bool is_text = key->type == KEY_NAME || key->type == KEY_ADDRESS;
+    unsigned most_bytes = key->type == KEY_ADDRESS ? DEFINITION_ADDRESS_MAX : UINT8_MAX;
     bool is_empty_list =
         value->tag == 'A' && value->bytes.len == 0; /* as RabbitMQ exports an empty table */
 
     if (key->words && value->tag == 'S' && str_has_word(str_from_c(key->words), value->bytes))
         return;
-    if (key->type == KEY_NAME && (value->tag != 'S' || value->bytes.len > UINT8_MAX))
-        definition_complain(mistakes, "%s should be a string of at most 255 bytes", key->name);
+    if (is_text && (value->tag != 'S' || value->bytes.len > most_bytes))
+        definition_complain(mistakes, "%s should be a string of at most %u bytes", key->name,
+                            most_bytes);
     else if (key->type == KEY_WORD)
         definition_complain(mistakes, "%s should be one of: %s", key->name, key->words);
     else if (key->type == KEY_NUMBER && !is_in_range)

@@ -22,8 +22,12 @@ struct str definition_uri(struct str definition, const char *key, uint64_t turn)
 
 /* ---- checking ---- */
 
+/* The longest address of AMQP 1.0 is "/exchanges/NAME/KEY", and percent-encoding can triple both parts. */
+#define DEFINITION_ADDRESS_MAX (12U + 2U * 3U * UINT8_MAX)
+
 enum key_type {
-    KEY_NAME, /* a text of at most 255 bytes */
+    KEY_NAME,    /* a text of at most 255 bytes */
+    KEY_ADDRESS, /* a text of at most DEFINITION_ADDRESS_MAX bytes */
     KEY_WORD,
     KEY_NUMBER, /* or one of the words */
     KEY_FLAG,

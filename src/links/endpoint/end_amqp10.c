@@ -208,7 +208,7 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
     pn_session_t *session = pn_session(self->client.driver.connection);
     const char *name = pn_connection_get_container(self->client.driver.connection);
     pn_terminus_t *terminus;
-    char text[END_AMQP10_DEFINITION_MAX];
+    char text[DEFINITION_ADDRESS_MAX + 1];
 
     snprintf(text, sizeof text, "%.*s", STR_ARG(definition_bytes(definition, "src-consumer-name")));
     self->link = is_source ? pn_receiver(session, text[0] ? text : name) : pn_sender(session, name);

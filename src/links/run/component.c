@@ -33,7 +33,7 @@ static const struct definition_key shovel_keys[] = {
     KEY("internal", FLAG),
     KEY("internal_owner", ANY),
     WORD("src-protocol", "amqp091 amqp10 local"),
-    KEY("src-address", NAME),
+    KEY("src-address", ADDRESS),
     KEY("src-queue", NAME),
     KEY("src-queue-args", TABLE),
     KEY("src-exchange", NAME),
@@ -50,7 +50,7 @@ static const struct definition_key shovel_keys[] = {
     NUMBER("src-delete-after-duration", 1, INT32_MAX),
     KEY("src-watch-length", FLAG),
     WORD("dest-protocol", "amqp091 amqp10 local http"),
-    KEY("dest-address", NAME),
+    KEY("dest-address", ADDRESS),
     KEY("dest-properties", TABLE),
     KEY("dest-application-properties", TABLE),
     KEY("dest-message-annotations", TABLE),
@@ -241,8 +241,11 @@ uint32_t shovel_needed_version(struct str definition)
 {
     bool has_amqp10_offset = definition_says(definition, "src-protocol", "amqp10") &&
                              has(definition, "src-consumer-args");
+    bool has_long_address = definition_bytes(definition, "src-address").len > UINT8_MAX ||
+                            definition_bytes(definition, "dest-address").len > UINT8_MAX;
 
-    if (has(definition, "migration") || has(definition, "src-consumer-name") || has_amqp10_offset)
+    if (has(definition, "migration") || has(definition, "src-consumer-name") || has_amqp10_offset ||
+        has_long_address)
         return PEER_VERSION_0_12;
     return 0;
 }
