@@ -196,6 +196,13 @@ def single_active_consumer_comes_and_goes():
 
 
 @check
+def the_pattern_matches_characters():
+    names = [declare(prefix=prefix) for prefix in ("주문", "결제", "알림")]
+    said = node.ctl("alter_queue", "--pattern", "^[주결]", "--type", "quorum")
+    eq([name in said for name in names], [True, True, False], said)
+
+
+@check
 def transient_messages_become_durable():
     mixed, plain = declare({"x-queue-mode": "lazy"}, "many"), declare(prefix="many")
     sent = [body.ljust(2000) for body in numbers(0, 2000)]

@@ -238,4 +238,17 @@ def the_definitions_are_those_of_the_pinned_state():
         eq(json.loads(largest(path, "definitions.*").read_text()), Api(node.broker.http_port()).get("/definitions"))
 
 
+@check
+def the_pattern_of_a_restore_matches_characters():
+    with Node(SMALL_FILES) as node:
+        path, ch = f"{node.broker.directory}/backup", node.channel()
+        for name in "주문", "결제", "알림", "ok":
+            declare(ch, name)
+            Publisher(node).put(name, "x")
+        back_up(node.broker, path)
+        for pattern, names in ("^[주결]", {"주문", "결제"}), ("^알.$", {"알림"}), (r"^[\x00-\x7f]|^\xea", {"ok", "결제"}):
+            rows = json.loads(ctl(node.broker.data, "restore", path, "--queue", pattern, "--formatter", "json"))
+            eq({row["name"] for row in rows}, names)
+
+
 main()

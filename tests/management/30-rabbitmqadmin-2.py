@@ -135,6 +135,15 @@ def many_objects_are_deleted():
 
 
 @check
+def a_name_pattern_matches_characters():
+    with Tool() as tool:
+        for name in "주문", "결제", "알림":
+            tool(f"queues declare --name {name}")
+        tool("queues delete_multiple --name-pattern ^[주결] --approve")
+        eq([queue["name"] for queue in tool.api.get("/queues")], ["알림"])
+
+
+@check
 def policies_are_derived_compared_and_matched():
     def policy(name, vhost="%2F"):
         return tool.api.get(f"/policies/{vhost}/{name}")

@@ -71,6 +71,14 @@ int pattern_init(struct pattern *pattern, struct str source, char *error, size_t
     return compile(pattern, source, 0, error, cap);
 }
 
+int pattern_init_utf8(struct pattern *pattern, struct str source, char *error, size_t cap)
+{
+    bool spells_bytes =
+        source.len > 0 && (!str_is_utf8(source) || memmem(source.data, source.len, "\\x", 2));
+
+    return compile(pattern, source, spells_bytes ? 0 : PCRE2_UTF, error, cap);
+}
+
 void pattern_fini(struct pattern *pattern)
 {
     struct pattern_match *match = pattern->match;

@@ -15,6 +15,10 @@ struct pattern {
 /* Compile `source` (borrowed). "" matches the empty text only. ERR_CORRUPT: it is no regular expression; `error` says
  * why, and the pattern matches nothing but the empty text. */
 MUST_CHECK int pattern_init(struct pattern *pattern, struct str source, char *error, size_t cap);
+/* As pattern_init, but it matches UTF-8 characters, where RabbitMQ's patterns match bytes. It is for the tools' own options.
+ * A pattern that spells bytes, with \x or outside UTF-8, still matches bytes. */
+MUST_CHECK int pattern_init_utf8(struct pattern *pattern, struct str source, char *error,
+                                 size_t cap);
 void pattern_fini(struct pattern *pattern);
 
 /* A text for which the search takes too long does not match. */

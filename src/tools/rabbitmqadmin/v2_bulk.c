@@ -29,8 +29,8 @@ static int find_matching(const struct v2_call *call, json_t **rows)
     char error[200];
     int code;
 
-    if (pattern_init(&pattern, str_from_c(v2_text(call, "name_pattern")), error, sizeof error) !=
-        0) {
+    if (pattern_init_utf8(&pattern, str_from_c(v2_text(call, "name_pattern")), error,
+                          sizeof error) != 0) {
         (void)fprintf(stderr, "--name-pattern is not a valid regular expression: %s\n", error);
         pattern_fini(&pattern);
         *rows = NULL;

@@ -81,7 +81,7 @@ static int read_mixed(struct move *move, const char *pattern)
 {
     char why[128];
 
-    if (!pattern || pattern_init(&move->mixed, str_from_c(pattern), why, sizeof why) == 0)
+    if (!pattern || pattern_init_utf8(&move->mixed, str_from_c(pattern), why, sizeof why) == 0)
         return EXIT_SUCCESS;
     print_errorf("--mixed takes a regular expression for names of queues: %s", why);
     return EXIT_USAGE;

@@ -67,7 +67,8 @@ static int add_matching_queues(struct alter_run *run)
     char error[200];
     int code = EXIT_USAGE;
 
-    if (pattern_init(&pattern, str_from_c(run->invocation->arguments[0]), error, sizeof error) != 0)
+    if (pattern_init_utf8(&pattern, str_from_c(run->invocation->arguments[0]), error,
+                          sizeof error) != 0)
         print_errorf("the pattern is not a regular expression: %s", error);
     else
         code = ask_path(run->invocation, run->command, "GET",

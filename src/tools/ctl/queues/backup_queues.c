@@ -611,7 +611,7 @@ static int read_pattern(struct transfer *transfer)
 {
     const char *text = invocation_option(transfer->invocation, "queue");
     char reason[200];
-    int rc = pattern_init(&transfer->pattern, str_from_c(text), reason, sizeof reason);
+    int rc = pattern_init_utf8(&transfer->pattern, str_from_c(text), reason, sizeof reason);
 
     return rc == 0 ? 0
                    : backup_fail(&transfer->failure, rc, "--queue is no regular expression: %s",
