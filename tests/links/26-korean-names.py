@@ -174,6 +174,22 @@ def a_queue_that_is_gone_or_exclusive_crashes_the_connection_only_once():
 
 
 @check
+def an_exclusive_consumer_crashes_the_connection_only_once():
+    there, cable, name = Site(other), LikeRabbitMQ3(other.port), "주문" * 42
+    here, there.uri = Site(ours, there.vhost), there.uri_at(cable.port)
+    owner = there.channel()
+    owner.consume(there.queue(name), exclusive=True)
+    here.ch.consume(here.queue(name), no_ack=True)
+    ends = {"src_uri": there.uri, "dest_uri": here.local, "dest_protocol": "local"}
+    here.shovel(state=None, migration="followed-queue", src_queue=name, dest_queue=name, **ends)
+    here.status(state="running", reason="exclusive")
+    owner.c.end()
+    there.fill(name, ["arrives"])
+    eq(here.ch.delivery().body, b"arrives")
+    assert cable.crashes <= 1, cable.crashes
+
+
+@check
 def a_single_vhost_moves_although_rabbitmq_4_cannot_export_it():
     def like_rabbitmq_4(path, status, body):
         return (500, b"") if TOKKI and path.startswith("/api/definitions/%") else (status, body)

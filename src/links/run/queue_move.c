@@ -44,6 +44,7 @@
     "again"
 #define NO_SNAPSHOT_REASON                                                                         \
     "it waits until the other broker's management API shows the queue's limits"
+#define EXCLUSIVE_REASON "it waits until the queue's consumer has left, which seems to be exclusive"
 
 enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
 
@@ -58,6 +59,8 @@ struct queue_move {
     bool is_followed;
     bool is_consumed_here;
     bool is_consuming;
+    bool awaits_consume_ok;
+    bool is_locked_out; /* RabbitMQ has crashed instead of refusing the shovel's consumer. */
     bool awaits_turn;
     bool has_reserved_turn; /* It counts in `amqp10_moves` without speaking AMQP 1.0. */
     bool reads_rabbitmq;
@@ -449,7 +452,14 @@ static void on_confirmed(struct bridge *bridge)
         bridge_stop(bridge, BRIDGE_SWITCHES);
 }
 
-static void consume(struct queue_move *self, end_replied *then)
+static void on_consume_ok(void *bridge, const struct end_reply *reply)
+{
+    move_of(bridge)->awaits_consume_ok = false;
+    if (((struct bridge *)bridge)->state == BRIDGE_STARTING)
+        bridge_run(bridge, reply);
+}
+
+static void consume(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
     uint8_t priority[32];
@@ -464,14 +474,14 @@ static void consume(struct queue_move *self, end_replied *then)
     table_put_i32(&w, STR("x-priority"), FOLLOWING_PRIORITY);
     request.arguments =
         self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
-    self->is_consuming = true;
+    self->is_consuming = self->awaits_consume_ok = true;
     self->quota = needs_quota(self) ? (uint64_t)self->length : 0;
     if (counts_returns(self)) {
         request.consumer_tag = STR(MIGRATION_UNCOUNTED_TAG);
         wind_down_arm(bridge, &request, prefetch);
     }
     bridge_set_prefetch(bridge, prefetch, NULL);
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, on_consume_ok);
 }
 
 /* ---- steering ---- */
@@ -524,7 +534,8 @@ static void steer(struct queue_move *self)
     else if (bridge->state != BRIDGE_RUNNING)
         return;
     compare_limits(self);
-    rests |= may_drop_messages(self);
+    self->is_locked_out &= self->source_consumers == 1 && !self->choice.is_source_local;
+    rests |= may_drop_messages(self) || self->is_locked_out;
     rests |= needs_quota(self) && !self->is_consuming && self->length <= 0;
     if (self->course == COURSE_REST && self->source_consumers > 0)
         self->has_passed_returns = false;
@@ -536,7 +547,7 @@ static void steer(struct queue_move *self)
         (rests && (self->is_consuming || bridge->reads_alone)))
         bridge_stop(bridge, BRIDGE_SWITCHES);
     else if (!rests && !self->is_consuming && !needs_turn(self))
-        consume(self, is_starting ? bridge_run : NULL);
+        consume(self);
     else if (is_starting)
         bridge_run(bridge, NULL);
     else if (self->awaits_turn)
@@ -665,11 +676,11 @@ static void prepare(struct bridge *bridge)
     struct queue_move *self = move_of(bridge);
 
     self->length = -1;
-    self->is_consuming = false;
+    self->is_consuming = self->awaits_consume_ok = false;
     self->backlog.length = 0;
     self->awaits_turn = false;
     if (has_turn(self))
-        consume(self, bridge_run);
+        consume(self);
     else if (bridge->stop == BRIDGE_IS_DELETED)
         end_then(bridge->mover.source, bridge_run);
     else
@@ -748,9 +759,15 @@ static void on_failed(struct bridge *bridge)
     end_turn(self);
 }
 
+/* An exclusive consumer makes RabbitMQ refuse the shovel's, so each retry would crash the shared connection again. */
 static void on_failing(struct bridge *bridge, const struct end *end, const char *reason)
 {
-    queue_doubt_note_failure(&move_of(bridge)->doubt, bridge, move_of(bridge)->queue, end, reason);
+    struct queue_move *self = move_of(bridge);
+
+    queue_doubt_note_failure(&self->doubt, bridge, self->queue, end, reason);
+    self->is_locked_out |= self->awaits_consume_ok && !self->choice.is_stream && !has_turn(self) &&
+                           !end_can_refuse(end, self->queue) &&
+                           strcmp(reason, "INTERNAL_ERROR") == 0;
 }
 
 static uint32_t wait_ms(struct bridge *bridge)
@@ -773,6 +790,8 @@ static void describe(const struct bridge *bridge, struct writer *row)
         table_put_longstr(row, STR("reason"), STR(NO_SNAPSHOT_REASON));
     } else if (self->awaits_upgrade && !bridge_trouble(bridge)) {
         table_put_longstr(row, STR("reason"), STR(OLDER_NODE_REASON));
+    } else if (self->is_locked_out && !bridge_trouble(bridge)) {
+        table_put_longstr(row, STR("reason"), STR(EXCLUSIVE_REASON));
     } else if (self->stricter_limit && !bridge_trouble(bridge)) {
         snprintf(reason, sizeof reason, STRICTER_LIMIT_REASON, self->stricter_limit);
         table_put_longstr(row, STR("reason"), str_from_c(reason));
