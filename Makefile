@@ -140,6 +140,7 @@ differ-amqp: build ## random programs on RabbitMQ and TokkiMQ, compared step by 
 differ-api: build ## random requests to the HTTP APIs of RabbitMQ 4.2 and TokkiMQ, compared; ARGS='bindings --seeds 1-20'
 	@tools/rabbitmq 4 install
 	tests/differ/api/run --bin $(BUILD)/release/tokkimq $(ARGS)
+	$(if $(ARGS),,tests/run --target rabbitmq4 --suite management 33-desired-state)
 
 differ-cli: build ## all commands of the tools of RabbitMQ 4.2 and TokkiMQ, compared; ARGS='replicas seed-3'
 	@tools/rabbitmq 4 install

@@ -40,8 +40,8 @@ static void keep(struct transport *transport)
     (void)transport;
 }
 
-/* Returns a hash of the payload; 0 when the input is refused. */
-static uint64_t run(struct str input, size_t piece)
+/* Returns a hash of the payload. */
+static uint64_t run(struct str input, size_t piece, bool *is_refused)
 {
     static const struct transport_ops ops = {
         .receive = play, .send = swallow, .why = no_reason, .free = keep};
@@ -66,17 +66,20 @@ static uint64_t run(struct str input, size_t piece)
             hash = hash * 31 + buffer[i];
         BUG_ON(websocket->ops->send(websocket, -1, NULL, 0) != 0, "control frames are not sent");
     } while (n > 0 || n == ERR_AGAIN);
-    if (websocket->ops->why(websocket))
-        hash = 0;
+    *is_refused = websocket->ops->why(websocket) != NULL;
     websocket->ops->free(websocket);
     mem_free(buffer);
     return hash;
 }
 
+/* wslay overlooks bad UTF-8 in the reason of a close frame that comes in small pieces. So one run alone may be refused,
+ * but then behind all of the payload. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint64_t whole = run(str_of(data, size), 6000);
+    bool is_refused[2];
+    uint64_t whole = run(str_of(data, size), 6000, &is_refused[0]);
+    uint64_t cut = run(str_of(data, size), 1 + size % 23, &is_refused[1]);
 
-    BUG_ON(whole != run(str_of(data, size), 1 + size % 23), "the payload depends on the pieces");
+    BUG_ON(whole != cut && !(is_refused[0] && is_refused[1]), "the payload depends on the pieces");
     return 0;
 }
