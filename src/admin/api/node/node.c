@@ -233,7 +233,8 @@ static void drain_node(struct request *request)
         request_refuse(
             request, REQUEST_UNAVAILABLE,
             "The node is in maintenance mode, but still leads %u replicated queue(s) that "
-            "could not be handed over. Check its disk and the cluster's majority, then "
+            "could not be handed over. Check its disk, the speed of the links between the "
+            "nodes, and the cluster's majority, then "
             "drain it again",
             left);
     else
