@@ -55,27 +55,38 @@ static void read_own(struct tls_context *context, struct arena *arena,
     SSL_free(ssl);
 }
 
-static void read_file(const char *name, struct arena *arena, struct tls_certificate **place)
+static STACK_OF(X509) * read_file(const char *name)
 {
+    STACK_OF(X509) *all = sk_X509_new_null();
     BIO *file = BIO_new_file(name, "r");
     X509 *x509;
 
-    while (file && (x509 = PEM_read_bio_X509_AUX(file, NULL, NULL, NULL))) {
-        place = append(place, x509, arena);
-        X509_free(x509);
-    }
+    while (file && (x509 = PEM_read_bio_X509_AUX(file, NULL, NULL, NULL)))
+        BUG_ON(sk_X509_push(all, x509) <= 0, "OpenSSL has no memory");
     BIO_free(file);
-    ERR_clear_error(); /* the end of the file is an error to OpenSSL */
+    return all;
 }
 
-static void read_der(const char *hex, struct arena *arena, struct tls_certificate **place)
+STACK_OF(X509) * tls_read_authorities(const struct tls_settings *settings)
 {
-    STACK_OF(X509) *all = tls_der_certificates(hex);
+    STACK_OF(X509) *all = NULL;
+
+    if (settings->der.authorities)
+        all = tls_der_certificates(settings->der.authorities);
+    else if (settings->authorities_file)
+        all = read_file(settings->authorities_file);
+    ERR_clear_error(); /* the end of the file is an error to OpenSSL */
+    return all;
+}
+
+static void read_authorities(const struct tls_settings *settings, struct arena *arena,
+                             struct tls_certificate **place)
+{
+    STACK_OF(X509) *all = tls_read_authorities(settings);
 
     for (int i = 0; i < sk_X509_num(all); i++)
         place = append(place, sk_X509_value(all, i), arena);
     sk_X509_pop_free(all, X509_free);
-    ERR_clear_error();
 }
 
 static int64_t end_of(const X509_CRL *list)
@@ -137,8 +148,5 @@ void tls_certificates_read(struct tls_context *context, struct arena *arena,
     if (!settings->authorities_file)
         return;
     out->authorities.name = arena_copy(arena, str_from_c(settings->authorities_file)).data;
-    if (settings->der.authorities)
-        read_der(settings->der.authorities, arena, &out->authorities.first);
-    else
-        read_file(settings->authorities_file, arena, &out->authorities.first);
+    read_authorities(settings, arena, &out->authorities.first);
 }

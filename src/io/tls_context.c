@@ -261,6 +261,8 @@ static int load(const struct tls_context *self, SSL_CTX *kept, SSL_CTX **out, ch
     tls_use_versions(ssl, settings->versions);
     rc = kept ? keep_certificate(ssl, kept, error) : tls_use_certificate(ssl, settings, error);
     if (rc == 0)
+        tls_complete_chain(ssl, settings);
+    if (rc == 0)
         rc = tls_use_ciphers(ssl, settings, error);
     if (rc == 0)
         rc = use_parameters(ssl, settings->parameters_file, settings->der.parameters, error);

@@ -65,6 +65,11 @@ void tls_limit_resumption(X509_STORE_CTX *verification);
 /* Lets the store's verifications choose among CAs with the same name, and their lists (tls_issuers.c). */
 void tls_tell_namesakes_apart(X509_STORE *store);
 
+/* If the certificate came without a chain, this adds its intermediate CAs from those of the settings, as Erlang does. */
+void tls_complete_chain(SSL_CTX *ssl, const struct tls_settings *settings);
+/* Returns the CAs that can be read, or NULL. The caller frees them (tls_certificates.c). */
+STACK_OF(X509) * tls_read_authorities(const struct tls_settings *settings);
+
 /* Makes one verification look its certificates up in the revocation lists (tls_revocation.c). */
 void tls_demand_lists(X509_STORE_CTX *verification, enum tls_revocation revocation);
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* OpenSSL takes the first CA whose name fits, unless the certificate names its issuer's key. But a CA that is replaced
+/* Finds the CA that has signed a certificate, and the revocation list that counts for it.
+ *
+ * OpenSSL takes the first CA whose name fits, unless the certificate names its issuer's key. But a CA that is replaced
  * often keeps its name, and both are trusted for a while. So among namesakes, the signature decides, as in Erlang. */
 #include "io/tls_internal.h"
 
@@ -17,13 +19,13 @@ static bool is_expired(const X509 *authority)
     return X509_cmp_current_time(X509_get0_notAfter(authority)) < 0;
 }
 
-static X509 *find_signer(STACK_OF(X509) * namesakes, X509 *certificate)
+static X509 *find_signer(STACK_OF(X509) * candidates, X509 *certificate)
 {
     X509 *signer = NULL;
 
-    for (int i = 0; i < sk_X509_num(namesakes) && (!signer || is_expired(signer)); i++)
-        if (has_signed(sk_X509_value(namesakes, i), certificate))
-            signer = sk_X509_value(namesakes, i);
+    for (int i = 0; i < sk_X509_num(candidates) && (!signer || is_expired(signer)); i++)
+        if (has_signed(sk_X509_value(candidates, i), certificate))
+            signer = sk_X509_value(candidates, i);
     return signer;
 }
 
@@ -58,22 +60,80 @@ static bool has_namesakes(const X509_STORE_CTX *verification, const X509_NAME *n
     return has_some;
 }
 
-/* The same goes for revocation lists. A namesake's list would refuse good clients, or with best_effort admit revoked ones.
- * OpenSSL asks for the lists of the certificate at the current depth. */
+/* What a list says of a certificate, from the least to the most binding. */
+enum verdict { VERDICT_NONE, VERDICT_FOR_NOW, VERDICT_FOR_GOOD };
+
+/* A delta list says nothing of the certificates that it does not name. Only a hold can be lifted by a later list. */
+static enum verdict verdict_of(X509_CRL *list, X509 *certificate, EVP_PKEY *issuer_key)
+{
+    X509_REVOKED *entry;
+    ASN1_ENUMERATED *reason;
+    bool is_held;
+    int found;
+
+    if (X509_CRL_verify(list, issuer_key) != 1)
+        return VERDICT_NONE;
+    found = X509_CRL_get0_by_cert(list, &entry, certificate);
+    if (found == 0 && X509_CRL_get_ext_by_NID(list, NID_delta_crl, -1) >= 0)
+        return VERDICT_NONE;
+    if (found != 1)
+        return VERDICT_FOR_NOW;
+    reason = X509_REVOKED_get_ext_d2i(entry, NID_crl_reason, NULL, NULL);
+    is_held = reason && ASN1_ENUMERATED_get(reason) == CRL_REASON_CERTIFICATE_HOLD;
+    ASN1_ENUMERATED_free(reason);
+    return is_held ? VERDICT_FOR_NOW : VERDICT_FOR_GOOD;
+}
+
+static void keep_most_binding(STACK_OF(X509_CRL) * lists, X509 *certificate, EVP_PKEY *issuer_key)
+{
+    enum verdict most = VERDICT_FOR_NOW;
+
+    for (int i = sk_X509_CRL_num(lists); i-- > 0;) {
+        enum verdict verdict = verdict_of(sk_X509_CRL_value(lists, i), certificate, issuer_key);
+
+        while (verdict > most && sk_X509_CRL_num(lists) > i + 1)
+            X509_CRL_free(sk_X509_CRL_pop(lists));
+        if (verdict < most)
+            X509_CRL_free(sk_X509_CRL_delete(lists, i));
+        most = MAX(most, verdict);
+    }
+}
+
+/* OpenSSL looks a certificate up in only one list of its issuer's name. That could be a namesake's, a delta, or an older
+ * one, and so admit a revoked client. It asks for the lists of the certificate at the current depth. */
 static STACK_OF(X509_CRL) * find_lists(const X509_STORE_CTX *verification, const X509_NAME *name)
 {
     STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(verification, name);
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
-    int depth = MIN(X509_STORE_CTX_get_error_depth(verification) + 1, sk_X509_num(chain) - 1);
-    EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(chain, depth));
+    int depth = X509_STORE_CTX_get_error_depth(verification);
+    X509 *issuer = sk_X509_value(chain, MIN(depth + 1, sk_X509_num(chain) - 1));
 
     (void)ERR_set_mark();
     if (sk_X509_CRL_num(lists) > 1 || has_namesakes(verification, name))
-        for (int i = sk_X509_CRL_num(lists); i-- > 0;)
-            if (X509_CRL_verify(sk_X509_CRL_value(lists, i), key) != 1)
-                X509_CRL_free(sk_X509_CRL_delete(lists, i));
+        keep_most_binding(lists, sk_X509_value(chain, depth), X509_get0_pubkey(issuer));
     (void)ERR_pop_to_mark();
     return lists;
+}
+
+/* The count bounds the walk, because CAs may have signed each other. */
+void tls_complete_chain(SSL_CTX *ssl, const struct tls_settings *settings)
+{
+    X509 *last = SSL_CTX_get0_certificate(ssl);
+    STACK_OF(X509) *chain = NULL;
+    STACK_OF(X509) * authorities;
+
+    (void)SSL_CTX_get0_chain_certs(ssl, &chain);
+    if (sk_X509_num(chain) > 0)
+        return;
+    authorities = tls_read_authorities(settings);
+    for (int count = 0; count < sk_X509_num(authorities); count++) {
+        last = find_signer(authorities, last);
+        if (!last || (X509_get_extension_flags(last) & EXFLAG_SS) ||
+            SSL_CTX_add1_chain_cert(ssl, last) != 1)
+            break;
+    }
+    sk_X509_pop_free(authorities, X509_free);
+    ERR_clear_error();
 }
 
 void tls_tell_namesakes_apart(X509_STORE *store)

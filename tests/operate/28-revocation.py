@@ -78,10 +78,13 @@ class Certificate:
         key = self.key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
         self.file = write(self.chain, key)
 
-    def revokes(self, *others, end=TOMORROW):
-        draft = x509.CertificateRevocationListBuilder(self.name, date(BEGIN), date(end))
+    def revokes(self, *others, end=TOMORROW, begin=BEGIN, is_delta=False, reason=x509.ReasonFlags.key_compromise):
+        draft = x509.CertificateRevocationListBuilder(self.name, date(begin), date(end))
+        if is_delta:
+            draft = draft.add_extension(x509.CRLNumber(2), False).add_extension(x509.DeltaCRLIndicator(1), True)
         for other in others:
-            draft = draft.add_revoked_certificate(x509.RevokedCertificateBuilder(other.serial, date(BEGIN)).build())
+            entry = x509.RevokedCertificateBuilder(other.serial, date(BEGIN))
+            draft = draft.add_revoked_certificate(entry.add_extension(x509.CRLReason(reason), False).build())
         return draft.sign(self.key, hashes.SHA256()).public_bytes(PEM)
 
 
@@ -316,6 +319,45 @@ def each_of_two_cas_with_one_name_has_its_own_list():
             for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
                 seen = [Visitor(port, client, version).visit() == "admitted" for pair in clients for client in pair]
                 eq(seen, wanted, f"{crl_check} with {count}")
+
+
+@check
+def any_list_of_its_ca_can_revoke_a_certificate():
+    client, later, hold = PEERS["revoked"], BEGIN + 60, x509.ReasonFlags.certificate_hold
+    conf, port = serving(PEERS["valid"].file, root.pem)
+    conf += f"ssl_options.crl_check = peer\nssl_options.crl_file = {write(good.revokes(), name='several')}"
+    with Configured(conf) as broker:
+        for number, (lists, outcome) in enumerate((
+            ([good.revokes(client), good.revokes(begin=later, is_delta=True)], "refused"),
+            ([good.revokes(client, reason=hold), good.revokes(begin=later, is_delta=True)], "refused"),
+            ([good.revokes(), good.revokes(client, begin=later, is_delta=True)], "refused"),
+            ([good.revokes(), good.revokes(client)], "refused"),
+            ([good.revokes(), good.revokes(client, begin=TOMORROW - 1)], "refused"),
+            ([good.revokes(client, reason=hold), good.revokes(begin=later)], "admitted"),
+        )):
+            write(*lists, name="several")
+            broker.ctl("reload")
+            eq([Visitor(port, one).visit() for one in (client, PEERS["valid"])], [outcome, "admitted"], number)
+
+
+@check
+def intermediate_cas_come_from_cacertfile_and_stay_with_their_certificate():
+    def is_trusted():
+        context = ssl.create_default_context(cadata=root.pem.decode())
+        context.verify_flags = ssl.VERIFY_DEFAULT
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"):
+            return True
+
+    for verify in "verify_none", "verify_peer":
+        port, own, renewed = free_port(), PEERS["valid"], PEERS["without a list"]
+        options = {"certfile": write(own.pem, name="leaf"), "keyfile": own.file, "verify": verify}
+        options["cacertfile"] = write(root.pem, good.pem, name="cas")
+        conf = f"listeners.ssl.1 = {port}\n" + "".join(f"ssl_options.{key} = {options[key]}\n" for key in options)
+        with Configured(conf) as broker:
+            assert is_trusted()
+            write(renewed.pem, name="leaf"), write(root.pem, silent.pem, name="cas")  # The new key is missing.
+            broker.ctl("reload")
+            assert is_trusted()
 
 
 @check
