@@ -13,12 +13,33 @@ from broker import free_port
 from certificates import Authority
 from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Site, ctl, numbers
-from moving import Move, amqp10, mqtt, named, start_remote, start_with_plugins, streams
+from moving import Move, amqp10, mqtt, named, relay_management, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
 from proton import Message, symbol, ulong
 from stream_client import pack, sub_batch
 
 ours, remote = start_with_plugins(), start_remote()
+
+
+@check
+def a_queue_that_is_declared_again_during_the_move_is_moved():
+    move = Move("import-from", ours, remote)
+    move.old.fill(move.old.queue("q"), ["held"])
+    move.old.ch.consume("q", exclusive=True)
+
+    def declare_again(path, status, body):
+        if status == 404 and path.startswith(f"/api/queues/{move.old.vhost}/q"):
+            move.old.api.put(f"/queues/{move.old.vhost}/q", {"durable": True})
+            move.old.fill("q", ["new"])
+        return status, body
+
+    move.http_port = relay_management(remote, declare_again)
+    with ThreadPoolExecutor(1) as thread:
+        output = thread.submit(move.run)
+        until(lambda: move.new.names("shovels"))
+        move.old.api.delete(f"/queues/{move.old.vhost}/q")
+        assert "1 messages moved, 0 left" in output.result()
+    eq(move.new.bodies("q", 1), ["new"])
 
 
 @check

@@ -115,6 +115,30 @@ static bool has_new_queue(const struct account *account, const struct move *move
     return has_any;
 }
 
+/* A queue that has gone during the move may have been declared again, and have new messages. */
+static bool reopen_redeclared(struct account *account, const struct move *move,
+                              const json_t *queues)
+{
+    json_t *listed = objects_index(queues);
+    bool has_any = false;
+
+    for (size_t i = 0; i < account->count; i++) {
+        struct queue_account *each = &account->queues[i];
+        json_t *row = objects_find(listed, each->queue, "name");
+
+        if (each->outcome != OUTCOME_GONE || !row || survey_why_it_stays(move, row))
+            continue;
+        json_decref(each->queue);
+        each->queue = json_incref(row);
+        each->outcome = OUTCOME_OPEN;
+        each->left = object_number(row, "messages");
+        each->why = NULL;
+        has_any = true;
+    }
+    json_decref(listed);
+    return has_any;
+}
+
 int account_verify(struct account *account, struct move *move, bool *has_more)
 {
     bool is_ours = side_is_tokkimq(&move->source);
@@ -133,7 +157,7 @@ int account_verify(struct account *account, struct move *move, bool *has_more)
     }
     if (!queues)
         return side_complain(&move->source, "verify that the queues are empty at");
-    *has_more = has_new_queue(account, move, queues);
+    *has_more = reopen_redeclared(account, move, queues) || has_new_queue(account, move, queues);
     for (size_t i = 0; i < account->count; i++) {
         if (account->queues[i].outcome == OUTCOME_DONE && account->queues[i].left > 0) {
             account->queues[i].outcome = OUTCOME_OPEN;

@@ -14,6 +14,8 @@
 #define CONNECT_MS 10000U
 /* RabbitMQ takes minutes to import many queues. */
 #define REQUEST_MS 600000U
+/* The first request asks only for the overview, so a broker that hangs is given up sooner. */
+#define FIRST_REQUEST_MS 60000U
 
 static const char *encode(struct side *side, const char *text)
 {
@@ -112,6 +114,7 @@ static json_t *call_remote(struct side *side, const char *method, const char *pa
         .method = method,
         .post = str_from_c(text),
         .headers = headers,
+        .total_ms = side->overview ? REQUEST_MS : FIRST_REQUEST_MS,
     };
     struct http_reply reply = {.most = ANSWER_MAX};
     int rc = http_client_send(side->http, &request, &reply);
