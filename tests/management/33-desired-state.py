@@ -36,6 +36,14 @@ def the_default_type_has_other_spellings():
 
 
 @check
+def tracing_may_be_a_text():
+    vhost = new_vhost()
+    for text in "true", "false":
+        api.put(f"/vhosts/{vhost}", {"tracing": text})
+        eq(api.get(f"/vhosts/{vhost}")["tracing"], text == "true")
+
+
+@check
 def a_user_is_put_with_limits():
     path, body = f"/users/{unique('u')}", {"password": "p", "tags": ""}
     api.put(path, {**body, "limits": {"max-connections": 7}})

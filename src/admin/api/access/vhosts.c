@@ -217,13 +217,14 @@ int vhost_grant_to_creator(const struct request *request, struct str name)
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* Tracing is no property that is kept: it ends with the node. */
+/* Tracing is no property that is kept: it ends with the node. rabbitmqadmin sends the flag as a text. */
 static int follow_tracing(struct request *request)
 {
     const json_t *wanted = json_object_get(request->body, "tracing");
+    bool is_on = json_is_true(wanted) || str_equals(json_text(wanted), STR("true"));
 
-    return json_is_boolean(wanted)
-               ? trace_vhost(request->node, request->names[0], json_is_true(wanted))
+    return json_is_boolean(wanted) || is_on || str_equals(json_text(wanted), STR("false"))
+               ? trace_vhost(request->node, request->names[0], is_on)
                : 0;
 }
 
