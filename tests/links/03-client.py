@@ -2,6 +2,7 @@
 # timeout: 120
 # The AMQP client of links: TLS, EXTERNAL, lists of URIs, heartbeats, and servers that misbehave.
 import concurrent.futures
+import contextlib
 import os
 import socket
 import struct
@@ -206,7 +207,8 @@ def a_bad_server_fails_only_its_shovel():
             )
             listener.settimeout(SLOW)
             with listener.accept()[0] as peer:
-                peer.sendall(raw)
+                with contextlib.suppress(ConnectionError):  # The shovel may give up before it has read all.
+                    peer.sendall(raw)
                 created.result()
                 here.status(state="terminated", reason=text)
         here.delete_shovel()
