@@ -590,7 +590,7 @@ static const struct queue_record *find_existing(const struct queue_declare *decl
     return queue ? queue : view_find_queue(view, declare->name);
 }
 
-/* An import is no use of a queue. If it renewed x-expires, a job that repeats it would keep every unused queue. */
+/* An import of definitions does not renew x-expires. Otherwise regular imports would keep every unused queue alive. */
 static bool must_leave_alone(const struct queue_declare *declare, struct broker_shard *here,
                              const struct queue_record *queue)
 {

@@ -148,6 +148,7 @@ bool replica_keep_lead(struct replica *replica, uint32_t ms)
     return true;
 }
 
+/* How well a member would do as the next leader, from worst to best. */
 enum fitness { FITNESS_NONE, FITNESS_DRAINED, FITNESS_SLOW, FITNESS_GOOD };
 
 /* A node under maintenance is only better than a node that stops. */
@@ -164,7 +165,7 @@ static enum fitness fitness_of(struct replica *replica, uint32_t node)
                : FITNESS_GOOD;
 }
 
-/* Returns the first member from `start` on whose fitness is at least this, or NULL. */
+/* Goes round the group from the index `start`, and returns the first member whose fitness is `least` or better, or NULL. */
 static const struct group_member *find_fit(struct replica *replica, uint64_t start,
                                            enum fitness least)
 {
@@ -178,7 +179,7 @@ static const struct group_member *find_fit(struct replica *replica, uint64_t sta
     return NULL;
 }
 
-/* Returns NULL if no member can lead. */
+/* Chooses the next leader: a member with the `wanted` fitness, or else the best one. Returns NULL if none can take over. */
 static const struct group_member *find_successor_from(struct replica *replica, uint64_t start,
                                                       enum fitness wanted)
 {

@@ -36,7 +36,8 @@ struct replica_peer {
         uint64_t base_ms;   /* A BEAT's round trip takes this long without the window's messages. */
         uint64_t shrunk_ms; /* Later beats tell whether the last shrinking has helped ... */
         uint64_t cause_ms;  /* ... against this round trip. It is 0 once that is known. */
-        uint64_t slow_until_ms; /* A recent beat has come back late. */
+        uint64_t
+            slow_until_ms; /* Until then, a late beat makes the node a last choice as leader. */
     } window;
 };
 

@@ -319,7 +319,8 @@ static void on_received(struct remote_channel *channel)
     remote_consumer_follow_spool(&remote_of(channel)->consumer);
 }
 
-/* The end goes on over a new connection, unless the old one had a consumer, publishes or the end's own queue. */
+/* After a silent refusal the end reconnects and goes on. It fails instead if it may have lost a consumer, publishes or
+ * an exclusive source queue with the connection. */
 static void on_crashed(struct remote_channel *channel, const char *reason)
 {
     struct remote_end *self = remote_of(channel);

@@ -11,7 +11,7 @@
 
 #define POLL_MS 50U
 #define MISSING_POLL_MS 500U
-/* The management API may be down while messages can still move. */
+/* A shovel waits this long for a listing from the other broker's management API, which may be down while AMQP works. */
 #define SNAPSHOT_PATIENCE_MS 3000U
 #define SNAPSHOT_LIFE_MS 60000U
 /* The probes of a shard keep these distances. A repeated probe will probably crash again, and RabbitMQ logs each crash. */

@@ -19,7 +19,7 @@ struct queue_doubt {
     uint64_t probed_ms; /* The last probe began at this time. It is 0 before the first. */
 };
 
-/* Call this when an end of the shovel fails. */
+/* Call this when the shovel's source or destination fails. It puts the queue in doubt if its absence may be the cause. */
 void queue_doubt_note_failure(struct queue_doubt *doubt, struct bridge *bridge, struct str queue,
                               const struct end *end, const char *reason);
 /* Returns 0 if the shovel may connect. Otherwise call it again after so many milliseconds. */
