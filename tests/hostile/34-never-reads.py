@@ -20,6 +20,7 @@ if not TOKKI:
 CLOSED = b"the node needs the memory of its output"
 FROZEN = b"the client has sent nothing for 30 s"
 RECEIVERS = 12
+SILENT = 24  # Their output must exceed the watermark even if the kernel takes 4 MiB of each message.
 UNSHARED = {"filter.0": "all"}  # Readers with a filter get copies of their own.
 servers = [Server("vm_memory_high_watermark.absolute = 4GB") for _ in range(5)]
 servers.append(stream_client.Server("vm_memory_high_watermark.absolute = 300MB"))  # That sizes its read buffers.
@@ -81,7 +82,7 @@ def idle_consumer(ch, queue, prefetch=1, auto_delete=False, no_ack=False):
 
 @check
 def idle_consumers_fall_silent():
-    for _ in range(RECEIVERS):
+    for _ in range(SILENT):
         idle_consumer(frozen.amqp(), "jobs")
     for _ in range(8):
         idle_consumer(crowded.channel(None), "jobs")
@@ -204,7 +205,7 @@ def silent_consumers_do_not_get_another_30_s_for_a_new_message():
     (ch := frozen.amqp()).rpc("tx.select")
     for name in "busy", "no_ack":
         ch.publish("", name, b"1")
-    for name in *spared, *["jobs"] * RECEIVERS:
+    for name in *spared, *["jobs"] * SILENT:
         ch.publish("", name, bytes(9 * MIB))
     ch.rpc("tx.commit")
     spared["alive"].c.write(codec.frame(codec.HEARTBEAT, 0, b""))
