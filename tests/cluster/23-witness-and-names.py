@@ -36,7 +36,9 @@ def name_and_tags():
 
 @check
 def a_witness_has_no_clients_and_no_queues():
+    w.await_log("this witness is in no cluster")
     w.join(a)
+    eq(w.log().count(b"this witness is in no cluster"), 1)
     eq((a.status()["witness_nodes"], a.status().get("warnings")), ([w.name], None))
     assert not answers(w.port)
     for i in range(12):

@@ -475,6 +475,8 @@ int cluster_life_enter(struct cluster_life *life, bool is_blank, bool (*goes_on)
     }
     if (rc == 0 && roll.count > 0)
         rc = enter(life, &roll, goes_on, seat, errors);
+    if (rc == 0)
+        life_warn_of_lone_witness(life, &roll);
     roll_fini(&roll);
     if (rc != 0)
         cluster_life_leave(life);

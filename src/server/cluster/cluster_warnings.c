@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What cluster_status and the log warn of: a cluster of two nodes, a split one, and sole copies. */
+/* What cluster_status and the log warn of: a cluster of two nodes, a lone witness, a split cluster, and sole copies. */
 #include "server/cluster/cluster_life_internal.h"
 
 #include "admin/api/node/unreplicated.h"
@@ -16,6 +16,14 @@ void life_warn_of_pair(const struct roll *roll)
 {
     if (roll->count == 2 && !roll->has_external_etcd)
         log_warn("the cluster has only two nodes; " PAIR_RISK, "remedy='%s'", PAIR_REMEDY);
+}
+
+void life_warn_of_lone_witness(const struct cluster_life *life, const struct roll *roll)
+{
+    if (roll->count == 0 && life->configuration->settings.node.is_witness)
+        log_warn("this witness is in no cluster, and has no listeners for clients; let it join "
+                 "one, or start it without --witness",
+                 "%s", "");
 }
 
 /* It does not run in this cluster, whatever it says of itself. */
