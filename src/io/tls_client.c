@@ -91,7 +91,7 @@ int tls_client_equip(const struct tls_client_options *options, const char *host,
     if (!options->trusts_anyone)
         rc = use_authorities(options, ssl, error);
     if (rc == 0 && !options->trusts_anyone)
-        rc = tls_use_revocations(ssl, &options->revocations, error);
+        rc = tls_use_revocations(ssl, &options->revocations, NULL, error);
     if (rc == 0)
         rc = tls_use_ciphers(ssl, &own, error);
     if (rc == 0 && options->cert_file)

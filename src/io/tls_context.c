@@ -31,7 +31,7 @@ struct tls_context {
     pthread_mutex_t mutex;
     SSL_CTX *current;       /* under the mutex */
     int64_t changed[FILES]; /* likewise: times of the files when they were read */
-    int64_t retry_s;  /* likewise: the files are read again then, even if unchanged; 0: never */
+    int64_t retry_s;        /* likewise: the files are read again then, even if unchanged */
     tls_equip *equip; /* makes `current` for the first client; NULL: it is there from the start */
     void *equip_context;
 };
@@ -245,8 +245,15 @@ static int keep_certificate(SSL_CTX *ssl, SSL_CTX *old, char *error)
                : tls_complain(error, "cannot keep", "the former certificate");
 }
 
-/* The certificate and its key are those of `kept`, unless that is NULL. */
-static int load(const struct tls_context *self, SSL_CTX *kept, SSL_CTX **out, char *error)
+/* What a reload has made. */
+struct loaded {
+    SSL_CTX *ssl;
+    int64_t retry_s; /* as in struct tls_context */
+};
+
+/* `old` is the context in use, or NULL. */
+static int load(const struct tls_context *self, SSL_CTX *old, bool keeps_certificate,
+                struct loaded *out, char *error)
 {
     const struct tls_settings *settings = &self->settings;
     SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
@@ -259,9 +266,13 @@ static int load(const struct tls_context *self, SSL_CTX *kept, SSL_CTX **out, ch
         (void)SSL_CTX_set_num_tickets(ssl, 0);
     tls_guard_resumption(ssl);
     tls_use_versions(ssl, settings->versions);
-    rc = kept ? keep_certificate(ssl, kept, error) : tls_use_certificate(ssl, settings, error);
-    if (rc == 0)
-        tls_complete_chain(ssl, settings);
+    rc = keeps_certificate ? keep_certificate(ssl, old, error)
+                           : tls_use_certificate(ssl, settings, error);
+    if (rc == 0) {
+        int64_t change_s = tls_complete_chain(ssl, settings);
+
+        out->retry_s = MIN(out->retry_s, change_s);
+    }
     if (rc == 0)
         rc = tls_use_ciphers(ssl, settings, error);
     if (rc == 0)
@@ -269,11 +280,11 @@ static int load(const struct tls_context *self, SSL_CTX *kept, SSL_CTX **out, ch
     if (rc == 0)
         rc = use_authorities(ssl, settings, error);
     if (rc == 0 && settings->asks_client)
-        rc = tls_use_revocations(ssl, &settings->revocations, error);
+        rc = tls_use_revocations(ssl, &settings->revocations, old, error);
     if (rc == 0 && self->trust_store)
         rc = tls_use_trust_store(ssl, self->trust_store, error);
     if (rc == 0)
-        *out = ssl;
+        out->ssl = ssl;
     else
         SSL_CTX_free(ssl);
     return rc;
@@ -349,6 +360,7 @@ struct tls_context *tls_context_new_late(tls_equip *equip, void *context)
 
     pthread_mutex_init(&self->mutex, NULL);
     self->io = tls_io_new();
+    self->retry_s = INT64_MAX;
     self->equip = equip;
     self->equip_context = context;
     return self;
@@ -377,23 +389,43 @@ static bool equip_late(struct tls_context *self)
     return self->current != NULL;
 }
 
-/* A renewal never replaces a valid certificate by one that is not. Clocks differ, so a new one is often a moment early.
- * It is tried again at `*retry_s`, when it begins or the old one ends. */
-static int check_renewal(const struct tls_context *self, SSL_CTX *old, SSL_CTX *fresh,
-                         int64_t *retry_s, char error[TLS_ERROR_MAX])
+/* Returns when both the certificate and the CA that is sent with it are valid. Clients often ignore the rest of the chain. */
+static struct tls_period usable_period(SSL_CTX *ssl)
 {
-    struct tls_period before = tls_period_of(SSL_CTX_get0_certificate(old));
-    struct tls_period after = tls_period_of(SSL_CTX_get0_certificate(fresh));
+    X509 *own = SSL_CTX_get0_certificate(ssl);
+    struct tls_period period = tls_period_of(own);
+    STACK_OF(X509) *chain = NULL;
+    const X509 *signer;
+
+    (void)SSL_CTX_get0_chain_certs(ssl, &chain);
+    signer = tls_find_signer(chain, own);
+    ERR_clear_error();
+    if (signer) {
+        struct tls_period above = tls_period_of(signer);
+
+        period.begins_s = MAX(period.begins_s, above.begins_s);
+        period.ends_s = MIN(period.ends_s, above.ends_s);
+    }
+    return period;
+}
+
+/* A renewal never replaces a valid certificate by one that is not. Clocks differ, so a new one is often a moment early.
+ * It is tried again when it begins or the old one ends. */
+static int check_renewal(const struct tls_context *self, SSL_CTX *old, struct loaded *fresh,
+                         char error[TLS_ERROR_MAX])
+{
+    struct tls_period before = usable_period(old);
+    struct tls_period after = usable_period(fresh->ssl);
     int64_t now_s = (int64_t)clock_wall_s();
     bool is_early = now_s < after.begins_s;
 
     if (now_s < before.begins_s || now_s >= before.ends_s || (!is_early && now_s < after.ends_s))
         return 0;
-    *retry_s = is_early ? MIN(after.begins_s, before.ends_s) : before.ends_s;
+    fresh->retry_s = is_early ? MIN(after.begins_s, before.ends_s) : before.ends_s;
     (void)snprintf(error, TLS_ERROR_MAX, "cannot use the certificate '%.200s': %s",
                    self->settings.certificate_file,
-                   is_early ? "it is not valid yet, and comes into use when it is"
-                            : "it has expired");
+                   is_early ? "it or its CA is not valid yet; it comes into use when both are"
+                            : "it has expired, or its CA has");
     return ERR_USAGE;
 }
 
@@ -413,24 +445,23 @@ static SSL_CTX *hold_current(struct tls_context *self)
 int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
 {
     SSL_CTX *old = hold_current(self);
-    SSL_CTX *fresh = NULL;
+    struct loaded fresh = {.retry_s = INT64_MAX};
     int64_t changed[FILES];
-    int64_t retry_s = 0;
     int rc;
 
     read_times(self, changed); /* before: a change meanwhile is seen the next time */
-    rc = load(self, NULL, &fresh, error);
-    if (rc == 0 && old && (rc = check_renewal(self, old, fresh, &retry_s, error)) != 0)
-        SSL_CTX_free(fresh);
-    if (rc != 0 && (!old || load(self, old, &fresh, error) != 0))
-        fresh = NULL;
+    rc = load(self, old, false, &fresh, error);
+    if (rc == 0 && old && (rc = check_renewal(self, old, &fresh, error)) != 0)
+        SSL_CTX_free(fresh.ssl);
+    if (rc != 0 && (!old || load(self, old, true, &fresh, error) != 0))
+        fresh.ssl = NULL;
     SSL_CTX_free(old);
-    if (!fresh)
+    if (!fresh.ssl)
         return rc;
     pthread_mutex_lock(&self->mutex);
     old = self->current;
-    self->current = fresh;
-    self->retry_s = retry_s;
+    self->current = fresh.ssl;
+    self->retry_s = fresh.retry_s;
     memcpy(self->changed, changed, sizeof changed);
     pthread_mutex_unlock(&self->mutex);
     SSL_CTX_free(old); /* connections that have it keep it */
@@ -452,11 +483,11 @@ void tls_context_refresh(struct tls_context *self)
         return; /* A change is tried only once, so it waits for a moment when files can be read. */
     read_times(self, now);
     pthread_mutex_lock(&self->mutex);
-    is_outdated = memcmp(now, self->changed, sizeof now) != 0 ||
-                  (self->retry_s != 0 && (int64_t)clock_wall_s() >= self->retry_s);
+    is_outdated =
+        memcmp(now, self->changed, sizeof now) != 0 || (int64_t)clock_wall_s() >= self->retry_s;
     memcpy(self->changed, now, sizeof now); /* what is wrong is told once */
     if (is_outdated)
-        self->retry_s = 0;
+        self->retry_s = INT64_MAX;
     pthread_mutex_unlock(&self->mutex);
     if (!is_outdated)
         return;

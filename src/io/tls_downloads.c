@@ -182,7 +182,7 @@ static int verify_with_lists(const SSL *ssl, STACK_OF(X509) * chain, const struc
     X509_STORE_CTX *verification = new_verification(ssl, chain, ends_at_root(chain));
     int error = X509_V_OK;
 
-    X509_STORE_CTX_set0_crls(verification, all->lists);
+    tls_add_lists(verification, all->lists);
     tls_demand_lists(verification, all->downloads->revocation);
     if (X509_verify_cert(verification) != 1)
         error = MAX(X509_STORE_CTX_get_error(verification), X509_V_ERR_UNSPECIFIED);

@@ -39,7 +39,9 @@ struct tls_transport {
 /* These steps are the same for servers and clients. ERR_USAGE: `error` says which file is wrong. */
 MUST_CHECK int tls_use_certificate(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
 MUST_CHECK int tls_use_ciphers(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
-MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists, char *error);
+/* `former` is the context that `ssl` replaces, or NULL. Its lists stand in for those that cannot be read. */
+MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists,
+                                   const SSL_CTX *former, char *error);
 void tls_use_versions(SSL_CTX *ssl, uint32_t versions);
 /* Writes "WHAT 'NAME': OpenSSL's reason" and returns ERR_USAGE. */
 int tls_complain(char error[TLS_ERROR_MAX], const char *what, const char *name);
@@ -62,16 +64,33 @@ int64_t tls_trust_store_stamp(const char *directory);
 void tls_guard_resumption(SSL_CTX *ssl);
 void tls_limit_resumption(X509_STORE_CTX *verification);
 
-/* Lets the store's verifications choose among CAs with the same name, and their lists (tls_issuers.c). */
+/* Lets the store's verifications choose among CAs with the same name. This and the next two are in tls_issuers.c. */
 void tls_tell_namesakes_apart(X509_STORE *store);
-
-/* If the certificate came without a chain, this adds its intermediate CAs from those of the settings, as Erlang does. */
-void tls_complete_chain(SSL_CTX *ssl, const struct tls_settings *settings);
+/* Returns the candidate that has signed the certificate, if possible a valid one, or NULL. */
+X509 *tls_find_signer(const STACK_OF(X509) * candidates, X509 *certificate);
+/* If the certificate came without a chain, this adds its intermediate CAs from those of the settings, as Erlang does.
+ * Returns the Unix time from which it may choose others, or INT64_MAX. */
+int64_t tls_complete_chain(SSL_CTX *ssl, const struct tls_settings *settings);
 /* Returns the CAs that can be read, or NULL. The caller frees them (tls_certificates.c). */
 STACK_OF(X509) * tls_read_authorities(const struct tls_settings *settings);
 
 /* Makes one verification look its certificates up in the revocation lists (tls_revocation.c). */
 void tls_demand_lists(X509_STORE_CTX *verification, enum tls_revocation revocation);
+
+/* This step of tls_use_revocations is in tls_list_files.c. */
+MUST_CHECK int tls_load_lists(SSL_CTX *ssl, const struct tls_revocations *lists,
+                              const SSL_CTX *former, char *error);
+
+/* These six are in tls_lists.c. Added lists count beside those of the store, and must outlive the verification. */
+void tls_add_lists(X509_STORE_CTX *verification, STACK_OF(X509_CRL) * lists);
+void tls_offer_covering_lists(X509_STORE *store);
+bool tls_is_revoked(X509_STORE_CTX *verification, X509 *certificate, X509 *issuer);
+/* Returns the issuer of the certificate at the current depth. */
+X509 *tls_current_issuer(const X509_STORE_CTX *verification);
+/* Is `list` the same as `other`, or an update of it? */
+bool tls_list_replaces(const X509_CRL *list, const X509_CRL *other);
+/* OpenSSL has found the certificate in the verification's current list. Is that a hold which a later list lifts? */
+bool tls_hold_is_lifted(X509_STORE_CTX *verification, X509 *certificate);
 
 /* These three are in tls_downloads.c. A function that replaces the verification of a chain calls the second one. */
 void tls_use_downloads(SSL_CTX *ssl, enum tls_revocation revocation, uint32_t timeout_ms);

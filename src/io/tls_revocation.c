@@ -1,49 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Revocation lists are loaded, and each value of crl_check gets the meaning that it has in Erlang's ssl. */
+/* Each value of crl_check gets the meaning that it has in Erlang's ssl. */
 #include "base/bug.h"
 #include "io/tls_internal.h"
 
-#include <dirent.h>
-#include <fnmatch.h>
-#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
-#include <stdio.h>
-
-/* ---- loading ---- */
-
-/* Loads the files HASH.rN that "openssl rehash" makes, and returns their number, or -1 if one is bad. OpenSSL's own lookup
- * for such directories would also trust the certificates that lie there. */
-static int load_hashed_lists(X509_LOOKUP *lookup, const char *directory, DIR *entries)
-{
-    char path[PATH_MAX];
-    int count = 0;
-
-    for (const struct dirent *entry; (entry = readdir(entries));) {
-        if (fnmatch("+([0-9a-f]).r+([0-9])", entry->d_name, FNM_EXTMATCH) != 0)
-            continue;
-        (void)snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
-        if (X509_load_crl_file(lookup, path, X509_FILETYPE_PEM) < 1)
-            return -1;
-        count++;
-    }
-    return count;
-}
-
-static bool load_lists(X509_STORE *store, const char *path, bool may_be_empty)
-{
-    X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-    DIR *entries = opendir(path);
-    int count;
-
-    if (!entries)
-        return X509_load_crl_file(lookup, path, X509_FILETYPE_PEM) > 0;
-    count = load_hashed_lists(lookup, path, entries);
-    (void)closedir(entries);
-    return count > 0 || (count == 0 && may_be_empty);
-}
-
-/* ---- verifying ---- */
 
 /* Does the error say that no usable list covers the certificate? */
 static bool is_undetermined(int error)
@@ -110,50 +71,70 @@ static int conclude(X509_STORE_CTX *verification, int error)
 }
 
 /* OpenSSL calls this for each error, and once for each certificate that has passed. Unlike Erlang, it wants a list for the
- * anchor too. */
+ * anchor too. Since it reads only one list, it also overlooks revocations, and the end of a hold. */
+static int judge(int has_passed, X509_STORE_CTX *verification, enum tls_revocation revocation)
+{
+    int error = has_passed ? X509_V_OK : X509_STORE_CTX_get_error(verification);
+    int depth = X509_STORE_CTX_get_error_depth(verification);
+    X509 *certificate = sk_X509_value(X509_STORE_CTX_get0_chain(verification), depth);
+
+    if (!has_passed && !is_about_revocation(error))
+        return 0;
+    if (revocation == TLS_REVOCATION_PEER && depth > 0)
+        return has_passed;
+    if (is_at_anchor(verification))
+        return conclude(verification, has_passed ? check_above_anchor(verification) : X509_V_OK);
+    if (tls_is_revoked(verification, certificate, tls_current_issuer(verification)))
+        return conclude(verification, X509_V_ERR_CERT_REVOKED);
+    if (error == X509_V_ERR_CERT_REVOKED)
+        return tls_hold_is_lifted(verification, certificate) && conclude(verification, X509_V_OK);
+    return has_passed ||
+           (revocation == TLS_REVOCATION_BEST_EFFORT && conclude(verification, X509_V_OK));
+}
+
 static int judge_chain(int has_passed, X509_STORE_CTX *verification)
 {
-    if (!is_at_anchor(verification))
-        return has_passed;
-    if (has_passed)
-        return conclude(verification, check_above_anchor(verification));
-    return is_about_revocation(X509_STORE_CTX_get_error(verification)) &&
-           conclude(verification, X509_V_OK);
+    return judge(has_passed, verification, TLS_REVOCATION_CHAIN);
+}
+
+static int judge_peer(int has_passed, X509_STORE_CTX *verification)
+{
+    return judge(has_passed, verification, TLS_REVOCATION_PEER);
 }
 
 static int judge_best_effort(int has_passed, X509_STORE_CTX *verification)
 {
-    if (!has_passed && is_undetermined(X509_STORE_CTX_get_error(verification)))
-        return conclude(verification, X509_V_OK);
-    return judge_chain(has_passed, verification);
+    return judge(has_passed, verification, TLS_REVOCATION_BEST_EFFORT);
 }
+
+/* With the extended support, lists that are split by reason cover a certificate together. */
+#define CHECKS_PEER (X509_V_FLAG_CRL_CHECK | X509_V_FLAG_EXTENDED_CRL_SUPPORT)
+#define CHECKS_CHAIN (CHECKS_PEER | X509_V_FLAG_CRL_CHECK_ALL)
 
 static const struct {
     unsigned long flags;
     X509_STORE_CTX_verify_cb judge;
 } checks[] = {
-    [TLS_REVOCATION_CHAIN] = {X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL, judge_chain},
-    [TLS_REVOCATION_PEER] = {X509_V_FLAG_CRL_CHECK, NULL},
-    [TLS_REVOCATION_BEST_EFFORT] = {X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL,
-                                    judge_best_effort},
+    [TLS_REVOCATION_CHAIN] = {CHECKS_CHAIN, judge_chain},
+    [TLS_REVOCATION_PEER] = {CHECKS_PEER, judge_peer},
+    [TLS_REVOCATION_BEST_EFFORT] = {CHECKS_CHAIN, judge_best_effort},
 };
 
 void tls_demand_lists(X509_STORE_CTX *verification, enum tls_revocation revocation)
 {
     X509_STORE_CTX_set_flags(verification, checks[revocation].flags);
-    if (checks[revocation].judge)
-        X509_STORE_CTX_set_verify_cb(verification, checks[revocation].judge);
+    X509_STORE_CTX_set_verify_cb(verification, checks[revocation].judge);
 }
 
-int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists, char *error)
+int tls_use_revocations(SSL_CTX *ssl, const struct tls_revocations *lists, const SSL_CTX *former,
+                        char *error)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(ssl);
-    bool may_be_empty =
-        lists->check == TLS_REVOCATION_BEST_EFFORT || lists->download_ms > 0 || lists->count > 1;
+    int rc = tls_load_lists(ssl, lists, former, error);
 
-    for (uint32_t i = 0; i < lists->count; i++)
-        if (!load_lists(store, lists->paths[i], may_be_empty))
-            return tls_complain(error, "cannot use the revocation list", lists->paths[i]);
+    if (rc != 0)
+        return rc;
+    tls_offer_covering_lists(store);
     if (lists->download_ms > 0) {
         tls_use_downloads(ssl, lists->check, lists->download_ms);
     } else if (lists->count > 0) {

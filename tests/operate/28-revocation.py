@@ -26,6 +26,7 @@ if not TOKKI:
 
 directory = tempfile.TemporaryDirectory(prefix="tokkimq-tls-")
 PEM = serialization.Encoding.PEM
+REASONS = x509.ReasonFlags
 BEGIN, TOMORROW = time.time() - 3600, time.time() + 86400
 
 
@@ -61,10 +62,11 @@ DistributionPoint.is_open.set()
 class Certificate:
     """`file` has its key and its chain, without the root."""
 
-    def __init__(self, issuer=None, is_ca=False, end=TOMORROW, begin=BEGIN, name=None):
-        self.key = ec.generate_private_key(ec.SECP256R1())
+    def __init__(self, issuer=None, is_ca=False, end=TOMORROW, begin=BEGIN, name=None, serial=None, renews=None):
+        self.key = renews.key if renews else ec.generate_private_key(ec.SECP256R1())
         self.name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name or unique("name"))])
-        self.serial, signer = x509.random_serial_number(), issuer or self
+        self.name = renews.name if renews else self.name
+        self.serial, signer = serial or x509.random_serial_number(), issuer or self
         draft = x509.CertificateBuilder(
             signer.name, self.name, self.key.public_key(), self.serial, date(begin), date(end)
         )
@@ -78,10 +80,14 @@ class Certificate:
         key = self.key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
         self.file = write(self.chain, key)
 
-    def revokes(self, *others, end=TOMORROW, begin=BEGIN, is_delta=False, reason=x509.ReasonFlags.key_compromise):
+    def revokes(self, *others, end=TOMORROW, begin=BEGIN, is_delta=False, reason=REASONS.key_compromise, only=None):
         draft = x509.CertificateRevocationListBuilder(self.name, date(begin), date(end))
+        draft = draft.add_extension(x509.CRLNumber(1 + is_delta), False)
         if is_delta:
-            draft = draft.add_extension(x509.CRLNumber(2), False).add_extension(x509.DeltaCRLIndicator(1), True)
+            draft = draft.add_extension(x509.DeltaCRLIndicator(1), True)
+        if only:
+            scope = x509.IssuingDistributionPoint(None, None, False, False, frozenset(only), False, False)
+            draft = draft.add_extension(scope, True)
         for other in others:
             entry = x509.RevokedCertificateBuilder(other.serial, date(BEGIN))
             draft = draft.add_revoked_certificate(entry.add_extension(x509.CRLReason(reason), False).build())
@@ -305,7 +311,8 @@ def two_cas_with_one_name_both_count_and_a_third_does_not():
 @check
 def each_of_two_cas_with_one_name_has_its_own_list():
     authorities = [Certificate(is_ca=True, name="CA") for _ in range(2)]
-    clients = [(Certificate(authority), Certificate(authority)) for authority in authorities]
+    serials = (1, 2), (3, 1)
+    clients = [[Certificate(authority, serial=one) for one in pair] for authority, pair in zip(authorities, serials)]
     lists = [authority.revokes(revoked) for authority, (_, revoked) in zip(authorities, clients)]
     for crl_check, count, wanted in (
         ("true", 2, [True, False, True, False]),
@@ -322,8 +329,63 @@ def each_of_two_cas_with_one_name_has_its_own_list():
 
 
 @check
+def the_new_key_of_a_ca_revokes_for_the_old_one():
+    old, new, stranger = (Certificate(is_ca=True, name="CA") for _ in range(3))
+    counted, drawn, valid = Certificate(old, serial=1), Certificate(old), Certificate(old)
+    conf, port = serving(PEERS["valid"].file, old.pem + new.pem)
+    conf += f"ssl_options.crl_check = best_effort\nssl_options.crl_file = {write(old.revokes(), name='rollover')}"
+    with Configured(conf) as broker:
+        for lists, wanted in (
+            ([new.revokes(counted, drawn), stranger.revokes(valid)], ["refused", "refused", "admitted"]),
+            ([new.revokes(counted, drawn), old.revokes()], ["admitted", "refused", "admitted"]),
+        ):
+            write(*lists, name="rollover")
+            broker.ctl("reload")
+            eq([Visitor(port, client).visit() for client in (counted, drawn, valid)], wanted)
+
+
+@check
+def a_ca_counts_by_its_second_certificate_if_the_first_is_revoked():
+    second = Certificate(root, True, renews=lost)
+    lists = write(root.revokes(lost), lost.revokes())
+    for authorities, outcome in (lost.pem + second.pem, "admitted"), (lost.pem, "refused"):
+        conf, port = serving(PEERS["valid"].file, root.pem + authorities)
+        with Configured(conf + f"ssl_options.crl_check = true\nssl_options.crl_file = {lists}"):
+            eq(Visitor(port, Certificate(second)).visit(), outcome)
+
+
+@check
+def a_download_and_a_file_both_count():
+    conf, ports = listeners("true", DOWNLOADS | {"crl_file": write(good.revokes(client := Certificate(good)))})
+    with Configured(conf):
+        for port in ports:
+            seen = [Visitor(port, one).visit() for one in (client, PEERS["revoked"], PEERS["valid"])]
+            eq(seen, ["refused", "refused", "admitted"])
+
+
+@check
+def a_bad_list_holds_up_no_other_and_its_revocations_stay():
+    def outcomes_after_reload():
+        broker.ctl("reload")
+        return [Visitor(ports[0], one).visit() for one in (first, second, PEERS["valid"])]
+
+    first, second = Certificate(good), Certificate(silent)
+    os.mkdir(hashed := os.path.join(directory.name, "hashed"))
+    os.symlink("deleted", f"{hashed}/0.r0")
+    write(good.revokes(first), name="hashed/1.r0"), write(silent.revokes(), name="hashed/2.r0")
+    conf, ports = listeners("best_effort", hashed)
+    with Configured(conf) as broker:
+        assert b"hashed/0.r0" in broker.log()
+        write(b"<html>", name="hashed/1.r0"), write(silent.revokes(second), name="hashed/2.r0")
+        eq(outcomes_after_reload(), ["refused", "refused", "admitted"])
+        write(good.revokes(begin=BEGIN + 60), name="hashed/1.r0")
+        eq(outcomes_after_reload(), ["admitted", "refused", "admitted"])
+
+
+@check
 def any_list_of_its_ca_can_revoke_a_certificate():
-    client, later, hold = PEERS["revoked"], BEGIN + 60, x509.ReasonFlags.certificate_hold
+    client, later, hold = PEERS["revoked"], BEGIN + 60, REASONS.certificate_hold
+    others = set(REASONS) - {hold, REASONS.unspecified, REASONS.remove_from_crl}
     conf, port = serving(PEERS["valid"].file, root.pem)
     conf += f"ssl_options.crl_check = peer\nssl_options.crl_file = {write(good.revokes(), name='several')}"
     with Configured(conf) as broker:
@@ -334,30 +396,55 @@ def any_list_of_its_ca_can_revoke_a_certificate():
             ([good.revokes(), good.revokes(client)], "refused"),
             ([good.revokes(), good.revokes(client, begin=TOMORROW - 1)], "refused"),
             ([good.revokes(client, reason=hold), good.revokes(begin=later)], "admitted"),
+            ([good.revokes(), good.revokes(client, reason=hold, is_delta=True)], "refused"),
+            ([good.revokes(client, reason=hold), good.revokes(begin=TOMORROW - 1)], "refused"),
+            ([good.revokes(client, reason=hold, only={hold}), good.revokes(begin=later, only=others)], "refused"),
+            ([good.revokes(client, reason=hold), good.revokes(client, is_delta=True, reason=REASONS.remove_from_crl)],
+             "admitted"),
         )):
             write(*lists, name="several")
             broker.ctl("reload")
             eq([Visitor(port, one).visit() for one in (client, PEERS["valid"])], [outcome, "admitted"], number)
+        write(good.revokes(is_delta=True), name="several")
+        broker.ctl("reload")
+        eq(Visitor(port, PEERS["valid"]).visit(), "refused", "a delta without its base")
+
+
+def is_trusted_at(port):
+    context = ssl.create_default_context(cadata=root.pem.decode())
+    context.verify_flags = ssl.VERIFY_DEFAULT
+    try:
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"):
+            return True
+    except ssl.SSLCertVerificationError:
+        return False
 
 
 @check
 def intermediate_cas_come_from_cacertfile_and_stay_with_their_certificate():
-    def is_trusted():
-        context = ssl.create_default_context(cadata=root.pem.decode())
-        context.verify_flags = ssl.VERIFY_DEFAULT
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"):
-            return True
-
     for verify in "verify_none", "verify_peer":
         port, own, renewed = free_port(), PEERS["valid"], PEERS["without a list"]
         options = {"certfile": write(own.pem, name="leaf"), "keyfile": own.file, "verify": verify}
         options["cacertfile"] = write(root.pem, good.pem, name="cas")
         conf = f"listeners.ssl.1 = {port}\n" + "".join(f"ssl_options.{key} = {options[key]}\n" for key in options)
         with Configured(conf) as broker:
-            assert is_trusted()
+            assert is_trusted_at(port)
             write(renewed.pem, name="leaf"), write(root.pem, silent.pem, name="cas")  # The new key is missing.
             broker.ctl("reload")
-            assert is_trusted()
+            assert is_trusted_at(port)
+
+
+@check
+def a_port_sends_the_renewal_of_its_ca_when_that_is_valid():
+    own, change = PEERS["valid"], int(time.time()) + 3
+    versions = [Certificate(root, True, renews=good, **dates) for dates in ({"begin": TOMORROW - 1}, {"end": change})]
+    versions.append(Certificate(root, True, renews=good, begin=change))
+    options = {"certfile": write(own.pem), "keyfile": own.file, "cacertfile": write(*[one.pem for one in versions])}
+    conf = f"listeners.ssl.1 = {(port := free_port())}\n"
+    with Configured(conf + "".join(f"ssl_options.{key} = {options[key]}\n" for key in options)) as broker:
+        until(lambda: time.time() > change + 1, "the end of the old certificate")
+        broker.ctl("reload")
+        assert is_trusted_at(port)
 
 
 @check
@@ -392,6 +479,9 @@ def a_renewal_replaces_a_valid_certificate_only_by_a_valid_one():
             broker.ctl("reload")
             until(lambda: reason.encode() in broker.log(), reason)
             eq(served(), PEERS["valid"].pem)
+        renew(Certificate(Certificate(root, True, end=BEGIN + 1)))
+        broker.ctl("reload")
+        eq(served(), PEERS["valid"].pem, "with an expired CA")
         renew(early := Certificate(root, begin=time.time() + 2))
         until(lambda: broker.ctl("reload") is not None and served() == early.pem, "the new certificate")
 
