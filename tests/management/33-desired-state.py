@@ -53,6 +53,14 @@ def a_user_is_put_with_limits():
 
 
 @check
+def an_import_keeps_the_limits_that_it_does_not_name():
+    user = {"name": unique("u"), "password": "p", "tags": ""}
+    for limits in {"max-connections": 7, "max-channels": 6}, {"max-channels": -1}, {}:
+        api.post("/definitions", {"users": [{**user, "limits": limits}]})
+    eq(api.get(f"/users/{user['name']}")["limits"], {"max-connections": 7, "max-channels": -1})
+
+
+@check
 def who_imports_a_new_vhost_may_use_it_unless_the_file_says_otherwise():
     old, new, limited = new_vhost(), unique("v"), unique("v")
     api.delete(f"/permissions/{old}/guest")

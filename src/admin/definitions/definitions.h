@@ -82,4 +82,9 @@ json_t *definitions_describe_catalog(const struct node *node, const struct catal
 /* Replaces an Erlang module by the usual name of its queue type, and removes the key if it has null or "undefined". */
 void definitions_normalize_queue_type(json_t *object, const char *key);
 
+/* Returns a setting of the vhost as an object, which is empty if the setting or `node` is missing. An empty `vhost_name`
+ * means a setting of the whole broker. The caller owns the object. */
+json_t *definitions_stored_setting(const struct node *node, struct str vhost_name,
+                                   enum setting_kind kind, struct str name);
+
 #endif

@@ -137,17 +137,30 @@ static bool check_hash(const struct reader *reader, struct user *user)
     return true;
 }
 
-static void read_user(struct reader *reader)
+/* The user keeps the limits that the entry does not name, as in RabbitMQ. */
+static void read_user_limits(struct reader *reader, struct str user)
 {
     static const char *const names[] = {"max-connections", "max-channels", LIMIT_PUBLISH_RATE,
                                         NULL};
-    const json_t *limits = json_object_get(reader->entry, "limits");
+    json_t *named = json_object_get(reader->entry, "limits");
+    struct str value;
+    json_t *all;
+
+    if ((json_object_size(named) == 0 && json_array_size(named) == 0) ||
+        !read_limits(reader, named, names, &value))
+        return;
+    all = definitions_stored_setting(reader->node, STR(""), SETTING_USER_LIMITS, user);
+    json_object_update_new(all, json_of_table(value));
+    reader_put_object(reader, STR(""), SETTING_USER_LIMITS, user, STR(""), all);
+}
+
+static void read_user(struct reader *reader)
+{
     struct user_draft draft = {.user = {.hashing = reader->settings->passwords.hashing}};
     uint8_t *start = reader->table.pos;
     char hash[PASSWORD_HASH_MAX];
     char reason[300];
     struct str name;
-    struct str value;
     json_t *user;
 
     reader->out->has_users = true;
@@ -165,9 +178,7 @@ static void read_user(struct reader *reader)
     }
     user_draft_fini(&draft);
     json_decref(user);
-    if ((json_object_size(limits) > 0 || json_array_size(limits) > 0) &&
-        read_limits(reader, limits, names, &value))
-        reader_put(reader, STR(""), SETTING_USER_LIMITS, name, STR(""), value);
+    read_user_limits(reader, name);
     read_source_ranges(reader, name);
 }
 

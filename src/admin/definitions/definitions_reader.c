@@ -180,3 +180,24 @@ void reader_put_object(struct reader *reader, struct str vhost, enum setting_kin
         reader_put(reader, vhost, kind, name, second, value);
     json_decref(object);
 }
+
+json_t *definitions_stored_setting(const struct node *node, struct str vhost_name,
+                                   enum setting_kind kind, struct str name)
+{
+    const struct setting *setting = NULL;
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    json_t *object;
+
+    if (!node)
+        return json_object();
+    reclaim_pin(node->reclaim, &pin);
+    vhost = catalog_find_vhost(node->catalog, vhost_name);
+    if (vhost_name.len == 0)
+        setting = settings_find(catalog_settings(node->catalog), kind, name, STR(""));
+    else if (vhost)
+        setting = settings_find(catalog_view(vhost)->settings, kind, name, STR(""));
+    object = json_of_table(setting ? setting->value : STR(""));
+    reclaim_unpin(node->reclaim, &pin);
+    return object;
+}

@@ -3,6 +3,7 @@
 #include "admin/api/access/limits.h"
 
 #include "admin/api/routes.h"
+#include "admin/definitions/definitions.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/limits/share.h"
@@ -87,13 +88,8 @@ static int store(const struct request *request, enum setting_kind kind, struct s
 
 static json_t *former_limits(const struct request *request)
 {
-    json_t *rows = request_list_settings(request, SETTING_USER_LIMITS, NULL, &request->names[0],
-                                         describe_user);
-    const json_t *former = json_object_get(json_array_get(rows, 0), "value");
-    json_t *copy = former ? json_copy((json_t *)(uintptr_t)former) : json_object();
-
-    json_decref(rows);
-    return copy;
+    return definitions_stored_setting(request->node, STR(""), SETTING_USER_LIMITS,
+                                      request->names[0]);
 }
 
 bool user_limits_check(struct request *request, const json_t *limits)

@@ -108,18 +108,7 @@ static void get_vhost(struct request *request)
 /* The caller frees it. */
 static json_t *stored_metadata(const struct request *request)
 {
-    const struct vhost *vhost;
-    const struct setting *setting = NULL;
-    struct reclaim_pin pin;
-    json_t *metadata;
-
-    reclaim_pin(request->node->reclaim, &pin);
-    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
-    if (vhost)
-        setting = settings_find(catalog_view(vhost)->settings, SETTING_VHOST, STR(""), STR(""));
-    metadata = json_of_table(setting ? setting->value : STR(""));
-    reclaim_unpin(request->node->reclaim, &pin);
-    return metadata;
+    return definitions_stored_setting(request->node, request->names[0], SETTING_VHOST, STR(""));
 }
 
 static bool has_metadata(const struct request *request)
