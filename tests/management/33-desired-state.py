@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tools apply the same desired state again and again: it must take effect, read back the same, and disturb nothing.
-from harness import check, connect, eq, main, unique, until
+from harness import check, connect, eq, main, only, unique, until
 from management import Api
 
 api = Api()
@@ -58,6 +58,26 @@ def an_import_keeps_the_limits_that_it_does_not_name():
     for limits in {"max-connections": 7, "max-channels": 6}, {"max-channels": -1}, {}:
         api.post("/definitions", {"users": [{**user, "limits": limits}]})
     eq(api.get(f"/users/{user['name']}")["limits"], {"max-connections": 7, "max-channels": -1})
+
+
+@only("tokkimq", "rabbitmq4")
+def an_import_keeps_the_protection_of_a_vhost():
+    vhost = new_vhost()
+    api.post(f"/vhosts/{vhost}/deletion/protection")
+    for entry in {}, {"description": "old form"}, {"metadata": {"description": "new form"}}:
+        api.post("/definitions", {"vhosts": [{"name": vhost, **entry}]})
+        api.delete(f"/vhosts/{vhost}", 412)
+    eq(api.get(f"/vhosts/{vhost}")["description"], "new form")
+
+
+@only("tokkimq")
+def an_import_changes_a_vhost_only_if_it_has_metadata():
+    vhost = new_vhost(**QUORUM)
+    api.post(f"/vhosts/{vhost}/deletion/protection")
+    api.post("/definitions", {"vhosts": [{"name": vhost}]})
+    eq(type_of_new_queue(vhost), "quorum")
+    api.post("/definitions", {"vhosts": [{"name": vhost, "metadata": {"protected_from_deletion": False}}]})
+    api.delete(f"/vhosts/{vhost}", 204)
 
 
 @check

@@ -210,6 +210,17 @@ static json_t *metadata_of(const json_t *vhost)
     return metadata;
 }
 
+/* An entry's metadata replaces the stored one, but only an entry that names the protection may lift it. */
+static void keep_protection(const struct reader *reader, struct str vhost, json_t *metadata)
+{
+    static const char key[] = "protected_from_deletion";
+    json_t *stored = definitions_stored_setting(reader->node, vhost, SETTING_VHOST, STR(""));
+
+    if (!json_object_get(metadata, key) && json_is_true(json_object_get(stored, key)))
+        json_object_set_new(metadata, key, json_true());
+    json_decref(stored);
+}
+
 static void read_new_vhost(struct reader *reader)
 {
     struct catalog_command command = {.kind = CATALOG_VHOST_ADD};
@@ -222,10 +233,12 @@ static void read_new_vhost(struct reader *reader)
     metadata = metadata_of(reader->entry);
     json_object_setn(reader->default_types, command.vhost.data, command.vhost.len,
                      json_object_get(metadata, "default_queue_type"));
-    if (json_object_size(metadata) > 0 && normalize_tags(reader, metadata))
-        reader_put_object(reader, command.vhost, SETTING_VHOST, STR(""), STR(""), metadata);
-    else
+    if (json_object_size(metadata) == 0 || !normalize_tags(reader, metadata)) {
         json_decref(metadata);
+        return;
+    }
+    keep_protection(reader, command.vhost, metadata);
+    reader_put_object(reader, command.vhost, SETTING_VHOST, STR(""), STR(""), metadata);
 }
 
 /* ---- permissions ---- */
