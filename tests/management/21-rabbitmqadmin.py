@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # rabbitmqadmin as Debian's package rabbitmq-server has it, unchanged, and ours: both print what that one prints with RabbitMQ.
+import contextlib
 import functools
 import json
 import os
+import pty
+import re
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 from urllib.parse import quote
 
+from broker import TokkiMQ
 from configured import run_tool
 from harness import *
 from management import Api
@@ -173,6 +177,34 @@ def the_configuration_is_read_as_editors_save_it():
             run_tool(*tool, "config_file", "add_node", "--node", "other", "--host", "example.org")
             assert path.read_text().startswith(text), form
     api.delete(f"/vhosts/{escaped}")
+
+
+def print_to_terminal(command):
+    ours, theirs = pty.openpty()
+    printed = b""
+    with subprocess.Popen(command, stdout=theirs, env={**os.environ, "LC_ALL": "C", "PYTHONUTF8": "1"}):
+        os.close(theirs)
+        with contextlib.suppress(OSError):  # A terminal ends with an error instead of an empty read.
+            while more := os.read(ours, 4096):
+                printed += more
+    os.close(ours)
+    return printed.decode()
+
+
+@only("tokkimq")
+def korean_names_line_up_on_a_terminal():
+    names = "토끼토끼", "abcdef", "e\u0301"
+    with TokkiMQ() as own:
+        for name in names:
+            Api(own.http_port()).put(f"/queues/%2F/{name}", {"durable": True})
+        where = ["--host=127.0.0.1", f"--port={own.http_port()}"]
+        ctl = [os.path.join(os.path.dirname(OURS), "rabbitmqctl"), "--data-dir", own.data]
+        for command in (*([*words, *where, "list", "queues", "name"] for words in TOOLS[-2:]),
+                        [OURS, *where, "queues", "list"],
+                        [*ctl, "list_queues", "name", "--formatter", "pretty_table"]):
+            piped = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout
+            for text, paddings in (print_to_terminal(command), [1, 3, 8]), (piped, [3, 1, 5]):
+                eq([len(re.search(f"{name}( +)", text)[1]) for name in names], paddings, text)
 
 
 @only("tokkimq")

@@ -10,6 +10,7 @@ import re
 import shutil
 import ssl
 import sys
+import unicodedata
 from pathlib import Path
 from typing import Any, Dict, List, NoReturn, Optional
 from urllib.parse import quote, unquote, urlencode, urlsplit
@@ -169,6 +170,14 @@ def cells_of(row: Values, depth: int, prefix: str = "") -> Dict[str, str]:
     return cells
 
 
+def width_of(cell: str) -> int:
+    """Only a terminal gets the true width of wide and combining characters, so that scripts get RabbitMQ's bytes."""
+    if not sys.stdout.isatty():
+        return len(cell)
+    return sum(2 if unicodedata.east_asian_width(character) in "WF" else 1
+               for character in unicodedata.normalize("NFC", cell) if not unicodedata.combining(character))
+
+
 def lay_out(options: Values, columns: List[str], rows: List[List[str]]) -> List[str]:
     if options["format"] == "tsv":
         return ["\t".join(row) for row in (rows if options["quiet"] else [columns, *rows])]
@@ -180,9 +189,10 @@ def lay_out(options: Values, columns: List[str], rows: List[List[str]]) -> List[
         rule, width = f"\n{'-' * 80}\n", max(map(len, columns))
         return [rule, *("".join(f"{name:>{width}}: {cell}\n" for name, cell in zip(columns, row)) + rule
                         for row in rows)]
-    widths = [max(map(len, cells)) for cells in zip(columns, *rows)]
+    widths = [max(map(width_of, cells)) for cells in zip(columns, *rows)]
     border = "".join("+" + "-" * (width + 2) for width in widths) + "+"
-    lines = ["".join(f"| {cell:{'^' if row is columns else '<'}{width}} " for cell, width in zip(row, widths)) + "|"
+    lines = ["".join(f"| {cell:{'^' if row is columns else '<'}{width + len(cell) - width_of(cell)}} "
+                     for cell, width in zip(row, widths)) + "|"
              for row in (columns, *rows)]
     return [border, lines[0], border, *lines[1:], border]
 

@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "base/mem.h"
+#include "tools/cell_width.h"
 #include "tools/rabbitmqadmin/python_text.h"
 
 #include <limits.h>
@@ -168,16 +169,6 @@ static void print_kvp(const struct table *table)
     }
 }
 
-/* Characters of UTF-8 text. */
-static int width_of(const char *text)
-{
-    int width = 0;
-
-    for (; text && *text; text++)
-        width += ((unsigned char)*text & 0xC0) != 0x80;
-    return width;
-}
-
 static void print_dashes(int count)
 {
     while (count-- > 0)
@@ -191,14 +182,15 @@ static void print_long(const struct table *table)
     size_t i;
 
     for (i = 0; i < json_array_size(table->columns); i++)
-        width = MAX(width, width_of(title_at(table, i)));
+        width = MAX(width, (int)cell_width_of(title_at(table, i)));
     putchar('\n');
     print_dashes(80);
     puts("\n");
     json_array_foreach(table->rows, i, row)
     {
         for (size_t j = 0; j < json_array_size(table->columns); j++) {
-            printf("%*s%s: ", width - width_of(title_at(table, j)), "", title_at(table, j));
+            printf("%*s%s: ", width - (int)cell_width_of(title_at(table, j)), "",
+                   title_at(table, j));
             print_cell(table, row, j);
             putchar('\n');
         }
@@ -219,7 +211,7 @@ static void print_border(const int *widths, size_t count)
 
 static int cell_width(const struct table *table, const json_t *row, size_t column)
 {
-    return width_of(json_string_value(json_object_get(row, title_at(table, column))));
+    return (int)cell_width_of(json_string_value(json_object_get(row, title_at(table, column))));
 }
 
 static void print_table(const struct table *table)
@@ -230,12 +222,12 @@ static void print_table(const struct table *table)
     size_t i;
 
     for (i = 0; i < count; i++)
-        widths[i] = width_of(title_at(table, i));
+        widths[i] = (int)cell_width_of(title_at(table, i));
     json_array_foreach(table->rows, i, row) for (size_t j = 0; j < count; j++) widths[j] =
         MAX(widths[j], cell_width(table, row, j));
     print_border(widths, count);
     for (i = 0; i < count; i++) {
-        int space = widths[i] - width_of(title_at(table, i));
+        int space = widths[i] - (int)cell_width_of(title_at(table, i));
         printf("| %*s%s%*s ", space / 2, "", title_at(table, i), space - space / 2, "");
     }
     puts("|");

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "tools/cell_width.h"
 
 #include <stdlib.h>
 
@@ -188,11 +189,7 @@ bool v2_table_check_style(const struct v2_call *call)
 
 static size_t width_of(const json_t *cell)
 {
-    size_t width = 0;
-
-    for (const char *at = json_string_value(cell); *at; at++)
-        width += ((unsigned char)*at & 0xC0) != 0x80; /* The other bytes continue a character. */
-    return width;
+    return cell_width_of(json_string_value(cell));
 }
 
 static void print_rule(const struct rule *rule, const size_t *widths, size_t columns)

@@ -3,6 +3,7 @@
 #include "tools/ctl/format/boxes.h"
 
 #include "base/mem.h"
+#include "tools/cell_width.h"
 
 #include <stdio.h>
 
@@ -11,15 +12,6 @@
 #define LINES_OFF "\033(B"
 #define BOLD "\033[1m"
 #define PLAIN "\033[0m"
-
-size_t boxes_width_of(const char *text)
-{
-    size_t width = 0;
-
-    for (; *text; text++)
-        width += ((unsigned char)*text & 0xC0) != 0x80;
-    return width;
-}
 
 static void print_line(const size_t *widths, size_t columns, char left, char middle, char right)
 {
@@ -36,7 +28,7 @@ static void print_texts(char *const *texts, const size_t *widths, size_t columns
 {
     for (size_t i = 0; i < columns; i++)
         printf(LINES_ON "x" LINES_OFF " %s%s%s%*s ", is_title ? BOLD : "", texts[i],
-               is_title ? PLAIN : "", (int)(widths[i] - boxes_width_of(texts[i])), "");
+               is_title ? PLAIN : "", (int)(widths[i] - cell_width_of(texts[i])), "");
     puts(LINES_ON "x" LINES_OFF);
 }
 
@@ -45,7 +37,7 @@ void boxes_print(char *const *texts, size_t columns, size_t rows)
     size_t *widths = mem_alloc_zero((columns + 1) * sizeof *widths);
 
     for (size_t i = 0; i < columns * rows; i++) {
-        size_t width = boxes_width_of(texts[i]);
+        size_t width = cell_width_of(texts[i]);
         if (widths[i % columns] < width)
             widths[i % columns] = width;
     }

@@ -5,9 +5,6 @@
 
 #include <stddef.h>
 
-/* Places that UTF-8 text takes; accents that stand alone count, as in RabbitMQ. */
-size_t boxes_width_of(const char *text);
-
 /* Print `rows` rows of `columns` texts each, one behind the other; the first row holds the titles. */
 void boxes_print(char *const *texts, size_t columns, size_t rows);
 

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/escape.h"
 #include "base/mem.h"
+#include "tools/cell_width.h"
 #include "tools/ctl/format/boxes.h"
 #include "tools/ctl/format/terms.h"
 
@@ -177,7 +178,7 @@ static void print_padded_cell(struct str cell, const struct column *column)
     char *text = text_of(cell, column);
     size_t width = strlen(column->title);
 
-    printf("%s%*s", text, (int)(width - MIN(width, boxes_width_of(text))), "");
+    printf("%s%*s", text, (int)(width - MIN(width, cell_width_of(text))), "");
     free(text);
 }
 
