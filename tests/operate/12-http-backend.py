@@ -371,6 +371,16 @@ def the_api_asks_the_same_service():
 
 
 @check
+def an_administrator_of_the_service_creates_vhosts():
+    created, imported = unique("v"), unique("v")
+    eq(api(f"vhosts/{created}", method="PUT", body=b"{}")[0], 201)
+    eq(api("definitions", method="POST", body=json.dumps({"vhosts": [{"name": imported}]}).encode())[0], 204)
+    for name in created, imported:
+        eq(api(f"vhosts/{name}/permissions"), (200, []), "only internal users get permissions")
+        eq(api(f"vhosts/{name}", method="DELETE")[0], 204)
+
+
+@check
 def a_cache_asks_once():
     with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
         file.write(f"""
