@@ -8,28 +8,21 @@
 #include <unistd.h>
 #include <wchar.h>
 
-/* Returns NULL if the output is no terminal, or if the machine lacks the locale. */
-static locale_t terminal_locale(void)
-{
-    static bool is_known;
-    static locale_t locale;
-
-    if (!is_known && isatty(STDOUT_FILENO))
-        locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
-    is_known = true;
-    return locale;
-}
-
+/* Each character counts as one if the output is no terminal, or if the machine lacks the locale. */
 static size_t character_width(struct str character)
 {
+    locale_t locale = character.len > 1 && isatty(STDOUT_FILENO)
+                          ? newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL)
+                          : NULL;
     locale_t former;
     int width;
 
-    if (character.len == 1 || !terminal_locale())
+    if (!locale)
         return 1;
-    former = uselocale(terminal_locale());
+    former = uselocale(locale);
     width = wcwidth((wchar_t)escape_code_point(character));
     uselocale(former);
+    freelocale(locale);
     return width < 0 ? 1 : (size_t)width;
 }
 
