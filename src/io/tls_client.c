@@ -72,6 +72,7 @@ int tls_client_equip(const struct tls_client_options *options, const char *host,
                      char error[TLS_ERROR_MAX])
 {
     const struct tls_settings own = {.der = options->der,
+                                     .authorities_file = options->ca_file,
                                      .certificate_file = options->cert_file,
                                      .key_file = options->key_file,
                                      .password = options->key_password,
@@ -96,6 +97,9 @@ int tls_client_equip(const struct tls_client_options *options, const char *host,
         rc = tls_use_ciphers(ssl, &own, error);
     if (rc == 0 && options->cert_file)
         rc = tls_use_certificate(ssl, &own, error);
+    /* With verification, OpenSSL finds the intermediate CAs in the store. */
+    if (rc == 0 && options->cert_file && options->trusts_anyone)
+        (void)tls_complete_chain(ssl, &own);
     return rc;
 }
 

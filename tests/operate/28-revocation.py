@@ -435,6 +435,19 @@ def intermediate_cas_come_from_cacertfile_and_stay_with_their_certificate():
 
 
 @check
+def an_outgoing_connection_sends_its_intermediate_ca_too():
+    own = PEERS["valid"]
+    for verify in "verify_none", "verify_peer":
+        conf, port = serving(own.file, root.pem)
+        options = {"certfile": write(own.pem), "keyfile": own.file, "cacertfile": write(root.pem, good.pem)}
+        query = "&".join(f"{key}={value}" for key, value in options.items())
+        with Configured(conf, plugins="[rabbitmq_management, rabbitmq_shovel_management].") as broker:
+            api, uri = Api(broker.http_port()), f"amqps://localhost:{port}?{query}&verify={verify}"
+            api.put("/parameters/shovel/%2F/s", {"value": {"src-uri": "amqp://", "src-queue": "in", "dest-uri": uri}})
+            until(lambda: "running" in [row["state"] for row in api.get("/shovels")], verify)
+
+
+@check
 def a_port_sends_the_renewal_of_its_ca_when_that_is_valid():
     own, change = PEERS["valid"], int(time.time()) + 3
     versions = [Certificate(root, True, renews=good, **dates) for dates in ({"begin": TOMORROW - 1}, {"end": change})]
