@@ -114,9 +114,12 @@ bool piece_is_copy(const struct backup_piece *piece)
 
 /* ---- writing ---- */
 
+/* The sizes of objects have a list of their own, because older programs refuse a range with more members. */
 static json_t *describe_piece(const struct backup_piece *piece)
 {
     json_t *ranges = json_array();
+    json_t *stored =
+        piece->ranges.count > 0 && piece->ranges.all[0].object.tag != 0 ? json_array() : NULL;
 
     for (size_t i = 0; i < piece->ranges.count; i++) {
         const struct backup_range *range = &piece->ranges.all[i];
@@ -125,11 +128,13 @@ static json_t *describe_piece(const struct backup_piece *piece)
                                         (json_int_t)range->offset, (json_int_t)range->bytes,
                                         (json_int_t)range->crc, (json_int_t)range->object.backup,
                                         (json_int_t)range->object.tag));
+        if (stored)
+            json_array_append_new(stored, json_integer((json_int_t)range->stored_bytes));
     }
-    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:o}", "name", piece->name, "file",
+    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:o, s:o*}", "name", piece->name, "file",
                      piece->file, "head", piece->is_head, "size", (json_int_t)piece->size,
                      "version", (json_int_t)piece->version, "checked", (json_int_t)piece->checked,
-                     "ranges", ranges);
+                     "ranges", ranges, "stored", stored);
 }
 
 /* Copies have a list of their own, because programs before 0.12.0 refuse a piece whose name they do not know. */
@@ -175,7 +180,7 @@ bool manifest_knows_name(const char *name)
     return false;
 }
 
-static bool read_ranges(json_t *ranges, struct backup_piece *piece)
+static bool read_ranges(json_t *ranges, const json_t *stored, struct backup_piece *piece)
 {
     for (size_t i = 0; i < json_array_size(ranges); i++) {
         json_t *range = json_array_get(ranges, i);
@@ -190,10 +195,12 @@ static bool read_ranges(json_t *ranges, struct backup_piece *piece)
             offset < (json_int_t)ranges_end(&piece->ranges) || bytes <= 0 ||
             bytes > (json_int_t)piece->size - offset || crc < 0 || crc > UINT32_MAX)
             return false;
-        ranges_push(&piece->ranges, (struct backup_range){(uint64_t)offset,
-                                                          (uint64_t)bytes,
-                                                          (uint32_t)crc,
-                                                          {(uint64_t)backup, (uint64_t)tag}});
+        ranges_push(&piece->ranges,
+                    (struct backup_range){(uint64_t)offset,
+                                          (uint64_t)bytes,
+                                          (uint32_t)crc,
+                                          {(uint64_t)backup, (uint64_t)tag},
+                                          (uint64_t)json_integer_value(json_array_get(stored, i))});
     }
     return piece->ranges.count > 0;
 }
@@ -218,7 +225,7 @@ static bool read_piece(json_t *json, struct manifest *out)
     piece->is_head = is_head != 0;
     piece->version = (uint64_t)version;
     piece->checked = (uint64_t)json_integer_value(json_object_get(json, "checked"));
-    return read_ranges(ranges, piece);
+    return read_ranges(ranges, json_object_get(json, "stored"), piece);
 }
 
 static bool read_pieces(const json_t *pieces, struct manifest *out)

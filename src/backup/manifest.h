@@ -26,6 +26,7 @@ struct backup_range {
     uint64_t bytes;
     uint32_t crc;
     struct object_id object; /* In a repository this object has the bytes; elsewhere it is all 0. */
+    uint64_t stored_bytes; /* This is the size of that object, or 0 if the manifest does not say. */
 };
 
 /* Sorted by offset, and none overlaps another, unless a function says otherwise. Freed by: mem_free of `all`. */

@@ -4,6 +4,7 @@
 import itertools
 import json
 import os
+import re
 import tempfile
 import time
 from pathlib import Path
@@ -261,6 +262,56 @@ def damage_is_found_and_sent_anew():
         store.object("PUT", place, "index", b"other bytes")
         eq(counts(place), {"q": 200})
         assert "damaged" in refusal(node, place)
+
+
+@check
+def objects_that_are_truncated_or_vanish_are_sent_anew():
+    def largest_object():
+        return max(sizes := store.objects(place, "data-"), key=sizes.get)
+
+    def expire(request):
+        if request.is_for("PUT", "part-"):
+            store.object("DELETE", place, largest_object())
+
+    with filled(50) as node:
+        back_up(node, place := store.place())
+        store.object("PUT", place, name := largest_object(), store.object("GET", place, name)[:-1000])
+        back_up(node, place)
+        eq(counts(place), {"q": 50})
+        store.object("DELETE", place, name)
+        with proxy.faulty(expire):
+            assert "lost an object during the backup" in refusal(node, place)
+        back_up(node, place)
+        eq(counts(place), {"q": 50})
+
+
+@check
+def archived_objects_are_sent_anew():
+    def archive(kinds, listed_as):
+        names = [name for name in store.objects(place) if name.startswith(kinds)]
+
+        def fault(request):
+            if any(request.is_for("GET", name) for name in names):
+                return s3.error(403, "InvalidObjectState")
+            if "list-type" not in request.path:
+                return None
+            status, headers, page = request.forward()
+            return status, headers, re.sub(f"((?:{'|'.join(names)})<.*?)STANDARD".encode(), rb"\1" + listed_as, page)
+
+        return proxy.faulty(fault)
+
+    with filled(50) as node:
+        back_up(node, place := store.place())
+        for kinds, listed_as, options in (
+            ("data-", b"GLACIER", ()),
+            ("data-", b"DEEP_ARCHIVE", ()),
+            ("data-", b"INTELLIGENT_TIERING", ("--verify",)),
+            (("data-", "part-"), b"GLACIER", ()),
+        ):
+            with archive(kinds, listed_as):
+                assert "InvalidObjectState" in ctl(f"{node.directory}/new", "restore", place, "--recover", code=69)
+                back_up(node, place, *options)
+                eq(counts(place), {"q": 50})
 
 
 @check

@@ -139,7 +139,9 @@ static void list_file(void *context, const char *name)
     struct stat status;
 
     if (lstat(path_of(walk->store, name, path), &status) == 0 && S_ISREG(status.st_mode))
-        walk->each(walk->context, str_from_c(name), (uint64_t)status.st_mtime);
+        walk->each(walk->context, str_from_c(name),
+                   (struct object_facts){.modified_s = (uint64_t)status.st_mtime,
+                                         .bytes = (uint64_t)status.st_size});
 }
 
 static int list_files(struct object_store *store, object_listed_fn *each, void *context,

@@ -17,11 +17,19 @@ struct object_version {
     char text[HTTP_ETAG_MAX];
 };
 
-/* `modified_s` is by the store's clock. */
-typedef void object_listed_fn(void *context, struct str name, uint64_t modified_s);
+#define OBJECT_BYTES_UNKNOWN UINT64_MAX
+
+/* What a listing says about an object. */
+struct object_facts {
+    uint64_t modified_s; /* by the store's clock */
+    uint64_t bytes;      /* or OBJECT_BYTES_UNKNOWN */
+    bool is_archived;    /* The object's storage class cannot be read at once. */
+};
+
+typedef void object_listed_fn(void *context, struct str name, struct object_facts facts);
 
 /* Implementations embed it first. All calls block, and any number of threads may make them. -ENOENT means a missing object,
- * and nothing else. -EACCES means that the store does not allow the call. */
+ * and nothing else. -EACCES means that the store does not allow the call. -ENOMEDIUM means that the object is archived. */
 struct object_store {
     /* `*out` is the caller's (str_free). `version` may be NULL. */
     int (*get)(struct object_store *store, const char *name, struct str *out,

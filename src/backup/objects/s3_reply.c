@@ -94,6 +94,21 @@ uint64_t s3_reply_read_time(const char *text, const char *format)
     return seconds > 0 ? (uint64_t)seconds : 0;
 }
 
+static bool read_facts(struct str object, struct object_facts *out)
+{
+    char text[40];
+
+    if (!read_text(object, "LastModified", text, sizeof text))
+        return false;
+    out->modified_s = s3_reply_read_time(text, "%Y-%m-%dT%H:%M:%S");
+    if (!read_text(object, "Size", text, sizeof text) ||
+        !text_to_number(str_from_c(text), INT64_MAX, &out->bytes))
+        out->bytes = OBJECT_BYTES_UNKNOWN;
+    out->is_archived = read_text(object, "StorageClass", text, sizeof text) &&
+                       str_has_word(STR("GLACIER DEEP_ARCHIVE"), str_from_c(text));
+    return true;
+}
+
 bool s3_reply_read_page(struct str body, struct str prefix, object_listed_fn *each, void *context,
                         char next[S3_TOKEN_MAX])
 {
@@ -108,14 +123,14 @@ bool s3_reply_read_page(struct str body, struct str prefix, object_listed_fn *ea
     if (strcmp(text, "false") != 0 && !read_text(body, "NextContinuationToken", next, S3_TOKEN_MAX))
         return false;
     while (take_element(&body, "Contents", &object)) {
+        struct object_facts facts;
         struct str key;
 
-        if (!read_text(object, "LastModified", text, sizeof text) ||
-            !take_element(&object, "Key", &key))
+        if (!read_facts(object, &facts) || !take_element(&object, "Key", &key))
             return false;
         /* Consoles show an empty folder by an object with the name of the prefix. */
         if (text_skip(&key, prefix) && key.len > 0)
-            each(context, key, s3_reply_read_time(text, "%Y-%m-%dT%H:%M:%S"));
+            each(context, key, facts);
     }
     return true;
 }

@@ -143,6 +143,8 @@ static int code_of(const struct s3_call *call, const char *code)
         return call->expected ? ERR_EXISTS : -ENOENT;
     if (strcmp(code, "NoSuchBucket") == 0)
         return -ENXIO;
+    if (strcmp(code, "InvalidObjectState") == 0)
+        return -ENOMEDIUM;
     if (status == 412)
         return ERR_EXISTS;
     if (status == 501)

@@ -3,7 +3,6 @@
  * needs it, and usually only the oldest backup's manifests are read, however many are kept. */
 #include "backup/repository/prune.h"
 
-#include "backup/damage.h"
 #include "base/clock.h"
 #include "base/mem.h"
 
@@ -27,7 +26,7 @@ static int mark_manifest(const struct repository *repository, struct object_id i
         }
     }
     manifest_fini(&manifest);
-    if (!damage_is_error(rc))
+    if (!object_is_unusable(rc))
         return rc;
     for (size_t i = 0; i < inventory->count && inventory->all[i].id.backup <= id.backup; i++)
         inventory->all[i].is_needed = true;
@@ -77,7 +76,8 @@ static int mark_held(const struct repository *repository, uint64_t number,
 /* Both times are by the store's clock, so the clocks of the sites do not matter. */
 static bool is_live_hold(const struct inventory *inventory, const struct listed_object *object)
 {
-    return object->kind == OBJECT_HOLD && object->modified_s + HOLD_LIFE_S > inventory->index_s;
+    return object->kind == OBJECT_HOLD &&
+           object->facts.modified_s + HOLD_LIFE_S > inventory->index_s;
 }
 
 static int remove_object(const struct repository *repository, const struct listed_object *object,

@@ -2,11 +2,13 @@
 /* The objects of a repository: their names, and reading, writing and listing them. */
 #include "backup/repository/repository.h"
 
+#include "backup/damage.h"
 #include "backup/directory.h"
 #include "base/array.h"
 #include "base/err.h"
 #include "base/text.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -55,6 +57,11 @@ const char *object_name(enum object_kind kind, struct object_id id, char name[OB
     (void)snprintf(name, OBJECT_NAME_MAX, "%s-%llu-%llu", kind_names[kind],
                    (unsigned long long)id.backup, (unsigned long long)id.tag);
     return name;
+}
+
+bool object_is_unusable(int rc)
+{
+    return damage_is_error(rc) || rc == -ENOMEDIUM;
 }
 
 static int fail_in(const struct repository *repository, const char *name, int rc,
@@ -143,16 +150,16 @@ static bool parse_name(struct str name, struct listed_object *out)
     return name.len == 0 || out->is_unfinished;
 }
 
-static void note_object(void *context, struct str name, uint64_t modified_s)
+static void note_object(void *context, struct str name, struct object_facts facts)
 {
     struct inventory *inventory = context;
-    struct listed_object object = {.modified_s = modified_s};
+    struct listed_object object = {.facts = facts};
 
     if (parse_name(name, &object)) {
         ARRAY_RESERVE(inventory->all, inventory->capacity, inventory->count + 1, 64);
         inventory->all[inventory->count++] = object;
     } else if (str_equals(name, STR(INDEX_OBJECT))) {
-        inventory->index_s = modified_s;
+        inventory->index_s = facts.modified_s;
     } else if (!str_has_word(
                    STR(REPOSITORY_MARKER " " INDEX_COPY_OBJECT " " INDEX_OBJECT UNFINISHED_SUFFIX),
                    name)) {

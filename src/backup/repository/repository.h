@@ -46,6 +46,10 @@ MUST_CHECK int repository_get_range(const struct repository *repository,
                                     const struct backup_range *range, struct str *out,
                                     struct backup_failure *failure);
 
+/* Returns whether a read has failed because the object is missing, damaged or archived. A backup does without such an object.
+ * A restore must not, because an archived object can be brought back. */
+bool object_is_unusable(int rc);
+
 const char *object_name(enum object_kind kind, struct object_id id, char name[OBJECT_NAME_MAX]);
 
 struct listed_object {
@@ -54,7 +58,7 @@ struct listed_object {
     bool
         is_unfinished; /* A crash has left it in a directory, under its name with UNFINISHED_SUFFIX. */
     bool is_needed;    /* This is for the caller. */
-    uint64_t modified_s;
+    struct object_facts facts;
 };
 #define UNFINISHED_SUFFIX ".new"
 

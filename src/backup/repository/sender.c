@@ -27,18 +27,20 @@ static int await_slot(struct object_sender *sender, struct sending *slot, int rc
     return rc;
 }
 
-int sender_add(struct object_sender *sender, struct str plain, struct object_id *out,
+int sender_add(struct object_sender *sender, struct str plain, struct backup_range *range,
                struct backup_failure *failure)
 {
     struct sending *slot = &sender->slots[sender->next++ % SENDER_SLOTS];
     int rc = await_slot(sender, slot, 0, failure);
 
-    *out = (struct object_id){sender->number, backup_random_id()};
+    range->object = (struct object_id){sender->number, backup_random_id()};
     if (rc == 0)
-        rc = envelope_seal(&sender->repository->key, object_name(OBJECT_DATA, *out, slot->name),
-                           plain, &slot->sealed, failure);
+        rc = envelope_seal(&sender->repository->key,
+                           object_name(OBJECT_DATA, range->object, slot->name), plain,
+                           &slot->sealed, failure);
     if (rc != 0)
         return rc;
+    range->stored_bytes = slot->sealed.len;
     slot->store = sender->repository->store;
     slot->has_thread = thread_start(&slot->thread, "backup-send", send_object, slot) == 0;
     if (!slot->has_thread)

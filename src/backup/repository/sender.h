@@ -29,9 +29,9 @@ struct object_sender {
     size_t next;
 };
 
-/* Begins to write `plain`, which is borrowed for the call, as a new object. An error may be that of an earlier object. */
-MUST_CHECK int sender_add(struct object_sender *sender, struct str plain, struct object_id *out,
-                          struct backup_failure *failure);
+/* Begins to write `plain`, which is borrowed for the call, as the new object of `range`. An error may be that of an earlier object. */
+MUST_CHECK int sender_add(struct object_sender *sender, struct str plain,
+                          struct backup_range *range, struct backup_failure *failure);
 /* Waits for all objects. Returns `rc`, or if that is 0 their first error. */
 MUST_CHECK int sender_finish(struct object_sender *sender, int rc, struct backup_failure *failure);
 

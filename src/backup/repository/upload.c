@@ -4,7 +4,8 @@
  *     1. read the node's manifest of the newest backup, before anything is pinned
  *     2. take a snapshot, and choose the objects of that manifest which still fit
  *     3. send the rest, a range in each object
- *     4. write the manifest */
+ *     4. write the manifest
+ *     5. check that the shared objects are still there */
 #include "backup/repository/upload.h"
 
 #include "backup/leaders.h"
@@ -63,18 +64,34 @@ static bool goes_on(void *context)
 
 /* ---- the last backup ---- */
 
+/* No object is empty, so that much is known even if the manifest has no sizes. */
+static int check_listing(const struct inventory *inventory, const struct backup_range *range,
+                         struct backup_failure *failure)
+{
+    const struct listed_object *object = inventory_find(inventory, range->object);
+    char name[OBJECT_NAME_MAX];
+
+    (void)object_name(OBJECT_DATA, range->object, name);
+    if (!object)
+        return backup_fail(failure, -ENOENT, "%s is missing", name);
+    if (object->facts.is_archived)
+        return backup_fail(failure, -ENOMEDIUM, "%s is archived, and cannot be read at once", name);
+    if (object->facts.bytes == 0 ||
+        (object->facts.bytes != OBJECT_BYTES_UNKNOWN && range->stored_bytes != 0 &&
+         object->facts.bytes != range->stored_bytes))
+        return backup_fail(failure, ERR_CORRUPT, "%s has the wrong size, %llu bytes", name,
+                           (unsigned long long)object->facts.bytes);
+    return 0;
+}
+
 static int check_object(struct upload *upload, const struct inventory *inventory,
                         const struct backup_range *range)
 {
-    char name[OBJECT_NAME_MAX];
     struct str bytes;
-    int rc;
+    int rc = check_listing(inventory, range, upload->failure);
 
-    if (!inventory_find(inventory, range->object))
-        return backup_fail(upload->failure, -ENOENT, "%s is missing",
-                           object_name(OBJECT_DATA, range->object, name));
-    if (!upload->snapshot.order->verifies)
-        return 0;
+    if (rc != 0 || !upload->snapshot.order->verifies)
+        return rc;
     if (!copier_wait_for_turn(&upload->snapshot.copier, (size_t)range->bytes))
         return ERR_STOPPED;
     rc = repository_get_range(&upload->repository, range, &bytes, upload->failure);
@@ -85,11 +102,12 @@ static int check_object(struct upload *upload, const struct inventory *inventory
 /* Damage of the last backup is no error: what it has lost is sent again. */
 static int excuse_damage(const struct upload *upload, int rc)
 {
-    if (!damage_is_error(rc))
+    if (!object_is_unusable(rc))
         return rc;
-    log_warn_rarely("the previous backup is damaged, so its data is sent again. Check the store "
-                    "and its lifecycle rules",
-                    "path='%s' reason=\"%s\"", upload->repository.place, upload->failure->text);
+    log_warn_rarely(
+        "the previous backup is damaged or archived, so its data is sent again. Check the store "
+        "and its lifecycle rules",
+        "path='%s' reason=\"%s\"", upload->repository.place, upload->failure->text);
     return 0;
 }
 
@@ -287,8 +305,8 @@ static int send_range(struct upload *upload, struct backup_piece *piece,
 
         rc = read_range(upload, piece, &range);
         if (rc == 0)
-            rc = sender_add(&upload->sender, str_of(upload->buffer, (size_t)range.bytes),
-                            &range.object, upload->failure);
+            rc = sender_add(&upload->sender, str_of(upload->buffer, (size_t)range.bytes), &range,
+                            upload->failure);
         ranges_push(&piece->ranges, range);
         upload->sender.progress->done_bytes += range.bytes;
     }
@@ -383,7 +401,7 @@ static int send_snapshot(struct upload *upload)
 }
 
 /* The name is random, so an object that has it already is from our own first try. */
-static int send_manifest(struct upload *upload, json_t **claims)
+static int send_manifest(struct upload *upload, struct object_id *out)
 {
     const struct manifest *manifest = &upload->snapshot.manifest;
     const struct object_id id = {manifest->generation, backup_random_id()};
@@ -393,18 +411,45 @@ static int send_manifest(struct upload *upload, json_t **claims)
                             &(struct object_version){""}, upload->failure);
 
     str_free(text);
-    if (rc != 0 && rc != ERR_EXISTS)
-        return rc;
-    *claims = leaders_claims(manifest);
-    json_object_update_new(*claims,
+    *out = id;
+    return rc == ERR_EXISTS ? 0 : rc;
+}
+
+static json_t *describe_part(const struct upload *upload, struct object_id id)
+{
+    const struct manifest *manifest = &upload->snapshot.manifest;
+    json_t *claims = leaders_claims(manifest);
+
+    json_object_update_new(claims,
                            json_pack("{s:s, s:I, s:I}", "node", manifest_text(manifest, "node"),
                                      "manifest", (json_int_t)id.tag, "bytes",
                                      (json_int_t)upload->sender.progress->total_bytes));
-    return 0;
+    return claims;
+}
+
+/* A lifecycle rule may take an old object while the backup runs. The node's files are released by now, so only the next backup
+ * can send that object again. New objects are not looked for, because some stores list them late. */
+static int check_shared(struct upload *upload)
+{
+    struct inventory inventory;
+    int rc = repository_list(&upload->repository, &inventory, upload->failure);
+
+    for (size_t i = 0; i < upload->snapshot.manifest.count && rc == 0; i++) {
+        for (size_t k = 0; k < upload->shared[i].count && rc == 0; k++)
+            rc = check_listing(&inventory, &upload->shared[i].all[k], upload->failure);
+        if (rc != 0)
+            (void)backup_fail_within(upload->failure, rc,
+                                     "'%s' has lost an object during the backup; check its "
+                                     "lifecycle rules, and back up again",
+                                     upload->repository.place);
+    }
+    mem_free(inventory.all);
+    return rc;
 }
 
 static int send_part(struct upload *upload, json_t **claims)
 {
+    struct object_id id = {0};
     int rc = repository_open(&upload->repository, upload->failure);
 
     if (rc == 0)
@@ -414,7 +459,11 @@ static int send_part(struct upload *upload, json_t **claims)
     if (rc == 0)
         rc = send_snapshot(upload);
     if (rc == 0)
-        rc = send_manifest(upload, claims);
+        rc = send_manifest(upload, &id);
+    if (rc == 0 && upload->base.count > 0)
+        rc = check_shared(upload);
+    if (rc == 0)
+        *claims = describe_part(upload, id);
     if (rc == ERR_STOPPED && upload->lacks_room)
         return backup_fail(upload->failure, -ENOSPC,
                            "the node's disk is nearly full, so the backup has released its files; "
