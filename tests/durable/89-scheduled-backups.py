@@ -3,6 +3,7 @@
 # timeout: 300
 import os
 import random
+import re
 import time
 
 import s3
@@ -30,7 +31,7 @@ def an_overdue_backup_and_a_foreign_place_are_findings():
             blank.await_log("holds the backups of another cluster")
         eq(counts(place), {"q": 1})
         with store.proxy.faulty(lambda _: s3.error(403, "AccessDenied")):
-            until(lambda: "AccessDenied" in node.findings(), "the finding", 60)
+            until(lambda: re.search('Last error: [^"]*AccessDenied', node.findings()), "the finding", 60)
             assert node.metric("backup_age_seconds") >= 12
         until(lambda: node.metric("backup_age_seconds") < 12, "a new backup", 60)
 

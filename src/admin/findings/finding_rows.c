@@ -56,7 +56,7 @@ static json_t *describe_evidence(const struct finding *finding)
         set_figure(evidence, "rate", finding->rate);
     }
     if (symptom->note.data)
-        json_object_set_new(evidence, rule->object == ABOUT_LINK ? "error" : "user",
+        json_object_set_new(evidence, rule->object == ABOUT_CONNECTION ? "user" : "error",
                             json_of_text(symptom->note));
     return evidence;
 }

@@ -3,6 +3,7 @@
 #include "admin/findings/finding_rows.h"
 
 #include "admin/json/json.h"
+#include "base/text.h"
 #include "broker/policy/alert_silence.h"
 #include "core/table.h"
 
@@ -182,6 +183,42 @@ static void many_of_one_cause_hide_no_other(void **state)
     tracker_fini(&tracker);
 }
 
+static void assert_is_filled(const char *template, const json_t *entry)
+{
+    struct str rest = str_from_c(template ? template : "");
+
+    for ((void)text_cut(&rest, '{'); rest.len > 0; (void)text_cut(&rest, '{')) {
+        struct str name = text_cut(&rest, '}');
+
+        if (!json_object_getn(entry, name.data, name.len) &&
+            !json_object_getn(json_object_get(entry, "evidence"), name.data, name.len))
+            fail_msg("the finding has no '%.*s' for \"%s\"", STR_ARG(name), template);
+    }
+}
+
+static void each_finding_has_what_its_sentences_name(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < FINDING_TYPES; i++) {
+        struct symptom symptom = {
+            .rule = &finding_rules[i], .vhost = STR("/"), .name = STR("a"), .note = STR("b")};
+        struct tracker tracker;
+        json_t *entry;
+
+        tracker_init(&tracker, START_S);
+        for (unsigned round = 0; round < 1000 && list_is_empty(&tracker.active); round++) {
+            symptom.amount += 1000000;
+            tracker_report(&tracker, &symptom);
+            tracker_end_round(&tracker, tracker.round_s + ROUND_S);
+        }
+        entry = only_entry(&tracker);
+        assert_is_filled(symptom.rule->title, entry);
+        assert_is_filled(symptom.rule->detail, entry);
+        json_decref(entry);
+        tracker_fini(&tracker);
+    }
+}
+
 static void policies_can_silence_the_kinds_of_their_objects(void **state)
 {
     (void)state;
@@ -209,6 +246,7 @@ int main(void)
         cmocka_unit_test(a_pool_of_channels_is_no_leak),
         cmocka_unit_test(a_growing_queue_is_one_finding),
         cmocka_unit_test(many_of_one_cause_hide_no_other),
+        cmocka_unit_test(each_finding_has_what_its_sentences_name),
         cmocka_unit_test(policies_can_silence_the_kinds_of_their_objects),
     };
 

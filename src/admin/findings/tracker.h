@@ -14,7 +14,7 @@ struct symptom {
     const struct finding_rule *rule;
     struct str vhost;
     struct str name;
-    struct str note;   /* the user of a connection, or the error of a link */
+    struct str note;   /* the user of a connection, or else the last error */
     uint64_t amount;   /* a counter or level; several symptoms of one object add up */
     uint64_t baseline; /* the counter's value before, if the last round did not report it */
     double figures[RULE_FIGURES];
