@@ -121,6 +121,27 @@ def passing_faults_are_retried():
 
 
 @check
+def a_download_that_is_cut_unnoticed_is_no_damage():
+    turns, cut = itertools.count(1), set()
+
+    def shorten(request):
+        status, headers, body = request.forward()
+        return status, headers, body[: -next(turns)]
+
+    def once(request):
+        if request.command == "GET" and request.path not in cut:
+            cut.add(request.path)
+            return shorten(request)
+
+    with filled() as node:
+        back_up(node, place := store.place())
+        with proxy.faulty(once):
+            eq(counts(place), {"q": 10})
+        with proxy.faulty(lambda request: request.is_for("GET", "data-") and shorten(request)):
+            assert "each download is cut" in ctl(f"{node.directory}/new", "restore", place, "--recover", code=69)
+
+
+@check
 def a_commit_whose_answer_is_lost_counts_once():
     writes = itertools.count(1)
 

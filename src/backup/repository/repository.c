@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define DOWNLOAD_TRIES 4U
+
 static const char *const kind_names[OBJECT_KINDS] = {"data", "part", "hold"};
 
 bool repository_is_meant(const char *place, const struct backup_settings *settings)
@@ -70,18 +72,33 @@ static int fail_in(const struct repository *repository, const char *name, int rc
     return rc == 0 ? 0 : backup_fail_within(failure, rc, "'%s/%s'", repository->place, name);
 }
 
+/* A download without Content-Length can be cut unnoticed. So an object counts as damaged only if the same bytes come twice. */
 int repository_get(const struct repository *repository, const char *name, struct str *out,
                    struct object_version *version, struct backup_failure *failure)
 {
-    struct str sealed;
-    int rc = repository->store->get(repository->store, name, &sealed, version, failure);
+    uint64_t last_hash = 0;
 
     *out = (struct str){0};
-    if (rc != 0)
-        return rc;
-    rc = envelope_open(&repository->key, name, sealed, out, failure);
-    str_free(sealed);
-    return fail_in(repository, name, rc, failure);
+    for (uint32_t try = 0; try < DOWNLOAD_TRIES; try++) {
+        struct str sealed;
+        uint64_t hash;
+        int rc = repository->store->get(repository->store, name, &sealed, version, failure);
+
+        if (rc != 0)
+            return rc;
+        rc = envelope_open(&repository->key, name, sealed, out, failure);
+        hash = rc == ERR_CORRUPT && sealed.len > 0 ? str_hash(sealed, 0) : 0;
+        str_free(sealed);
+        if (rc != ERR_CORRUPT || (try > 0 && hash == last_hash))
+            return fail_in(repository, name, rc, failure);
+        last_hash = hash;
+    }
+    return fail_in(
+        repository, name,
+        backup_fail(
+            failure, -ECOMM,
+            "each download is cut or altered in another way; check the network and any proxy"),
+        failure);
 }
 
 int repository_put(const struct repository *repository, const char *name, struct str plain,
