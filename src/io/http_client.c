@@ -347,6 +347,8 @@ static int send_once(struct http_client *client, const struct http_request *requ
         if (signing) {
             copy_header(curl, handle, "ETag", signing->etag, sizeof signing->etag);
             copy_header(curl, handle, "Date", signing->date, sizeof signing->date);
+            copy_header(curl, handle, "Retry-After", signing->retry_after,
+                        sizeof signing->retry_after);
         }
         give_handle(client, handle);
     }

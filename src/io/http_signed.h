@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests to S3: each has credentials of its own for AWS's signature, and tells two headers of its response. */
+/* Requests to S3: each has credentials of its own for AWS's signature, and tells three headers of its response. */
 #ifndef TOKKI_IO_HTTP_SIGNED_H
 #define TOKKI_IO_HTTP_SIGNED_H
 
@@ -14,9 +14,10 @@ struct http_signed {
     const char *secret;
     uint32_t stall_s; /* The request fails when next to no byte has moved for so long. */
 
-    /* These two are headers of the response, or empty. */
+    /* These three are headers of the response, or empty. */
     char etag[HTTP_ETAG_MAX];
     char date[40];
+    char retry_after[40];
 };
 
 /* Like http_client_send, but it follows no redirect. The client keeps the credentials, so it must send no unsigned request. */

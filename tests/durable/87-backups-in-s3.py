@@ -121,6 +121,35 @@ def passing_faults_are_retried():
 
 
 @check
+def a_job_under_way_outlasts_more_faults_than_a_new_one():
+    tries = {"PUT": [], "GET": []}
+
+    def fault(request):
+        """A new job gives up after 7 tries."""
+        if request.is_for("PUT", "part-") or request.is_for("GET", "part-") and other in f"s3:/{request.path}":
+            (times := tries[request.command]).append(time.monotonic())
+            return len(times) <= 7 and s3.error(503, "SlowDown", {"Retry-After": "1"} if len(times) == 1 else {})
+        return down in f"s3:/{request.path}" and s3.error(503, "SlowDown", {"Retry-After": "3600"})
+
+    with filled() as node:
+        place, other, down = store.place(), store.place() + "-other", store.place() + "-down"
+        back_up(node, other)
+        with proxy.faulty(fault):
+            tools = [(begin(node.data, "backup", place), 0), (begin("nowhere", "verify-backup", other), 0),
+                     (begin("nowhere", "verify-backup", down), 69)]
+            until(lambda: all(tool.poll() is not None for tool, _ in tools), "the end of the tools", 50)
+        for tool, code in tools:
+            finish(tool, code)
+        assert all(times[1] - times[0] > 0.9 for times in tries.values()), tries
+        asked, slow_down = [], s3.error(503, "SlowDown", {"Retry-After": "3600"})
+        with proxy.faulty(lambda request: request.is_for("PUT", "part-") and (asked.append(1) or slow_down)):
+            tool = begin(node.data, "backup", place)
+            until(lambda: asked)
+            node.api.send("DELETE", "/backup")
+            assert "interrupted" in finish(tool, 69)
+
+
+@check
 def a_download_that_is_cut_unnoticed_is_no_damage():
     turns, cut = itertools.count(1), set()
 

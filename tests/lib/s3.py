@@ -101,9 +101,9 @@ class Store:
         return answer
 
 
-def error(status, code):
+def error(status, code, headers=()):
     text = f'<?xml version="1.0"?>\n <Error><Code>{code}</Code><Message>The proxy&apos;s fault.</Message></Error>'
-    return status, {}, text.encode()
+    return status, dict(headers), text.encode()
 
 
 class Request(http.server.BaseHTTPRequestHandler):
@@ -129,8 +129,8 @@ class Request(http.server.BaseHTTPRequestHandler):
         status, headers, body = self.server.fault(self) or self.forward()
         self.server.seen.append((self.command, length, len(body)))
         self.send_response(status)
-        if "ETag" in headers:
-            self.send_header("ETag", headers["ETag"])
+        for name in headers.keys() & {"ETag", "Retry-After"}:
+            self.send_header(name, headers[name])
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body[: len(body) // 2] if self.is_cut else body)

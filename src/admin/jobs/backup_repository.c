@@ -81,8 +81,11 @@ static void prune(const struct claim *claim, uint64_t backup_ms)
 {
     uint64_t budget_ms = MAX(claim->repository->settings->interval_s * 500ULL, 4 * backup_ms);
     struct backup_failure failure;
-    int rc = repository_prune(claim->repository, &claim->index, budget_ms, &failure);
+    int rc;
 
+    /* The backup's result must not wait long for a store that is down. */
+    claim->repository->store->has_progress = false;
+    rc = repository_prune(claim->repository, &claim->index, budget_ms, &failure);
     if (rc != 0 && rc != ERR_STOPPED)
         log_warn("cannot remove the objects of old backups; the next backup tries again",
                  "reason=\"%s\"", failure.text);

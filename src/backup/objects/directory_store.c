@@ -164,7 +164,11 @@ struct object_store *directory_store_new(const char *path, uint64_t reserve_byte
 {
     struct directory_store *self = mem_alloc_zero(sizeof *self);
 
-    self->store = (struct object_store){get_file, put_file, remove_file, list_files, free_store};
+    self->store = (struct object_store){.get = get_file,
+                                        .put = put_file,
+                                        .remove = remove_file,
+                                        .list = list_files,
+                                        .free = free_store};
     self->path = local_file_absolute(&self->texts, path);
     self->reserve_bytes = reserve_bytes;
     self->patience = patience;

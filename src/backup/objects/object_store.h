@@ -43,6 +43,11 @@ struct object_store {
     int (*list)(struct object_store *store, object_listed_fn *each, void *context,
                 struct backup_failure *failure);
     void (*free)(struct object_store *store);
+
+    /* S3 sets this when a call succeeds. Later calls then outlast a fault of about a minute, since giving up would waste the
+     * job's work. Removals and writes of empty objects never wait that long. A caller clears it when a new job begins. */
+    _Atomic bool has_progress;
+    _Atomic bool is_hurried; /* While the caller has set this, no call waits that long. */
 };
 
 /* Large objects are refused if they would leave less than `reserve_bytes` free. */

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,9 +23,12 @@
 #define CONNECT_MS 5000U
 #define REQUEST_MS 600000U
 #define STALL_S 15U
-/* The pause between tries doubles, so all pauses together last 3 to 6 s. */
+/* The pause between tries doubles, so the pauses of the first TRIES together last 3 to 6 s. */
 #define TRIES 7U
 #define FIRST_PAUSE_MS 50U
+/* A job that has made progress goes on trying for so long. */
+#define OUTAGE_MS 60000U
+#define RETRY_AFTER_MAX_S 30U
 #define HEADERS_MAX (5U + S3_SIGNATURE_HEADERS)
 /* Stores accept a difference of 5 minutes or more, so a smaller one is not the cause of a refusal. */
 #define HARMLESS_SKEW_S 240
@@ -47,8 +51,10 @@ struct s3_call {
     const char *query;
     struct str body;
     const struct object_version *expected;
+    bool is_brief; /* The call gets only TRIES, because no work is lost if it fails. */
     struct arena texts;
-    int64_t skew_s; /* The last try was corrected by so much. */
+    int64_t skew_s;     /* The last try was corrected by so much. */
+    uint64_t failed_ms; /* The first try ended then. */
     struct http_signed signing;
     struct http_reply reply;
 };
@@ -198,12 +204,24 @@ static int judge_reply(struct s3_store *self, const struct s3_call *call,
 
 /* ---- retries ---- */
 
-/* The length is partly random, so that nodes which were told to slow down do not all come back together. */
-static void pause_after_try(const struct s3_store *self, uint32_t try)
+/* 507 means that the store is full, which waiting does not mend. */
+static bool waits_long(const struct s3_store *self, const struct s3_call *call)
 {
-    uint64_t pause_ms = (uint64_t)FIRST_PAUSE_MS << (try - 1);
-    uint64_t until_ms = clock_mono_ms() + pause_ms + backup_random_id() % pause_ms;
+    return self->store.has_progress && !self->store.is_hurried && !call->is_brief &&
+           call->reply.status != 507 && clock_mono_ms() - call->failed_ms < OUTAGE_MS;
+}
 
+/* The length is partly random, so that nodes which were told to slow down do not all come back together. */
+static void pause_after_try(const struct s3_store *self, const struct s3_call *call, uint32_t try)
+{
+    uint64_t pause_ms = (uint64_t)FIRST_PAUSE_MS << (MIN(try, TRIES - 1) - 1);
+    uint64_t until_ms = clock_mono_ms() + backup_random_id() % pause_ms;
+    uint64_t asked_s;
+
+    if (waits_long(self, call) &&
+        text_to_number(str_from_c(call->signing.retry_after), UINT32_MAX, &asked_s))
+        pause_ms = MAX(pause_ms, MIN(asked_s, (uint64_t)RETRY_AFTER_MAX_S) * 1000);
+    until_ms += pause_ms;
     while (clock_mono_ms() < until_ms && patience_lasts(&self->patience))
         (void)usleep(FIRST_PAUSE_MS * 1000U / 2);
 }
@@ -212,16 +230,20 @@ static int perform(struct s3_store *self, struct s3_call *call, struct backup_fa
 {
     int rc = backup_fail(failure, ERR_AGAIN, "it was interrupted");
 
-    for (uint32_t try = 1; try <= TRIES && rc == ERR_AGAIN && patience_lasts(&self->patience);
-         try++) {
+    for (uint32_t try = 1; patience_lasts(&self->patience); try++) {
         rc = send_call(self, call, failure);
         if (rc == 0)
             rc = judge_reply(self, call, failure);
-        if (rc == ERR_AGAIN && try < TRIES)
-            pause_after_try(self, try);
+        if (try == 1)
+            call->failed_ms = clock_mono_ms();
+        if (rc != ERR_AGAIN || (try >= TRIES && !waits_long(self, call)))
+            break;
+        pause_after_try(self, call, try);
     }
-    if (rc == 0)
+    if (rc == 0) {
+        self->store.has_progress = true;
         return 0;
+    }
     if (rc == ERR_AGAIN)
         rc = patience_lasts(&self->patience) ? -ECOMM : ERR_STOPPED;
     return backup_fail_within(failure, rc, "%s of %s in %s", call->method,
@@ -250,7 +272,11 @@ static int get_object(struct object_store *store, const char *name, struct str *
 static int put_object(struct object_store *store, const char *name, struct str bytes,
                       const struct object_version *expected, struct backup_failure *failure)
 {
-    struct s3_call call = {.method = "PUT", .name = name, .body = bytes, .expected = expected};
+    struct s3_call call = {.method = "PUT",
+                           .name = name,
+                           .body = bytes,
+                           .expected = expected,
+                           .is_brief = bytes.len == 0};
     int rc = perform(self_of(store), &call, failure);
 
     call_fini(&call);
@@ -260,7 +286,7 @@ static int put_object(struct object_store *store, const char *name, struct str b
 static int remove_object(struct object_store *store, const char *name,
                          struct backup_failure *failure)
 {
-    struct s3_call call = {.method = "DELETE", .name = name};
+    struct s3_call call = {.method = "DELETE", .name = name, .is_brief = true};
     int rc = perform(self_of(store), &call, failure);
 
     call_fini(&call);
@@ -342,8 +368,11 @@ int s3_store_new(const char *place, const struct s3_settings *settings, struct p
     struct s3_store *self = mem_alloc_zero(sizeof *self);
     int rc;
 
-    self->store =
-        (struct object_store){get_object, put_object, remove_object, list_objects, free_store};
+    self->store = (struct object_store){.get = get_object,
+                                        .put = put_object,
+                                        .remove = remove_object,
+                                        .list = list_objects,
+                                        .free = free_store};
     self->place = arena_copy(&self->texts, str_from_c(place)).data;
     self->settings = s3_settings_complete(settings, &self->texts);
     self->patience = patience;

@@ -40,8 +40,11 @@ static int read_index(struct standby *standby, struct backup_index *index,
                       struct backup_failure *failure)
 {
     const struct standby_marker *marker = &standby->marker;
-    int rc = index_read(&standby->repository, index, failure);
+    int rc;
 
+    /* Each round begins here, and must find out soon that the store is down. */
+    standby->repository.store->has_progress = false;
+    rc = index_read(&standby->repository, index, failure);
     if (rc != 0)
         return rc;
     if (index->count == 0)
@@ -234,7 +237,10 @@ int standby_promote(struct standby *standby, enum promotion kind, struct patienc
     int rc;
 
     stop_following(standby);
+    /* The operator must learn soon that the store fails, in order to decide on --force. */
+    standby->repository.store->is_hurried = true;
     rc = prepare(standby, kind, patience, warnings, failure);
+    standby->repository.store->is_hurried = false;
     marker = standby->marker;
     marker.stage = kind == PROMOTION_DRILL ? STANDBY_IN_DRILL : STANDBY_IS_PROMOTED;
     if (rc == 0)
