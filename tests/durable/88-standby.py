@@ -195,6 +195,31 @@ def a_promotion_that_cannot_fetch_leaves_the_place_to_the_old_site():
 
 
 @check
+def a_standby_claims_nothing_that_the_store_has_not_shown():
+    place, is_lost, fault = store.place(), [], None
+
+    def lose_takeover(request):
+        if is_lost:
+            return fault
+        if request.is_for("PUT", "index"):
+            is_lost.append(request.forward())
+            raise ConnectionError("the answer is lost")
+
+    with Site() as node, Standby(place) as standby:
+        pass_on(node, place, standby)
+        stale = 200, {"ETag": '"old"'}, store.object("GET", place, "index")
+        pass_on(node, place, standby)
+        with proxy.faulty(lambda request: request.is_for("GET", "index") and stale):
+            standby.await_log("shows only older backups")
+        assert b"empty its data directory" not in standby.log()
+        with proxy.faulty(lose_takeover):
+            for fault in s3.error(503, "SlowDown"), s3.error(403, "AccessDenied"):
+                assert "may be shut out already" in standby.ctl("promote", code=69), fault
+        assert "a standby was promoted" in node.ctl("backup", place, code=69)
+        standby.ctl("promote")
+
+
+@check
 def a_standby_without_its_volumes_is_unhealthy_and_takes_no_place():
     place = store.place()
     with Site() as node, Standby(place, starts=False) as standby:

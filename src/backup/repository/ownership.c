@@ -14,7 +14,7 @@
 #define SPARED_MS (7ULL * 24 * 3600 * 1000)
 
 struct change {
-    const struct claim *claim;
+    struct claim *claim;
     const struct kept_backup *backup;
     bool is_forced;
     uint64_t followed_id;
@@ -175,7 +175,9 @@ static int take_over(void *context, struct backup_index *index, struct backup_fa
     const struct change *change = context;
     const struct repository *repository = change->claim->repository;
     const struct kept_backup *newest = index_newest(index);
+    int rc;
 
+    change->claim->may_own = index->owner == change->claim->owner;
     if (!newest)
         return backup_fail(failure, ERR_NOT_FOUND, "'%s' holds no backup", repository->place);
     if (index->promoted_number >= newest->number && index->owner != change->claim->owner &&
@@ -188,7 +190,9 @@ static int take_over(void *context, struct backup_index *index, struct backup_fa
             index->kept[i].spared_until_ms = clock_wall_ms() + SPARED_MS;
     index->promoted_number = index->number;
     sign(index, change->claim);
-    return check_conditional_writes(repository, failure);
+    rc = check_conditional_writes(repository, failure);
+    change->claim->may_own |= rc == 0;
+    return rc;
 }
 
 int claim_take_over(struct claim *claim, uint64_t number, bool is_forced,

@@ -11,6 +11,8 @@ struct claim {
     uint64_t owner; /* owner.h */
     const char *node_name;
     struct backup_index index; /* as this claim has last written it */
+    bool
+        may_own; /* A takeover has sent its write, which may have arrived even if the call has failed. */
 };
 
 /* ERR_REFUSED: the repository belongs to somebody else, and `failure` says why. */

@@ -28,6 +28,7 @@ struct standby {
     struct merge merge;
     struct backup_facts facts;
     uint32_t retry_ms;
+    bool may_own; /* A promotion that has failed may have taken the place all the same. */
     struct chore chore;
     bool has_thread;
     _Atomic bool must_stop;
@@ -47,15 +48,21 @@ static int read_index(struct standby *standby, struct backup_index *index,
     rc = index_read(&standby->repository, index, failure);
     if (rc != 0)
         return rc;
+    standby->may_own = index->owner == marker->owner;
     if (index->count == 0)
         return backup_fail(failure, ERR_NOT_FOUND, "'%s' holds no backup yet",
                            standby->settings.place);
-    if (marker->number != 0 &&
-        (index->id != marker->repository || index_newest(index)->number < marker->number))
+    if (marker->number != 0 && index->id != marker->repository)
         return backup_fail(failure, ERR_REFUSED,
                            "'%s' holds other backups than those that this standby has followed; to "
                            "follow them, empty its data directory",
                            standby->settings.place);
+    if (index_newest(index)->number < marker->number)
+        return backup_fail(
+            failure, ERR_REFUSED,
+            "'%s' shows only older backups than the one that this standby has. Keep "
+            "the standby's data; if this lasts, check whether the store was set back",
+            standby->settings.place);
     return 0;
 }
 
@@ -177,8 +184,10 @@ static int catch_up_first(struct standby *standby, struct backup_failure *failur
     index_fini(&index);
     if (rc == 0 || rc == ERR_AGAIN) /* take_over reads the index anew, and reports its errors. */
         return 0;
-    return backup_fail_within(failure, rc,
-                              "the last backup was not fetched, so the old site keeps the place");
+    return backup_fail_within(failure, rc, "the last backup was not fetched, %s",
+                              standby->may_own
+                                  ? "and an earlier promotion has taken the place from the old site"
+                                  : "so the old site keeps the place");
 }
 
 /* The old site is shut out first, so that the backup which is fetched then is its last one. */
@@ -189,11 +198,18 @@ static int take_over(struct standby *standby, bool is_forced, struct backup_fail
                           .node_name = standby->settings.node_name};
     int rc = read_index(standby, &claim.index, failure);
 
+    claim.may_own = standby->may_own;
     if (rc == 0)
         rc = claim_take_over(&claim, standby->marker.number, is_forced, failure);
-    if (rc != 0)
+    standby->may_own = claim.may_own;
+    if (rc != 0 && claim.may_own)
+        (void)backup_fail_within(failure, rc,
+                                 "the store has not confirmed the takeover, so the old site may "
+                                 "still write to the place, or may be shut out already");
+    else if (rc != 0)
         (void)backup_fail_within(
-            failure, rc, "the place was not taken over, so the old site may still write to it");
+            failure, rc,
+            "this command has not taken the place over, so the old site may still write to it");
     else if ((rc = catch_up(standby, &claim.index, failure)) != 0)
         (void)backup_fail_within(
             failure, rc,
