@@ -281,6 +281,17 @@ def keeping_fewer_backups_makes_room_in_a_full_place():
 
 
 @check
+def a_store_that_refuses_removals_is_reported():
+    with filled(place=(place := store.place()), keep=1) as node:
+        back_up(node, place)
+        with proxy.faulty(lambda request: request.command == "DELETE" and s3.error(403, "AccessDenied")):
+            tool = begin(node.data, "backup", place)
+            assert "cannot be removed" in (said := tool.communicate()[1]) and tool.returncode == 0, said
+        until(lambda: "AccessDenied" in node.schedule()["error"], "the schedule's error")
+        assert "warning" not in back_up(node, place)
+
+
+@check
 def pruning_spares_what_a_restore_reads():
     with filled(200, keep=1) as node, Site("r", starts=False) as copy:
         back_up(node, place := store.place())

@@ -77,7 +77,7 @@ static int commit(struct claim *claim, const json_t *parts, uint64_t time_ms,
 }
 
 /* Pruning must not delay the next backup much, and must keep up with backups that take longer than their interval. */
-static void prune(const struct claim *claim, uint64_t backup_ms)
+static void prune(const struct claim *claim, uint64_t backup_ms, struct backup_failure *warning)
 {
     uint64_t budget_ms = MAX(claim->repository->settings->interval_s * 500ULL, 4 * backup_ms);
     struct backup_failure failure;
@@ -86,14 +86,18 @@ static void prune(const struct claim *claim, uint64_t backup_ms)
     /* The backup's result must not wait long for a store that is down. */
     claim->repository->store->has_progress = false;
     rc = repository_prune(claim->repository, &claim->index, budget_ms, &failure);
-    if (rc != 0 && rc != ERR_STOPPED)
-        log_warn("cannot remove the objects of old backups; the next backup tries again",
-                 "reason=\"%s\"", failure.text);
+    if (rc == 0 || rc == ERR_STOPPED)
+        return;
+    (void)backup_fail(warning, rc, "old backups cannot be removed, so the place keeps growing: %s",
+                      failure.text);
+    log_warn("cannot remove the objects of old backups; the next backup tries again",
+             "reason=\"%s\"", failure.text);
 }
 
 int backup_into_repository(struct node *node, struct backup_order *order,
                            struct backup_progress *progress, backup_parts_fn *write_parts,
-                           void *context, struct backup_failure *failure)
+                           void *context, struct backup_failure *warning,
+                           struct backup_failure *failure)
 {
     struct repository repository = {.place = order->path,
                                     .settings = order->settings,
@@ -119,7 +123,7 @@ int backup_into_repository(struct node *node, struct backup_order *order,
         rc = commit(&claim, parts, time_ms, failure);
     /* Backups that keep failing must not fill the store either. */
     if (order->number != 0 && !progress->must_stop)
-        prune(&claim, clock_mono_ms() - began_ms);
+        prune(&claim, clock_mono_ms() - began_ms, warning);
     json_decref(parts);
     index_fini(&claim.index);
     repository_close(&repository);

@@ -36,7 +36,7 @@ struct backup_schedule {
 
     /* These belong to the thread. The times are monotonic. */
     struct backup_facts facts;
-    struct backup_failure of_backup; /* why the last backup has failed here; or empty */
+    struct backup_failure of_backup; /* why the last backup or its pruning has failed here */
     struct backup_failure of_index;
     json_t *last_id; /* of the last backup whose end was noted */
     uint64_t next_look_ms;
@@ -111,7 +111,8 @@ static bool follow_last_backup(struct backup_schedule *schedule)
 
     if (has_ended && !json_equal(id, schedule->last_id) &&
         strcmp(json_string_in(last, "path"), schedule->program->backup->place) == 0) {
-        (void)backup_fail(&schedule->of_backup, 0, "%s", json_string_in(last, "reason"));
+        (void)backup_fail(&schedule->of_backup, 0, "%s%s", json_string_in(last, "reason"),
+                          json_string_in(last, "warning"));
         json_decref(schedule->last_id);
         schedule->last_id = json_incref(id);
         schedule->next_look_ms = 0;

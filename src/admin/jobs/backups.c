@@ -250,6 +250,20 @@ static int write_all_parts(void *context, struct backup_order *order, json_t *pa
     return rc;
 }
 
+static int take_into_repository(struct backups *backups, struct backup_order *order,
+                                struct backup_failure *failure)
+{
+    struct backup_failure warning = {""};
+    int rc = backup_into_repository(backups->node, order, &backups->progress, write_all_parts,
+                                    backups, &warning, failure);
+
+    pthread_mutex_lock(&backups->mutex);
+    if (rc == 0 && warning.text[0] != '\0')
+        json_object_set_new(backups->order, "warning", json_of_text(str_from_c(warning.text)));
+    pthread_mutex_unlock(&backups->mutex);
+    return rc;
+}
+
 static int take_whole(struct backups *backups, struct backup_order *order,
                       struct backup_failure *failure)
 {
@@ -257,8 +271,7 @@ static int take_whole(struct backups *backups, struct backup_order *order,
     int rc;
 
     if (repository_is_meant(order->path, order->settings))
-        return backup_into_repository(backups->node, order, &backups->progress, write_all_parts,
-                                      backups, failure);
+        return take_into_repository(backups, order, failure);
     parts = json_array();
     rc = write_all_parts(backups, order, parts, failure);
     json_decref(parts);

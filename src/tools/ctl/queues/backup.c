@@ -175,6 +175,8 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
     }
     if (nodes > 1)
         warn_of_older_nodes(backup);
+    if (json_object_get(backup, "warning"))
+        escape_print_line(stderr, "Warning: %s", json_string_in(backup, "warning"));
     if (invocation->format == FORMAT_JSON)
         print_json_line(backup);
     if (shows_remarks(invocation))
