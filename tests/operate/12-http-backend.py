@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # auth_backends: an HTTP service says who users are and what they may do; it may be slow, wrong or gone.
+import itertools
 import json
 import tempfile
 import threading
 import urllib.error
 import urllib.request
 from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
 
 from broker import TokkiMQ
 from certificates import Authority
-from configured import run_tool
+from configured import Configured, run_tool
 from harness import *
 from login_service import LoginService
 
@@ -20,11 +22,14 @@ if not TOKKI:
 hangs = threading.Event()
 goes_on = threading.Event()
 denied = set()
+answers = {}
 pause = threading.Event().wait
 
 
 def rules(kind, f):
     user = f["username"]
+    if user in answers:
+        return answers[user]() if callable(answers[user]) else answers[user]
     if kind == "user":
         if user == "hangs":
             hangs.wait()
@@ -62,7 +67,7 @@ broker = TokkiMQ(options=["--config", conf.name, "--shards", "2", "--management-
 
 
 def enter(user="carol", password="right&=+ ü", **more):
-    return connect(port=broker.port, user=user, password=password, **more)
+    return connect(**{"port": broker.port, **more}, user=user, password=password)
 
 
 def refused(**more):
@@ -182,31 +187,87 @@ def a_server_names_the_queue_once():
     c.close()
 
 
-@check
-def a_withdrawn_permission_counts_soon():
-    c = enter()
-    ch = c.channel()
-    queue = ch.queue(exclusive=True)
-    ch.bind(queue, "amq.fanout", "")
-    ch.rpc("confirm.select")
-    n = 0
+class Publisher:
+    """A connection whose user is answered `answers[user]`, once that is set."""
 
-    def closed():
-        nonlocal n
-        n += 1
-        ch.publish("amq.fanout", "", b"x")
+    def __init__(self, user, **more):
+        self.user, self.connection = user, enter(user, **more)
+        self.open(1)
+        assert not self.is_refused()
+
+    def open(self, number):
+        self.ch, self.numbers = self.connection.channel(number), itertools.count(1)
+        self.ch.rpc("confirm.select")
+
+    def is_refused(self, key="free.key"):
+        self.ch.publish("amq.topic", key, b"x")
         try:
-            ch.confirms(1, first=n)
-        except (Closed, AssertionError, TimeoutError) as error:
-            return str(error) or "closed"
+            self.ch.confirms(1, first=next(self.numbers))
+        except Closed as error:
+            assert "ACCESS_REFUSED" in str(error), error
+            return True
+        return False
 
-    assert not closed()
-    denied.add(("write", "amq.fanout"))
-    try:
-        assert "refused" in until(closed, "the channel closes", patience=40)
-    finally:
-        denied.clear()
-    c.close()
+    def publish_until(self, condition):
+        def holds():
+            assert not self.is_refused(), f"{self.user} is refused"
+            return condition()
+
+        until(holds, f"the next request about {self.user}", patience=40)
+
+
+@check
+def a_permission_in_use_ends_with_a_denial_but_not_with_an_outage():
+    """The cases run side by side, because each waits until the first answer is too old."""
+    down, waits, released = (503, ""), threading.Event(), threading.Event()
+
+    def hang_and_deny():
+        waits.set()
+        released.wait()
+        return "deny"
+
+    def ends_with(user, answer):
+        publisher = Publisher(user)
+        answers[user] = answer
+        until(publisher.is_refused, f"the refusal of {user}", patience=40)
+        answers[user] = down
+        pause(1.1)  # a refusal counts for one second
+        publisher.open(2)
+        assert publisher.is_refused(), f"the outage gave {user} the permission back"
+
+    def outlasts_an_outage(user, **more):
+        publisher = Publisher(user, **more)
+        answers[user] = down
+        publisher.publish_until(lambda: all(service.count(kind, username=user) > 1 for kind in ("resource", "topic")))
+        refused(user=user, **more)
+        return publisher
+
+    def gets_nothing_new():
+        assert outlasts_an_outage("modest").is_refused("free.new")
+        until(lambda: re.search(b"access denied.*user='modest'.*status 503", broker.log()), "the cause in the log")
+        until(lambda: b"keeps a permission" in broker.log(), "the old answer in the log")
+
+    def does_not_wait_for_retries():
+        publisher = outlasts_an_outage("hasty")
+        answers["hasty"] = hang_and_deny
+        publisher.publish_until(waits.is_set)
+        assert not publisher.is_refused()
+        released.set()
+        until(publisher.is_refused, "the refusal after the outage", patience=40)
+
+    def behind_a_cache():
+        cache = "auth_backends.1 = cache\nauth_cache.cached_backend = http\nauth_cache.cache_ttl = 1\n"
+        with Configured(cache + service.settings()) as own:
+            outlasts_an_outage("cached", port=own.port)
+
+    with ThreadPoolExecutor(6) as pool:
+        cases = [pool.submit(ends_with, *case) for case in (("denied", "deny"), ("forbidden", (403, "")))]
+        cases += map(pool.submit, (gets_nothing_new, does_not_wait_for_retries, behind_a_cache))
+        try:
+            for case in cases:
+                case.result()
+        finally:
+            released.set()
 
 
 @check

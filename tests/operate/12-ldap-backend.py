@@ -197,10 +197,15 @@ def a_handshake_that_hangs():
 
 @check
 def a_server_that_comes_back():
-    with Configured(SERVER + PEOPLE) as broker:
-        broker.enter("gina", "gina's").close()
+    query = f'auth_ldap.queries.resource_access = {{in_group, "cn=staff,{GROUPS}"}}\n'
+    with Configured(SERVER + PEOPLE + query) as broker:
+        ch = broker.enter("gina", "gina's").channel()
+        queue = ch.queue()
+        ch.get(queue)
         directory.stop()
         broker.refuses("gina", "gina's", "does not answer")
+        until(lambda: ch.get(queue) or b"keeps a permission" in broker.log(), "the use of the old answer", patience=40)
+        ch.refused(403, re.compile("configure access to queue 'new'"), "queue.declare", queue="new")
         directory.start()
         broker.enter("gina", "gina's").close()
 

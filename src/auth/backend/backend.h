@@ -48,6 +48,9 @@ struct answer {
     enum verdict verdict;
     char reason[ANSWER_TEXT_MAX]; /* for the log */
     bool is_disclosed;            /* The reason of this refusal is for the client too. */
+    /* The verdict is unknown because the server is down, hangs or reports a failure of its own. Any other reply that cannot
+     * be understood, such as status 403 or a locked account, may be meant as a denial. */
+    bool is_outage;
 
     /* Of a login. */
     char user[256];             /* who it is; "": as he said */

@@ -169,6 +169,7 @@ static void http_ask(struct auth_backend *base, const struct question *question,
         answer_set(answer, VERDICT_UNKNOWN, "%s answers with status %ld", url, reply.status);
     else
         read_body(question, reply.body, backend->settings.discloses_reasons, answer);
+    answer->is_outage = rc != 0 || reply.status >= 500;
     http_reply_fini(&reply);
     explicit_bzero(form, strlen(form));
     mem_free(form);

@@ -293,6 +293,8 @@ static void ldap_ask(struct auth_backend *base, const struct question *question,
         answer_login(&self, question->password);
     else
         answer_query(&self, question);
+    answer->is_outage =
+        answer->verdict == VERDICT_UNKNOWN && (self.link.is_broken || self.link.is_busy);
     ldap_link_give(&self.link);
     arena_fini(&self.arena);
 }

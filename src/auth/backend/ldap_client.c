@@ -568,6 +568,11 @@ static bool is_waiting_in_vain(struct ldap_line *line)
     return does_another_server_answer(line) && does_server_hang(line) && is_unanswered(line);
 }
 
+static bool means_busy(int code)
+{
+    return code == LDAP_BUSY || code == LDAP_UNAVAILABLE;
+}
+
 /* If another server could be asked, a server that hangs does not get the whole timeout. */
 static int bind_once(struct ldap_link *link, struct str dn, struct str password, bool has_others)
 {
@@ -576,7 +581,7 @@ static int bind_once(struct ldap_link *link, struct str dn, struct str password,
     char *name = (char *)(uintptr_t)str_dup(dn).data;
     LDAPMessage *answer = NULL;
     int id = 0;
-    int code;
+    int code = LDAP_OTHER;
     int rc;
 
     begin(link->line, link->client->settings.timeout_ms);
@@ -590,6 +595,7 @@ static int bind_once(struct ldap_link *link, struct str dn, struct str password,
         rc = ldap->parse_result(link->line->handle, answer, &code, NULL, NULL, NULL, NULL, 1);
     if (rc != LDAP_SUCCESS)
         return fail(link, rc);
+    link->is_busy = means_busy(code);
     if (link->client->settings.logs_requests)
         log_info("LDAP bind", "dn='%.*s' result='%s'", STR_ARG(dn), ldap->why(code));
     if (code == LDAP_SUCCESS)
@@ -730,6 +736,7 @@ int ldap_link_search(struct ldap_link *link, const struct ldap_question *questio
     ldap->free_message(answer);
     if (rc != LDAP_SUCCESS)
         return fail(link, rc);
+    link->is_busy = means_busy(code);
     if (link->client->settings.logs_requests)
         log_info("LDAP search", "base='%.*s' filter='%s' result='%s' found=%s",
                  STR_ARG(question->base), question->filter, ldap->why(code), *out ? "yes" : "no");

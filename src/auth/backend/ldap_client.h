@@ -34,6 +34,7 @@ struct ldap_link {
     struct ldap_client *client;
     struct ldap_line *line; /* NULL: none is open */
     bool is_broken;
+    bool is_busy;              /* the server's last result was "busy" or "unavailable" */
     char error[LDAP_TEXT_MAX]; /* of the last request that failed */
 };
 

@@ -20,6 +20,8 @@
 #define REFUSAL_MS 1000U
 /* A backend that takes this long to give no answer hangs. */
 #define SILENCE_MS 1000U
+/* A permission that the login has not needed for this long does not outlast an outage. */
+#define IN_USE_MS 60000U
 
 struct kept {
     struct list link;    /* in its bucket */
@@ -29,6 +31,10 @@ struct kept {
     struct str disclosure; /* heap; it has no data unless the backend discloses why it refused */
     uint64_t answered_ms;
     uint64_t until_ms;
+    uint64_t used_ms;
+    bool
+        is_granted; /* the backend's last answer was yes, and the permission has been in use since */
+    bool is_stale;  /* the last request met an outage, so the permission rests on an older answer */
     char text[];
 };
 
@@ -51,7 +57,8 @@ struct rights {
     const struct kept *last_asked; /* or NULL */
     uint64_t opened;               /* questions so far */
     uint64_t answered;
-    uint64_t silent_until_ms; /* it hangs: all answers are no */
+    uint64_t last_retry;      /* the number of the newest question that no inquiry waits for */
+    uint64_t silent_until_ms; /* the backend hangs, and is not asked until then */
     struct inquiry *waiting;  /* oldest first */
     struct inquiry *last_waiting;
     bool is_at_work; /* `work` is a worker's, with a reference */
@@ -217,11 +224,19 @@ static void open_again(struct rights *rights, struct kept *kept)
 
 /* ---- asking ---- */
 
-static void note_unknown(const struct rights *rights, const struct answer *answer)
+static void note_unknown(const struct rights *rights, const struct answer *answer, bool is_stale)
 {
-    log_warn("authorization backend failed; access denied. Check the backend's server and settings",
-             "backend=%s user='%.*s' reason=\"%s\"", rights->backend->ops->name,
-             STR_ARG(rights->user), answer->reason);
+    const char *backend = rights->backend->ops->name;
+
+    if (is_stale)
+        log_warn_rarely("authorization backend failed; a client keeps a permission that it was "
+                        "granted before. Check the backend's server and settings",
+                        "backend=%s user='%.*s' reason=\"%s\"", backend, STR_ARG(rights->user),
+                        answer->reason);
+    else
+        log_warn(
+            "authorization backend failed; access denied. Check the backend's server and settings",
+            "backend=%s user='%.*s' reason=\"%s\"", backend, STR_ARG(rights->user), answer->reason);
 }
 
 static enum verdict ask_now(const struct rights *rights, const struct question *question)
@@ -243,9 +258,27 @@ static bool has_expired(const struct rights *rights)
     return rights->expires_s != 0 && clock_wall_ms() / 1000 >= rights->expires_s;
 }
 
+/* Opens the question again if its answer is too old. The client does not wait for a retry that follows an outage closely,
+ * because a backend that hangs would stall it for one timeout after the other. Under the mutex. */
+static enum verdict use(struct rights *rights, struct kept *kept)
+{
+    uint64_t now_ms = clock_mono_ms();
+
+    if (now_ms >= kept->until_ms && !(rights->is_frozen && kept->verdict == VERDICT_YES)) {
+        kept->is_granted &= now_ms - kept->used_ms < IN_USE_MS;
+        kept->is_stale &= kept->is_granted && now_ms - kept->answered_ms < RIGHTS_KEEP_MS;
+        open_again(rights, kept);
+        if (kept->is_stale)
+            rights->last_retry = rights->opened;
+    }
+    kept->used_ms = now_ms;
+    return kept->is_stale && !rights->is_doubted ? VERDICT_YES : kept->verdict;
+}
+
 enum verdict rights_ask(struct rights *rights, const struct question *question)
 {
     enum verdict verdict;
+    bool begins;
     struct kept *kept;
 
     if (has_expired(rights))
@@ -255,13 +288,14 @@ enum verdict rights_ask(struct rights *rights, const struct question *question)
     pthread_mutex_lock(&rights->mutex);
     kept = find(rights, question);
     if (!kept)
-        open_again(rights, add(rights, question));
-    else if (clock_mono_ms() >= kept->until_ms &&
-             !(rights->is_frozen && kept->verdict == VERDICT_YES))
-        open_again(rights, kept);
+        kept = add(rights, question); /* it has no answer yet, which is like one that is too old */
+    verdict = use(rights, kept);
     rights->last_asked = kept;
-    verdict = kept ? kept->verdict : VERDICT_UNKNOWN;
+    begins = rights->answered < rights->last_retry && !rights->is_at_work;
+    rights->is_at_work |= begins;
     pthread_mutex_unlock(&rights->mutex);
+    if (begins)
+        workers_put(rights_ref(rights)->backend->workers, &rights->work);
     return verdict;
 }
 
@@ -303,25 +337,27 @@ static void keep(struct kept *kept, enum verdict verdict, uint64_t began_ms)
         now_ms + (verdict == VERDICT_YES ? RIGHTS_KEEP_MS : REFUSAL_MS) + 4 * (now_ms - began_ms);
 }
 
-/* Nothing is forgotten meanwhile, so the question can be read without the mutex. */
-static enum verdict ask_backend(const struct rights *rights, const struct question *question,
-                                struct str *disclosure)
+/* Under the mutex. */
+static void take_answer(struct rights *rights, struct kept *kept, const struct answer *answer,
+                        uint64_t began_ms)
 {
-    struct answer answer;
-
-    backend_ask(rights->backend, question, &answer);
-    if (answer.verdict == VERDICT_UNKNOWN)
-        note_unknown(rights, &answer);
-    if (answer.is_disclosed)
-        *disclosure = str_dup(str_from_c(answer.reason));
-    answer_fini(&answer);
-    return answer.verdict;
+    kept->is_stale = answer->is_outage && kept->is_granted && !rights->is_doubted;
+    kept->is_granted = kept->is_stale || answer->verdict == VERDICT_YES;
+    keep(kept, kept->is_granted ? VERDICT_YES : VERDICT_NO, began_ms);
+    if (kept->is_stale)
+        kept->until_ms = kept->answered_ms + REFUSAL_MS;
+    str_free(kept->disclosure);
+    kept->disclosure = answer->is_disclosed ? str_dup(str_from_c(answer->reason)) : (struct str){0};
+    if (answer->is_outage && kept->answered_ms - began_ms >= SILENCE_MS)
+        rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;
 }
 
 /* The oldest. One at a time for a login, so none gets more of the backend than others; but if the backend hangs, those that wait
  * behind do not wait as long once more. False: none is open. */
 static bool answer_one(struct rights *rights)
 {
+    struct answer answer = {0};
+    bool is_stale = false;
     struct kept *kept;
 
     pthread_mutex_lock(&rights->asking);
@@ -330,21 +366,24 @@ static bool answer_one(struct rights *rights)
     if (kept) {
         uint64_t began_ms = clock_mono_ms();
         bool is_silent = began_ms < rights->silent_until_ms;
-        struct str disclosure = {0};
-        enum verdict verdict;
         rights->open = kept->opened;
         pthread_mutex_unlock(&rights->mutex);
-        verdict = is_silent ? VERDICT_NO : ask_backend(rights, &kept->question, &disclosure);
+        if (is_silent)
+            answer = (struct answer){.verdict = VERDICT_UNKNOWN,
+                                     .reason = "the previous request got no answer",
+                                     .is_outage = true};
+        else /* An open question is never forgotten, so it can be read without the mutex. */
+            backend_ask(rights->backend, &kept->question, &answer);
         pthread_mutex_lock(&rights->mutex);
-        str_free(kept->disclosure);
-        kept->disclosure = disclosure;
-        keep(kept, verdict, began_ms);
-        if (verdict == VERDICT_UNKNOWN && kept->answered_ms - began_ms >= SILENCE_MS)
-            rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;
+        take_answer(rights, kept, &answer, began_ms);
+        is_stale = kept->is_stale;
         rights->answered++;
     }
     pthread_mutex_unlock(&rights->mutex);
     pthread_mutex_unlock(&rights->asking);
+    if (answer.verdict == VERDICT_UNKNOWN)
+        note_unknown(rights, &answer, is_stale);
+    answer_fini(&answer);
     return kept != NULL;
 }
 
@@ -472,10 +511,11 @@ static void tell(struct call *call, struct shard *here)
     call_end(call, 0);
 }
 
-/* Those whose questions are answered, or who have left. False: nobody waits any more. */
+/* Those whose questions are answered, or who have left. False: nobody waits any more, and no retry is open. */
 static bool tell_ready(struct rights *rights)
 {
     struct inquiry *first;
+    bool goes_on;
 
     pthread_mutex_lock(&rights->mutex);
     while ((first = rights->waiting) != NULL) {
@@ -487,9 +527,9 @@ static bool tell_ready(struct rights *rights)
         rights->waiting = first->next;
         call_start(&first->call, first->shard, tell);
     }
-    rights->is_at_work = first != NULL;
+    goes_on = rights->is_at_work = first != NULL || rights->answered < rights->last_retry;
     pthread_mutex_unlock(&rights->mutex);
-    return first != NULL;
+    return goes_on;
 }
 
 /* A worker's turn: one question. Then it is the turn of others, however many this login has. */

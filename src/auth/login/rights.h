@@ -13,6 +13,7 @@ struct shard;
 
 /* Nobody waits for a backend here: a question without a kept answer is noted, and VERDICT_UNKNOWN says so. Who asked has it
  * found out, beside the shards by an inquiry or (no shard's thread) by rights_find_out, and then asks again.
+ * During an outage of the backend, a permission that the login was last granted and keeps using stays in force.
  *
  * Owner: identities share it. Thread: any. Freed by: the last rights_unref. */
 struct rights;
@@ -30,7 +31,8 @@ enum verdict rights_ask(struct rights *rights, const struct question *question);
 const char *rights_disclosure(struct rights *rights, char room[ANSWER_TEXT_MAX]);
 /* Answer them all; waits for the backend. */
 void rights_find_out(struct rights *rights);
-/* The next questions go to the backend, whatever it has answered so far, and they doubt the login (backend.h). */
+/* The next questions go to the backend, whatever it has answered so far, and they doubt the login (backend.h).
+ * An outage then refuses them. */
 void rights_doubt(struct rights *rights);
 /* Answers count for good from now on. */
 void rights_freeze(struct rights *rights);

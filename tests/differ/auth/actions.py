@@ -17,6 +17,8 @@ ALLOWED, REFUSED, NO_LOGIN = "allowed", "refused", "no login"
 REFUSALS = AssertionError, Closed, ConnectionError, EOFError
 CLIENT_ID = "device-7"
 WILL_SECONDS = 2
+# TokkiMQ asks for a permission again within 15 seconds.
+OUTAGE_SECONDS = 16
 
 
 class Action:
@@ -145,6 +147,23 @@ class Will:
                     time.sleep(0.02)
             verdict = ALLOWED if will else REFUSED
         return verdict
+
+
+class Outage:
+    """The client keeps publishing while the HTTP service is down."""
+
+    name = "0-9-1 publishes through an outage"
+
+    def play(self, side, login):
+        def work(ch):
+            publish_091("amq.topic", "a.b")(ch)
+            with side.backends.outage():
+                for _ in range(OUTAGE_SECONDS * 10):
+                    ch.publish("amq.topic", "a.b")
+                    ch.wait("basic.ack")
+                    time.sleep(0.1)
+
+        return Action(self.name, amqp091, work).play(side, login)
 
 
 DECLARE = Action("0-9-1 declares", amqp091, doing(lambda ch: ch.queue("open", exclusive=False, durable=True)))

@@ -63,7 +63,7 @@ class Backends:
             f"http://localhost:{self.service.port}",
             f"https://localhost:{self.secure.port}",
         )
-        self.denies_all = False
+        self.denies_all = self.is_down = False
 
     def __enter__(self):
         return self
@@ -79,8 +79,18 @@ class Backends:
         finally:
             self.denies_all = self.front.refuses_all = False
 
+    @contextlib.contextmanager
+    def outage(self):
+        self.is_down = True
+        try:
+            yield
+        finally:
+            self.is_down = False
+
     def answer(self, kind, fields):
         """The last part of a path may be STATUS-SCHEME-KIND, which redirects to KIND."""
+        if self.is_down:
+            return 503, ""
         if kind[0] == "3":
             status, scheme, kind = kind.split("-")
             query = "?" + urlencode(fields) if fields and status != "307" else ""

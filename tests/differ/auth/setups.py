@@ -19,6 +19,7 @@ from actions import (
     STOMP_SEND,
     WHOAMI,
     WILL,
+    Outage,
     Will,
 )
 from backends import GREETINGS, PASSWORD
@@ -83,6 +84,7 @@ def http_setups(backends):
             *(Login(user, PASSWORD, SHORT) for user in GREETINGS if user != "anna"),
         ],
     )
+    yield Setup("http outage", rules("http") + service(backends, plain), [Login("anna", PASSWORD, [Outage()])])
     yield Setup(
         "http by POST and TLS",
         rules("http") + service(backends, secure, "post"),
