@@ -12,7 +12,8 @@ from base64 import b64encode
 
 import codec
 from broker import TokkiMQ, rss_kib
-from configured import run_tool
+from configured import Configured, run_tool
+from fake_clock import FakeClock
 from harness import *
 from login_service import LoginService
 from tokens import Issuer, encoded
@@ -258,6 +259,44 @@ auth_oauth2.jwks_uri = http://127.0.0.1:{slow.port}/keys
                 return still_waits
 
             until(comes_before_the_request_times_out, "a login while the issuer hangs")
+
+
+def comes_in(own, token):
+    try:
+        connect(port=own.port, user="", password=token).close()
+    except Closed:
+        return False
+    return True
+
+
+@check
+def published_keys_are_refreshed():
+    """Three providers pass through their cases side by side, because the broker looks at their keys every 5 s."""
+    first, second = Issuer("same", "ES256"), Issuer("same", "ES256")
+    sets = dict.fromkeys(("withdrawn", "replaced", "broken"), json.dumps({"keys": [first.jwk()]}))
+    issuer = LoginService(lambda kind, fields: sets[kind])
+    text = "auth_backends.1 = oauth2\n"
+    for name in sets:
+        text += f"auth_oauth2.oauth_providers.{name}.jwks_uri = http://127.0.0.1:{issuer.port}/{name}\n"
+        text += f"auth_oauth2.resource_servers.{name}.oauth_provider_id = {name}\n"
+
+    def token(key, name):
+        return key.token(f"{name}.read:*/*", aud=name, exp=time.time() + 3600)
+
+    with Configured(text, starts=False) as own:
+        clock = FakeClock(own)
+        own.wrapper += ["env", *clock.variables]
+        own.start()
+        assert all(comes_in(own, token(first, name)) for name in sets)
+        sets["replaced"] = json.dumps({"keys": [second.jwk()]})
+        until(lambda: comes_in(own, token(second, "replaced")), "the new key of the same name", patience=30)
+        assert not comes_in(own, token(first, "replaced"))
+        sets.update(withdrawn=json.dumps({"keys": [published.jwk()]}), broken="<html>")
+        clock.set(301)
+        until(lambda: issuer.count("withdrawn") > 1, "a download that no login asked for", patience=30)
+        until(lambda: not comes_in(own, token(first, "withdrawn")), "the refusal of the withdrawn key")
+        until(lambda: b"the old keys stay" in own.log(), "the failed refresh in the log", patience=30)
+        assert comes_in(own, token(first, "broken"))
 
 
 @check

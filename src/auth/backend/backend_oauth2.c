@@ -113,6 +113,7 @@ static bool check_signature(struct oauth2_backend *backend, const struct oauth2_
 {
     struct key_ring *ring = backend->rings[provider - backend->settings.providers];
     struct str algorithm = text_of(token->header, "alg");
+    struct str name = text_of(token->header, "kid");
     char error[HTTP_ERROR_MAX];
     EVP_PKEY *key;
     bool is_good;
@@ -123,12 +124,18 @@ static bool check_signature(struct oauth2_backend *backend, const struct oauth2_
                    (int)MIN(algorithm.len, (size_t)20), algorithm.data ? algorithm.data : "");
         return false;
     }
-    key = key_ring_find(ring, text_of(token->header, "kid"), error);
+    key = key_ring_find(ring, name, NULL, error);
     if (!key) {
         answer_set(answer, VERDICT_NO, "- the token's key is not known: %s", error);
         return false;
     }
     is_good = token_key_verifies(key, algorithm, token->text, token->signature);
+    if (!is_good) {
+        EVP_PKEY *newer = key_ring_find(ring, name, key, error);
+        is_good = newer && newer != key &&
+                  token_key_verifies(newer, algorithm, token->text, token->signature);
+        EVP_PKEY_free(newer);
+    }
     EVP_PKEY_free(key);
     if (!is_good)
         answer_set(answer, VERDICT_NO, "- the token's signature is invalid");

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "base/timed_lock.h"
 #include "base/url_secrets.h"
 
@@ -19,6 +20,10 @@
 #define REST_MS 5000U
 /* For the issuer's answer to who has asked already. */
 #define PATIENCE_MS 1000U
+/* A key that the issuer has withdrawn is accepted for about this long. */
+#define REFRESH_MS 300000U
+/* The next refresh comes sooner after a download that failed. */
+#define RETRY_MS 30000U
 
 struct named_key {
     struct named_key *next;
@@ -36,8 +41,14 @@ struct key_ring {
     pthread_mutex_t mutex;      /* of what follows */
     struct named_key *added;    /* the newest first; it hides all others of its name */
     struct named_key *published;
-    uint64_t asked_ms;
-    bool is_silent; /* the issuer was too slow, and has not answered since */
+    uint64_t asked_ms;      /* when the last download for a login ended */
+    uint64_t tried_wall_ms; /* when the last download of any kind ended */
+    bool has_failed;        /* the last download brought no keys */
+    bool is_silent;         /* the issuer was too slow, and has not answered since */
+    bool has_refresher;
+    bool ends;
+    pthread_cond_t ended;
+    pthread_t refresher;
 };
 
 /* ---- lists ---- */
@@ -63,11 +74,11 @@ static void drop_all(struct named_key *list)
     }
 }
 
-static EVP_PKEY *find_in(const struct named_key *list, struct str name)
+static EVP_PKEY *find_in(const struct named_key *list, struct str name, const EVP_PKEY *except)
 {
     while (list && !str_equals(list->name, name))
         list = list->next;
-    if (!list || EVP_PKEY_up_ref(list->key) != 1)
+    if (!list || list->key == except || EVP_PKEY_up_ref(list->key) != 1)
         return NULL;
     return list->key;
 }
@@ -140,7 +151,8 @@ static struct named_key *read_keys(const json_t *answer)
     return list;
 }
 
-static void ask_issuer(struct key_ring *ring, char *error)
+/* Returns false if the old keys stay, and `error` says why. Under `asking`. */
+static bool ask_issuer(struct key_ring *ring, char *error)
 {
     char *url = find_url(ring, error);
     json_t *answer = url ? get_json(ring, url, error) : NULL;
@@ -157,25 +169,86 @@ static void ask_issuer(struct key_ring *ring, char *error)
         ring->published = keys;
         ring->is_silent = false;
     }
-    ring->asked_ms = clock_mono_ms();
+    ring->tried_wall_ms = clock_wall_ms();
+    ring->has_failed = !keys;
     pthread_mutex_unlock(&ring->mutex);
     drop_all(old);
     json_decref(answer);
     mem_free(url);
+    return keys != NULL;
+}
+
+/* ---- refreshing ---- */
+
+/* The wall clock gives the age of the keys, because the monotonic one stands still while the machine is suspended. A step back
+ * before the last download wraps the difference, which makes the keys due as well. Under the mutex. */
+static bool is_refresh_due(const struct key_ring *ring)
+{
+    return ring->published &&
+           clock_wall_ms() - ring->tried_wall_ms >= (ring->has_failed ? RETRY_MS : REFRESH_MS);
+}
+
+static void refresh(struct key_ring *ring)
+{
+    char error[HTTP_ERROR_MAX];
+
+    if (!timed_lock_acquire(&ring->asking, 0))
+        return; /* a login is downloading the keys already */
+    if (!ask_issuer(ring, error) && !atomic_load(ring->settings.client.stops))
+        log_warn_rarely("cannot refresh the keys of the OAuth 2 issuer, so the old keys stay in "
+                        "use. Check the issuer's server",
+                        "reason=\"%s\"", error);
+    timed_lock_release(&ring->asking);
+}
+
+static void *run_refresher(void *arg)
+{
+    struct key_ring *ring = arg;
+
+    pthread_mutex_lock(&ring->mutex);
+    while (!ring->ends) {
+        uint64_t next_ns = clock_mono_ns() + (uint64_t)REST_MS * 1000000U;
+        if (thread_wait_until(&ring->ended, &ring->mutex, next_ns) || !is_refresh_due(ring))
+            continue;
+        pthread_mutex_unlock(&ring->mutex);
+        refresh(ring);
+        pthread_mutex_lock(&ring->mutex);
+    }
+    pthread_mutex_unlock(&ring->mutex);
+    return NULL;
+}
+
+static int start_refresher(struct key_ring *ring, char *error)
+{
+    ring->has_refresher = thread_start(&ring->refresher, "key-refresh", run_refresher, ring) == 0;
+    if (ring->has_refresher)
+        return 0;
+    snprintf(error, HTTP_ERROR_MAX, "cannot start a thread for the keys of the OAuth 2 issuer");
+    return ERR_USAGE;
+}
+
+static void stop_refresher(struct key_ring *ring)
+{
+    pthread_mutex_lock(&ring->mutex);
+    ring->ends = true;
+    pthread_cond_signal(&ring->ended);
+    pthread_mutex_unlock(&ring->mutex);
+    pthread_join(ring->refresher, NULL);
 }
 
 /* ---- finding ---- */
 
-static EVP_PKEY *look(struct key_ring *ring, struct str name, bool *may_ask)
+static EVP_PKEY *look(struct key_ring *ring, struct str name, const EVP_PKEY *suspect,
+                      bool *may_ask)
 {
     EVP_PKEY *key;
 
     pthread_mutex_lock(&ring->mutex);
-    key = find_in(ring->added, name);
+    key = find_in(ring->added, name, NULL);
     if (!key)
-        key = find_in(ring->own, name);
+        key = find_in(ring->own, name, NULL);
     if (!key)
-        key = find_in(ring->published, name);
+        key = find_in(ring->published, name, suspect);
     *may_ask = ring->client && (ring->asked_ms == 0 || clock_mono_ms() - ring->asked_ms > REST_MS);
     pthread_mutex_unlock(&ring->mutex);
     return key;
@@ -202,7 +275,8 @@ static bool begin_asking(struct key_ring *ring)
     return false;
 }
 
-EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, char error[HTTP_ERROR_MAX])
+EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *suspect,
+                        char error[HTTP_ERROR_MAX])
 {
     bool may_ask;
     EVP_PKEY *key;
@@ -213,17 +287,20 @@ EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, char error[HTTP_
         name = ring->own->name;
     snprintf(error, HTTP_ERROR_MAX, "there is no key '%.*s'", (int)MIN(name.len, (size_t)100),
              name.data ? name.data : "");
-    key = look(ring, name, &may_ask);
+    key = look(ring, name, suspect, &may_ask);
     if (key || !may_ask)
         return key;
     if (!begin_asking(ring)) {
         snprintf(error, HTTP_ERROR_MAX, "the issuer does not answer");
         return NULL;
     }
-    key = look(ring, name, &may_ask); /* another thread may have asked meanwhile */
+    key = look(ring, name, suspect, &may_ask); /* another thread may have asked meanwhile */
     if (!key && may_ask) {
-        ask_issuer(ring, error);
-        key = look(ring, name, &may_ask);
+        (void)ask_issuer(ring, error);
+        pthread_mutex_lock(&ring->mutex);
+        ring->asked_ms = clock_mono_ms();
+        pthread_mutex_unlock(&ring->mutex);
+        key = look(ring, name, suspect, &may_ask);
     }
     timed_lock_release(&ring->asking);
     return key;
@@ -286,10 +363,13 @@ int key_ring_new(const struct key_ring_settings *settings, struct key_ring **out
     ring->settings = *settings;
     timed_lock_init(&ring->asking);
     pthread_mutex_init(&ring->mutex, NULL);
+    pthread_cond_init(&ring->ended, NULL);
     for (size_t i = 0; i < settings->configured_count && rc == 0; i++)
         rc = read_key(ring, &settings->configured[i], &ring->own, error);
     if (rc == 0 && (settings->url || settings->discovery_url))
         rc = http_client_new(&settings->client, &ring->client, error);
+    if (rc == 0 && ring->client)
+        rc = start_refresher(ring, error);
     *out = rc == 0 ? ring : NULL;
     if (rc != 0)
         key_ring_free(ring);
@@ -300,11 +380,14 @@ void key_ring_free(struct key_ring *ring)
 {
     if (!ring)
         return;
+    if (ring->has_refresher)
+        stop_refresher(ring);
     drop_all(ring->own);
     drop_all(ring->added);
     drop_all(ring->published);
     http_client_free(ring->client);
     timed_lock_fini(&ring->asking);
+    pthread_cond_destroy(&ring->ended);
     pthread_mutex_destroy(&ring->mutex);
     mem_free(ring);
 }

@@ -43,7 +43,8 @@ static inline bool key_ring_has_source(const struct key_ring_settings *settings)
     return settings->configured_count > 0 || settings->url || settings->discovery_url;
 }
 
-/* Owner: a backend. Thread: any. Freed by: key_ring_free. */
+/* A thread of the ring downloads the published keys again every few minutes, once a login has needed them.
+ * Owner: a backend. Thread: any. Freed by: key_ring_free. */
 struct key_ring;
 
 /* ERR_USAGE: `error` says why not. */
@@ -55,8 +56,10 @@ void key_ring_free(struct key_ring *ring);
 bool key_ring_has_secret(const struct key_ring *ring);
 
 /* The key of this name ("": the token names none). One that is new is asked for, which may wait. NULL: there is none, `error`
- * says why. The caller's (EVP_PKEY_free). */
-MUST_CHECK EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name,
+ * says why. The caller's (EVP_PKEY_free).
+ * `suspect` is NULL, or the previous result if a signature did not fit it. A published key then counts as missing, because the
+ * issuer may have replaced it under the same name. Any other key is returned again. */
+MUST_CHECK EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *suspect,
                                    char error[HTTP_ERROR_MAX]);
 
 #endif
