@@ -271,11 +271,11 @@ def comes_in(own, token):
 
 @check
 def published_keys_are_refreshed():
-    """Three providers pass through their cases side by side, because the broker looks at their keys every 5 s."""
+    """The providers pass through their cases side by side, because the broker looks at their keys every 5 s."""
     first, second = Issuer("same", "ES256"), Issuer("same", "ES256")
-    sets = dict.fromkeys(("withdrawn", "replaced", "broken"), json.dumps({"keys": [first.jwk()]}))
+    sets = dict.fromkeys(("withdrawn", "replaced", "broken", "rotated"), json.dumps({"keys": [first.jwk()]}))
     issuer = LoginService(lambda kind, fields: sets[kind])
-    text = "auth_backends.1 = oauth2\n"
+    text = "auth_backends.1 = oauth2\nhandshake_timeout = 60000\n"
     for name in sets:
         text += f"auth_oauth2.oauth_providers.{name}.jwks_uri = http://127.0.0.1:{issuer.port}/{name}\n"
         text += f"auth_oauth2.resource_servers.{name}.oauth_provider_id = {name}\n"
@@ -288,6 +288,8 @@ def published_keys_are_refreshed():
         own.wrapper += ["env", *clock.variables]
         own.start()
         assert all(comes_in(own, token(first, name)) for name in sets)
+        sets["rotated"] = json.dumps({"keys": [published.jwk()]})
+        assert comes_in(own, token(published, "rotated")), "the login did not wait for the next download"
         sets["replaced"] = json.dumps({"keys": [second.jwk()]})
         until(lambda: comes_in(own, token(second, "replaced")), "the new key of the same name", patience=30)
         assert not comes_in(own, token(first, "replaced"))

@@ -24,6 +24,11 @@
 #define REFRESH_MS 300000U
 /* The next refresh comes sooner after a download that failed. */
 #define RETRY_MS 30000U
+/* So many logins may wait for the next download. That is half of one client's share of the workers (login/chain.c), so
+ * tokens with invented keys cannot hold up others. */
+#define WAITING_MAX 8U
+/* A login that waits notices within this time that the node stops. */
+#define LOOK_MS 100U
 
 struct named_key {
     struct named_key *next;
@@ -45,6 +50,8 @@ struct key_ring {
     uint64_t tried_wall_ms; /* when the last download of any kind ended */
     bool has_failed;        /* the last download brought no keys */
     bool is_silent;         /* the issuer was too slow, and has not answered since */
+    uint32_t waiting;       /* logins that wait for the next download */
+    uint64_t missed[16];    /* hashes of names that a download did not bring */
     bool has_refresher;
     bool ends;
     pthread_cond_t ended;
@@ -275,6 +282,31 @@ static bool begin_asking(struct key_ring *ring)
     return false;
 }
 
+/* Under the mutex. */
+static uint64_t *missed_place(struct key_ring *ring, struct str name)
+{
+    return &ring->missed[str_hash(name, 0) % ARRAY_LEN(ring->missed)];
+}
+
+/* The issuer may have published a key just after the last download. Returns false at once if waiting is unlikely to help,
+ * or if too many logins wait. */
+static bool await_next_download(struct key_ring *ring, struct str name)
+{
+    uint64_t end_ms;
+    bool waits;
+
+    pthread_mutex_lock(&ring->mutex);
+    end_ms = ring->asked_ms + REST_MS;
+    waits = ring->client && !ring->has_failed && ring->waiting < WAITING_MAX &&
+            *missed_place(ring, name) != str_hash(name, 0);
+    ring->waiting += waits;
+    while (waits && clock_mono_ms() <= end_ms && !atomic_load(ring->settings.client.stops))
+        thread_wait_until(&ring->ended, &ring->mutex, (clock_mono_ms() + LOOK_MS) * 1000000U);
+    ring->waiting -= waits;
+    pthread_mutex_unlock(&ring->mutex);
+    return waits;
+}
+
 EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *suspect,
                         char error[HTTP_ERROR_MAX])
 {
@@ -288,8 +320,10 @@ EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *
     snprintf(error, HTTP_ERROR_MAX, "there is no key '%.*s'", (int)MIN(name.len, (size_t)100),
              name.data ? name.data : "");
     key = look(ring, name, suspect, &may_ask);
-    if (key || !may_ask)
+    if (key)
         return key;
+    if (!may_ask && (suspect || !await_next_download(ring, name)))
+        return NULL;
     if (!begin_asking(ring)) {
         snprintf(error, HTTP_ERROR_MAX, "the issuer does not answer");
         return NULL;
@@ -303,6 +337,11 @@ EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *
         key = look(ring, name, suspect, &may_ask);
     }
     timed_lock_release(&ring->asking);
+    if (!key) {
+        pthread_mutex_lock(&ring->mutex);
+        *missed_place(ring, name) = str_hash(name, 0);
+        pthread_mutex_unlock(&ring->mutex);
+    }
     return key;
 }
 
