@@ -38,6 +38,8 @@ def rules(kind, f):
             user, "allow administrator" if user == "stuck" or f.get("password") == "right&=+ ü" else "deny wrong password"
         )
     if kind == "vhost":
+        if user == "late":
+            hangs.wait()
         return "allow" if f["vhost"] == "/" else "deny"
     if user == "stuck" and kind == "resource":
         hangs.wait()
@@ -404,6 +406,20 @@ def who_hangs_holds_up_nobody_else():
         hangs.set()
     for thread in waiting:
         thread.join()
+
+
+@check
+def a_login_that_times_out_names_its_backend():
+    with Configured(f"auth_backends.1 = http\nhandshake_timeout = 1500\n{service.settings()}") as own:
+
+        def is_named(user):
+            hangs.clear()
+            refused(user=user, port=own.port)
+            hangs.set()
+            return re.search(f"slow authentication backend.*backend=http user='{user}'".encode(), own.log())
+
+        until(lambda: is_named("hangs"), "the backend of a login in the log")
+        until(lambda: is_named("late"), "the backend of a vhost's permission in the log")
 
 
 def api(path, user="carol", password="right&=+ ü", method="GET", body=None):

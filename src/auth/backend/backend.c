@@ -2,11 +2,16 @@
 /* What all backends share: questions and answers. */
 #include "auth/backend/backend.h"
 
+#include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/url_secrets.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+
+/* A client that leaves sooner than this has not left because of its backend. */
+#define SLOW_MS 1000U
 
 void backend_ask(struct auth_backend *backend, const struct question *question,
                  struct answer *answer)
@@ -16,6 +21,17 @@ void backend_ask(struct auth_backend *backend, const struct question *question,
         answer_set(answer, VERDICT_UNKNOWN, "the node is stopping");
     else
         backend->ops->ask(backend, question, answer);
+}
+
+void backend_note_abandoned(const struct auth_backend *backend, struct str user, uint64_t began_ms)
+{
+    uint64_t waited_ms = clock_mono_ms() - began_ms;
+
+    if (waited_ms >= SLOW_MS && !atomic_load(&backend->stops))
+        log_warn_rarely("a client timed out or left while it waited for a slow authentication "
+                        "backend. Check the backend's server",
+                        "backend=%s user='%.*s' waited_ms=%llu", backend->ops->name, STR_ARG(user),
+                        (unsigned long long)waited_ms);
 }
 
 void answer_fini(struct answer *answer)

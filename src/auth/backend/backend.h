@@ -83,6 +83,9 @@ struct auth_backend {
 /* Ask; once the backend stops nobody knows. `answer` is filled, and to be given back by answer_fini. */
 void backend_ask(struct auth_backend *backend, const struct question *question,
                  struct answer *answer);
+/* A client that has waited for `backend` since `began_ms` is gone. A long wait is logged, because the connection's own line
+ * can only say that its handshake timed out. */
+void backend_note_abandoned(const struct auth_backend *backend, struct str user, uint64_t began_ms);
 void answer_fini(struct answer *answer);
 /* Its reason, for a backend's own file. */
 PRINTF_LIKE(3, 4)

@@ -2,6 +2,7 @@
 /* Backends are made once for all rules that name them. */
 #include "auth/login/chain.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -177,6 +178,9 @@ static void run(struct work *work)
         authorize(attempt, rule->authz);
     if (answer->verdict == VERDICT_YES && rule->authz)
         attempt->rights = rights_new(rule->authz, &attempt->question, answer);
+    if (atomic_load(attempt->is_forgotten))
+        backend_note_abandoned(rule->authn ? rule->authn : rule->authz, attempt->question.user,
+                               attempt->began_ms);
     attempt->done(attempt);
 }
 
@@ -186,6 +190,7 @@ void attempt_start(struct attempt *attempt)
     struct str user = attempt->question.user;
 
     attempt_fini(attempt);
+    attempt->began_ms = clock_mono_ms();
     attempt->work.run = run;
     /* A token comes without a name. */
     attempt->work.owner = str_hash(user.len > 0 ? user : attempt->question.address, 0);

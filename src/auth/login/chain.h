@@ -92,6 +92,7 @@ struct attempt {
     const _Atomic bool *is_forgotten;      /* when it is true, nobody waits any more */
     struct login *login;                   /* the starter's */
 
+    uint64_t began_ms;
     struct answer answer;
     struct rights *rights; /* when the answer is yes; NULL: the catalog has them */
 };

@@ -522,7 +522,9 @@ static bool tell_ready(struct rights *rights)
         bool has_left = atomic_load(&first->refs) == 1;
         if (!has_left && first->last > rights->answered)
             break;
-        if (!has_left)
+        if (has_left)
+            backend_note_abandoned(rights->backend, rights->user, first->began_ms);
+        else
             renew(rights, first->began_ms);
         rights->waiting = first->next;
         call_start(&first->call, first->shard, tell);
