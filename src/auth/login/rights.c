@@ -32,9 +32,8 @@ struct kept {
     uint64_t answered_ms;
     uint64_t until_ms;
     uint64_t used_ms;
-    bool
-        is_granted; /* the backend's last answer was yes, and the permission has been in use since */
-    bool is_stale;  /* the last request met an outage, so the permission rests on an older answer */
+    bool is_granted; /* the last answer was yes, and the permission has been in use since */
+    bool is_stale; /* the last request met an outage, so the permission rests on an older answer */
     char text[];
 };
 
