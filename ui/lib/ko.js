@@ -1180,7 +1180,7 @@ export default {
   "Kinds of findings to silence, with commas between them, or all.": "알리지 않을 진단 종류를 쉼표로 구분해 적거나 all을 입력합니다.",
   "The cluster has no majority": "클러스터가 과반수를 잃었습니다",
   "Nothing can be declared, and no queue fails over. Nodes in reach: {running_nodes} of {nodes}.": "선언과 큐 장애 조치를 할 수 없습니다. 노드 {nodes}개 중 {running_nodes}개에 연결됩니다.",
-  "Start the nodes that are down, or repair the network.": "중단된 노드를 시작하거나 네트워크를 복구하세요.",
+  "Start the nodes that are down, or repair the network. If all are in reach, the log says what is wrong with etcd.": "중단된 노드를 시작하거나 네트워크를 복구하세요. 모든 노드에 연결된다면 로그에서 etcd의 문제를 확인하세요.",
   "{count} nodes are not responding": "노드 {count}개가 응답하지 않습니다",
   "Check the node and its network.": "노드와 네트워크를 확인하세요.",
   "Memory alarm on {name}: publishers are blocked": "{name} 메모리 알람: 발행이 차단되었습니다",

@@ -11,7 +11,7 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .figures = {"running_nodes", "nodes"},
         .title = "The cluster has no majority",
         .detail = "Nothing can be declared, and no queue fails over. Nodes in reach: {running_nodes} of {nodes}.",
-        .advice = "Start the nodes that are down, or repair the network."},
+        .advice = "Start the nodes that are down, or repair the network. If all are in reach, the log says what is wrong with etcd."},
     [FINDING_NODE_DOWN] = {
         .kind = "node_down", .object = ABOUT_NODE, .is_critical = true,
         .begin_s = 5, .end_s = 5, .is_seen_by_all = true,

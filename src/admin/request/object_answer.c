@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/metadata/agreed.h"
 #include "broker/state/names.h"
 #include "core/catalog/catalog.h"
 
@@ -92,9 +93,18 @@ static void refuse_change(struct request *request, const struct refusal *refusal
     }
 }
 
+/* An HTTP client would take a 400 for its own fault, and not try again. */
+static bool lacks_majority(const struct request *request, const struct refusal *refusal)
+{
+    return refusal->code == REFUSAL_INTERNAL_ERROR && !request->caller.is_local &&
+           agreed_lacks_majority(request->node);
+}
+
 void object_refuse(struct request *request, int rc, const struct refusal *refusal)
 {
-    if (rc == ERR_REFUSED)
+    if (rc == ERR_REFUSED && lacks_majority(request, refusal))
+        request_refuse(request, REQUEST_UNAVAILABLE, "%s", refusal->text);
+    else if (rc == ERR_REFUSED)
         refuse_change(request, refusal);
     else if (rc != ERR_NOT_FOUND)
         request_end(request, rc);
