@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 180
+# timeout: 300
 # Nodes find each other in an etcd that somebody else runs, with TLS and a password, and decide there.
 import atexit
 import base64
@@ -73,6 +73,17 @@ class Etcd:
         self.process.kill()
         self.process.wait()
 
+    def snapshot(self):
+        self.kill()
+        subprocess.run(["cp", "-aT", "--sparse=always", self.data, copy := self.data + unique()], check=True)
+        return copy
+
+    def restore(self, snapshot):
+        self.kill()
+        shutil.rmtree(self.data)
+        os.rename(snapshot, self.data)
+        self.start()
+
 
 etcd = Etcd()
 etcd.begin()
@@ -133,6 +144,28 @@ def a_full_etcd_is_named():
     etcd.as_root("maintenance/alarm", action="DEACTIVATE", **alarm)
     for node in a, b:
         until(lambda: can_change(node), "a change")
+
+
+def has_saved_metadata(node):
+    node.ctl("reload")
+    return os.path.exists(f"{node.data}/cluster.state")
+
+
+@check
+def an_etcd_that_starts_without_its_data_is_only_down():
+    with a.visit() as channel:
+        snapshot = etcd.snapshot()
+        etcd.begin()
+        for node in a, b:
+            node.await_log("etcd has no data of this cluster")
+            until(lambda: has_saved_metadata(node), "the saved metadata")
+        status, _, answer = Api(a.http_port()).send("PUT", "/exchanges/%2F/later", {"type": "direct"})
+        assert status == 503 and b"no data of this cluster" in answer, answer
+        etcd.restore(snapshot)
+        for node in a, b:
+            until(lambda: can_change(node), "a change")
+            until(lambda: not has_saved_metadata(node), "the removal of the saved metadata")
+        eq(channel.count("first"), 1)
 
 
 @check
@@ -207,14 +240,44 @@ def a_node_far_from_etcd_knows_its_replicas_when_a_change_is_answered():
 
 @check
 def etcd_loses_its_data():
-    eq(a.halt(), [])
     etcd.kill()
     etcd.begin()
+    until(lambda: has_saved_metadata(a), "the saved metadata")
+    a.kill()
     assert "force_boot" in a.refused()
     a.ctl("--data-dir", a.data, "force_boot")
     a.start()
     b.start()
     eq((b.queues(), b.take("first")), (["first", "second"], b"without etcd"))
+
+
+@check
+def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
+    def last_stamped():
+        with open(f"{a.data}/cluster.stamp") as file:
+            return json.load(file)["last"]
+
+    a.declare("expiring", {"x-message-ttl": 3_600_000, "x-queue-leader-locator": "client-local"})
+    a.publish("expiring", b"kept")
+    for _ in range(2):  # The first stamp may have begun before the queue was declared.
+        before = last_stamped()
+        a.declare(spare := unique())
+        until(lambda: last_stamped() > before, "the next stamp")
+        a.ctl("delete_queue", spare)
+    snapshot = etcd.snapshot()
+    etcd.start()
+    until(lambda: a.tool("set_policy", "dead", "^expiring$", '{"dead-letter-exchange": "amq.direct"}')[0] == 0)
+    etcd.restore(snapshot)
+    a.await_log("lower limits could drop messages of queue 'expiring'")
+    a.await_log("delete the keys below /shop/")
+    eq((a.halt(), b.halt()), ([], []))
+    etcd.as_root("kv/deleterange", key=encoded("/shop/"), range_end=encoded("/shop0"))
+    a.ctl("--data-dir", a.data, "force_boot")
+    a.start()
+    b.start()
+    assert "dead" in b.ctl("list_policies")
+    eq(b.take("expiring"), b"kept")
+    a.ctl("delete_queue", "expiring")
 
 
 @check

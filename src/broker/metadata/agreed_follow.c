@@ -126,20 +126,28 @@ static void save_state(const struct broker_shard *here, struct agreed *agreed)
     mem_free((char *)(uintptr_t)state.data);
 }
 
+/* Before a node notices that etcd went back, it may apply entries of the new history. The last of those must not vouch for
+ * the lost ones at the next start, so it gets an author that etcd does not know. */
 bool agreed_applied_entry(const struct node *node, struct applied_entry *out)
 {
+    struct agreement_trouble trouble;
+
     if (!node->agreed || peers_have_older(node, PEER_VERSION_0_8))
         return false;
+    agreed_trouble(node->agreed, &trouble);
     *out = (struct applied_entry){.history = atomic_load(&node->peers.history),
-                                  .author = node->agreed->place_author,
+                                  .author = trouble.has_gone_back ? 0 : node->agreed->place_author,
                                   .place = node->agreed->place};
     return true;
 }
 
-/* Can this command give a node a queue or a replica that outlives a restart? */
+/* Can this command give a node a queue or a replica that outlives a restart, or let a queue keep more than before? */
 static bool may_store_messages(const struct catalog_command *command)
 {
-    return command->kind == CATALOG_QUEUE_GROUP ||
+    if (command->kind == CATALOG_SETTING_PUT || command->kind == CATALOG_SETTING_DELETE)
+        return command->setting.kind == SETTING_POLICY ||
+               command->setting.kind == SETTING_OPERATOR_POLICY;
+    return command->kind == CATALOG_QUEUE_GROUP || command->kind == CATALOG_QUEUE_ALTER ||
            (command->kind == CATALOG_QUEUE_DECLARE && command->queue_declare.durable);
 }
 

@@ -38,7 +38,9 @@ struct agreement;
 
 /* Why the last attempt to reach the store failed. */
 struct agreement_trouble {
-    bool is_refusal; /* the store has answered, and `text` has its own words */
+    bool is_refusal;    /* the store has answered, and `text` says why it takes nothing */
+    bool is_emptied;    /* the refusal is that the store has nothing of this agreement any more */
+    bool has_gone_back; /* the store has lost entries; this stays true */
     char text[AGREEMENT_ERROR_MAX];
 };
 

@@ -42,6 +42,7 @@ struct agreement_etcd {
     pthread_t reader;
     pthread_t writer;
     _Atomic bool stops;
+    _Atomic bool had_state; /* etcd has had a saved state of this agreement */
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -79,6 +80,14 @@ struct agreement_etcd {
     /* Written by the reader. */
     _Atomic uint64_t seen; /* the revision up to which it has read */
 };
+
+/* A shared etcd can lack all of our keys for a while, as when it starts without its volume. That counts as an outage, because
+ * no node could begin again from it, and its real data may come back. `saved` is what etcd has just answered. */
+static inline bool agreement_is_emptied(const struct agreement_etcd *agreement,
+                                        const struct saved *saved)
+{
+    return agreement->settings.is_shared && saved->place == 0 && atomic_load(&agreement->had_state);
+}
 
 void *agreement_read(void *agreement);
 void *agreement_write(void *agreement);

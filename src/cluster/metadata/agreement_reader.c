@@ -227,7 +227,11 @@ static int begin(struct agreement_etcd *agreement)
     struct beginning beginning = {0};
     int rc = find_beginning(agreement, &beginning);
 
+    if (rc == 0 && agreement_is_emptied(agreement, &beginning.saved))
+        rc = ERR_REFUSED;
     if (rc == 0) {
+        if (beginning.saved.place > 0)
+            atomic_store(&agreement->had_state, true);
         if (!can_go_on(agreement, &beginning))
             restore(agreement, &beginning);
         rc = read_entries(agreement, &beginning);

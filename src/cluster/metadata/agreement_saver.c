@@ -130,6 +130,7 @@ int agreement_save_step(struct agreement_etcd *agreement)
         return write_piece(agreement, saving);
     rc = name_state(agreement, &saving->saved);
     if (rc == 0) {
+        atomic_store(&agreement->had_state, true);
         mem_free(saving);
         agreement->saving = NULL;
     }

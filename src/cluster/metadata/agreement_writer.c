@@ -23,6 +23,7 @@
 #define ENTRY_COST 300U /* at most, of a key and what is around it */
 #define LOOK_MS 1000U
 #define ROOM_BYTES (32U << 20)
+#define ERR_EMPTIED (-ENODATA)
 
 /* ---- the queue ---- */
 
@@ -192,27 +193,44 @@ static json_t *transaction(const struct agreement_etcd *agreement)
 }
 
 /* What was read from etcd is no longer its history, whatever its revision says: the reader begins again. */
-static void note_loss(struct agreement_etcd *agreement, uint64_t version)
+static void note_past(struct agreement_etcd *agreement)
 {
+    pthread_mutex_lock(&agreement->mutex);
+    agreement->trouble.has_gone_back = true;
+    pthread_mutex_unlock(&agreement->mutex);
+    atomic_store(&agreement->is_behind, true);
+}
+
+static int note_loss(struct agreement_etcd *agreement, uint64_t version)
+{
+    struct saved saved;
+    uint64_t revision;
+    int rc = saved_find(agreement->writes, agreement->settings.prefix, &saved, &revision);
+
+    if (rc != 0)
+        return rc;
+    if (agreement_is_emptied(agreement, &saved))
+        return ERR_EMPTIED;
     log_error("etcd has lost changes that this node made: its data was replaced by another copy; "
               "check that recently declared queues, exchanges and users still exist",
               "known=%" PRIu64 " there=%" PRIu64, agreement->transactions, version);
     agreement->transactions = version;
     agreement->has_lost = true;
-    atomic_store(&agreement->is_behind, true);
+    note_past(agreement);
+    return 0;
 }
 
 /* What etcd has of us when it said no. One transaction more than we knew of: an earlier copy of this one went in. */
-static bool is_in_already(struct agreement_etcd *agreement, const json_t *answer)
+static int take_refusal(struct agreement_etcd *agreement, const json_t *answer)
 {
     const json_t *response = json_array_get(json_object_get(answer, "responses"), 0);
     uint64_t version =
         etcd_read_number(first_kv(json_object_get(response, "response_range")), "version");
 
-    if (version == agreement->transactions + 1)
-        return true;
-    note_loss(agreement, version);
-    return false;
+    if (version != agreement->transactions + 1)
+        return note_loss(agreement, version);
+    drop_batch(agreement);
+    return 0;
 }
 
 /* The reader has to come as far as `revision`. */
@@ -235,11 +253,11 @@ static int write_batch(struct agreement_etcd *agreement)
     if (json_is_true(json_object_get(answer, "succeeded"))) {
         set_head(agreement, etcd_revision(answer));
         drop_batch(agreement);
-    } else if (is_in_already(agreement, answer)) {
-        drop_batch(agreement);
+    } else {
+        rc = take_refusal(agreement, answer);
     }
     json_decref(answer);
-    return 0;
+    return rc;
 }
 
 /* Nothing to write: does etcd answer, and is there something that the reader should have seen? */
@@ -254,7 +272,7 @@ static int look(struct agreement_etcd *agreement)
         return rc;
     set_head(agreement, etcd_read_number(first_kv(answer), "mod_revision"));
     if (etcd_revision(answer) < seen)
-        atomic_store(&agreement->is_behind, true);
+        note_past(agreement);
     json_decref(answer);
     return 0;
 }
@@ -267,7 +285,7 @@ static int look_for_loss(struct agreement_etcd *agreement)
     uint64_t version = etcd_read_number(first_kv(answer), "version");
 
     if (rc == 0 && version < agreement->transactions)
-        note_loss(agreement, version);
+        rc = note_loss(agreement, version);
     json_decref(answer);
     return rc;
 }
@@ -286,17 +304,25 @@ static int work(struct agreement_etcd *agreement)
 
 static void note_trouble(struct agreement_etcd *agreement, int rc)
 {
-    const char *refusal = etcd_refusal(agreement->writes);
-    struct agreement_trouble now = {.is_refusal = rc != 0 && refusal[0] != '\0'};
+    const char *refusal =
+        rc == ERR_EMPTIED ? "it has no data of this cluster" : etcd_refusal(agreement->writes);
+    struct agreement_trouble now = {.is_refusal = rc != 0 && refusal[0] != '\0',
+                                    .is_emptied = rc == ERR_EMPTIED};
 
     if (rc != 0)
         snprintf(now.text, sizeof now.text, "%s",
                  now.is_refusal ? refusal : etcd_error(agreement->writes));
-    if (now.is_refusal)
+    if (now.is_emptied)
+        log_warn_rarely("etcd has no data of this cluster, so nothing can be declared or deleted. "
+                        "Bring its data back; if that is lost, stop all nodes, and start one after "
+                        "force_boot",
+                        "prefix='%s'", agreement->settings.prefix);
+    else if (now.is_refusal)
         log_warn_rarely("etcd refuses this node's requests: nothing can be declared or deleted; "
                         "this is retried. Remove the cause that etcd names",
                         "error='%s'", now.text);
     pthread_mutex_lock(&agreement->mutex);
+    now.has_gone_back = agreement->trouble.has_gone_back;
     agreement->trouble = now;
     pthread_mutex_unlock(&agreement->mutex);
 }

@@ -215,7 +215,13 @@ void cluster_life_explain_past(const struct cluster_life *life, struct lines *er
     lines_add(errors, "the cluster's metadata is older than this node's or differs from it, "
                       "so this node or others "
                       "were restored from a snapshot. This node's messages are untouched");
-    if (cluster_state_exists(directory) && !life_has_external_etcd(life))
+    if (cluster_state_exists(directory) && life_has_external_etcd(life))
+        lines_add(errors,
+                  "only if this node was not restored: to go on with its metadata, stop all nodes, "
+                  "delete the keys below %s in etcd, and start this node first, after 'rabbitmqctl "
+                  "force_boot'. That drops the queues that it does not know, with their messages",
+                  life_formation(life)->etcd.prefix);
+    else if (cluster_state_exists(directory))
         lines_add(errors,
                   "only if this node was not restored: to go on with its metadata, stop all nodes, "
                   "remove %s/etcd/data, and "
@@ -487,6 +493,7 @@ void cluster_life_leave(struct cluster_life *life)
 {
     life_close_etcd(life);
     life->serves = false;
+    life->keeps_metadata = false;
     registration_stop(life->registration);
     life->registration = NULL;
 }

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "cluster/metadata/agreement_keys.h"
+#include "server/node/cluster_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -192,6 +193,22 @@ int life_probe_external(const struct cluster_life *life, char error[MEMBER_ERROR
     if (rc != 0)
         return ERR_REFUSED;
     return saved.place > 0 ? 0 : ERR_NOT_FOUND;
+}
+
+void cluster_life_keep_metadata(struct cluster_life *life, const struct node *node)
+{
+    struct agreement_trouble trouble;
+
+    if (!node || !node->agreed)
+        return;
+    agreed_trouble(node->agreed, &trouble);
+    if (trouble.is_emptied && !life->keeps_metadata) {
+        cluster_state_save_running(life_directory(life), node);
+        life->keeps_metadata = true;
+    } else if (trouble.text[0] == '\0' && life->keeps_metadata) {
+        cluster_state_forget(life_directory(life));
+        life->keeps_metadata = false;
+    }
 }
 
 bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,

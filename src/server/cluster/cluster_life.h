@@ -41,6 +41,7 @@ struct cluster_life {
     _Atomic enum seeking seeking;
     _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
     _Atomic bool serves;         /* The node has finished its start, and has not stopped. */
+    bool keeps_metadata;         /* cluster_life_keep_metadata has saved it. */
     _Atomic bool is_displaced;   /* It was forgotten or replaced while it ran. */
     bool has_followed;           /* at this start it has left its history for a newer one */
     struct roll given_up;        /* forgotten while no majority could take note of it */
@@ -107,6 +108,9 @@ MUST_CHECK int cluster_life_put(struct node *node, const struct peer_facts *fact
                                 enum setting_condition condition);
 /* Learn from the node's catalog who is in the cluster now. */
 void cluster_life_follow(struct cluster_life *life, struct node *node);
+/* While etcd has no data of the cluster, the running nodes may have the only copy. So it is saved for force_boot, in case
+ * they crash. The file goes when etcd is back, because it would become outdated. `node` may be NULL. Thread: main. */
+void cluster_life_keep_metadata(struct cluster_life *life, const struct node *node);
 
 /* All other nodes on the roll; the caller's (heap), `roll` has their texts. */
 struct neighbour *cluster_life_others(const struct cluster_life *life, const struct roll *roll,

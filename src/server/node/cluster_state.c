@@ -7,7 +7,9 @@
 #include "base/file_replace.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/state/broker_shard.h"
 #include "cluster/metadata/proposal.h"
+#include "io/call.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -34,9 +36,9 @@ int cluster_state_write(const char *directory, struct str state)
     return file_replace(path, state, S_IRUSR | S_IWUSR);
 }
 
-void cluster_state_save(const char *directory, const struct node *node)
+/* Takes `state`. */
+static void save(const char *directory, struct str state)
 {
-    struct str state = catalog_state_write(node->catalog);
     int rc = cluster_state_write(directory, state);
 
     if (rc != 0)
@@ -44,6 +46,32 @@ void cluster_state_save(const char *directory, const struct node *node)
                  "disk",
                  "file='%s/" FILE_NAME "' error='%s'", directory, err_text(rc));
     mem_free((char *)(uintptr_t)state.data);
+}
+
+void cluster_state_save(const char *directory, const struct node *node)
+{
+    save(directory, catalog_state_write(node->catalog));
+}
+
+struct state_call {
+    struct call call;
+    struct str state;
+};
+
+static void take_state(struct call *call, struct shard *shard)
+{
+    CONTAINER_OF(call, struct state_call, call)->state =
+        catalog_state_write(broker_of(shard)->node->catalog);
+    call_end(call, 0);
+}
+
+void cluster_state_save_running(const char *directory, const struct node *node)
+{
+    struct state_call request = {0};
+
+    if (call_wait(&request.call, node->shards->shards[CATALOG_SHARD], take_state,
+                  CALL_WAITS_ALWAYS) == 0)
+        save(directory, request.state);
 }
 
 void cluster_state_forget(const char *directory)

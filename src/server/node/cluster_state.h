@@ -8,6 +8,8 @@
 
 /* The node's shards have ended. On an error there is no file, and the log says why. */
 void cluster_state_save(const char *directory, const struct node *node);
+/* The same while the node runs. Thread: no shard's. */
+void cluster_state_save_running(const char *directory, const struct node *node);
 void cluster_state_forget(const char *directory);
 bool cluster_state_exists(const char *directory);
 /* The content of the file, the caller's (heap). Errors: ERR_NOT_FOUND, -errno. */

@@ -191,6 +191,7 @@ static void look_around(void *context)
     struct program *program = context;
 
     cluster_life_follow(&program->cluster, program->served.node);
+    cluster_life_keep_metadata(&program->cluster, program->served.node);
 
     if (program->served.node) {
         client_ports_refresh(program->served.node);
