@@ -334,6 +334,11 @@ def objects_that_are_truncated_or_vanish_are_sent_anew():
         if request.is_for("PUT", "part-"):
             store.object("DELETE", place, largest_object())
 
+    def list_larger(request):
+        if "list-type" in request.path:
+            status, headers, page = request.forward()
+            return status, headers, page.replace(b"<Size>", b"<Size>1")
+
     with filled(50) as node:
         back_up(node, place := store.place())
         store.object("PUT", place, name := largest_object(), store.object("GET", place, name)[:-1000])
@@ -344,6 +349,9 @@ def objects_that_are_truncated_or_vanish_are_sent_anew():
             assert "lost an object during the backup" in refusal(node, place)
         back_up(node, place)
         eq(counts(place), {"q": 50})
+        with proxy.faulty(list_larger):
+            copied = back_up(node, place)["bytes_copied"]
+        assert copied < 100_000, copied
 
 
 @check

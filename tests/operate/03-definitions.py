@@ -190,6 +190,23 @@ def at_the_start():
 
 
 @check
+def a_start_keeps_the_limits_and_the_protection_that_its_file_does_not_name():
+    user = {"name": "anna", "password": "secret", "tags": "", "limits": {"max-connections": 1}}
+    document = {"users": [user], "vhosts": [{"name": "shop", "description": "ours"}]}
+    protected = {"name": "shop", "metadata": {"protected_from_deletion": True}}
+    with TokkiMQ(starts=False) as broker:
+        settings(broker, f"load_definitions = {file_of(document)}\n")
+        broker.start()
+        ctl(broker, "import_definitions", file_of({"users": [{**user, "limits": {"max-channels": 2}}]}, "more.json"))
+        ctl(broker, "import_definitions", file_of({"vhosts": [protected]}, "protection.json"))
+        eq(broker.halt(), [])
+        broker.start()
+        after = export(broker)
+        eq(after["users"][0]["limits"], {"max-connections": 1, "max-channels": 2})
+        eq(after["vhosts"][0]["metadata"].get("protected_from_deletion"), True)
+
+
+@check
 def a_directory_of_files():
     directory = os.path.join(WORK.name, "some")
     os.mkdir(directory)

@@ -146,8 +146,11 @@ void index_write_copy(const struct repository *repository, const struct backup_i
 {
     struct str text = index_format(index);
     struct backup_failure failure;
-    int rc = repository_put(repository, INDEX_COPY_OBJECT, text, NULL, &failure);
+    int rc;
 
+    /* This write has no condition, so a late retry could replace the copy of a site that was promoted meanwhile. */
+    repository->store->has_progress = false;
+    rc = repository_put(repository, INDEX_COPY_OBJECT, text, NULL, &failure);
     if (rc != 0 && rc != ERR_STOPPED)
         log_warn(
             "cannot write the second copy of the index of backups; the next backup tries again",

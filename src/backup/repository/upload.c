@@ -64,7 +64,7 @@ static bool goes_on(void *context)
 
 /* ---- the last backup ---- */
 
-/* No object is empty, so that much is known even if the manifest has no sizes. */
+/* No object is empty, so that much is known even if the manifest has no sizes. A store that encrypts may list larger ones. */
 static int check_listing(const struct inventory *inventory, const struct backup_range *range,
                          struct backup_failure *failure)
 {
@@ -76,10 +76,8 @@ static int check_listing(const struct inventory *inventory, const struct backup_
         return backup_fail(failure, -ENOENT, "%s is missing", name);
     if (object->facts.is_archived)
         return backup_fail(failure, -ENOMEDIUM, "%s is archived, and cannot be read at once", name);
-    if (object->facts.bytes == 0 ||
-        (object->facts.bytes != OBJECT_BYTES_UNKNOWN && range->stored_bytes != 0 &&
-         object->facts.bytes != range->stored_bytes))
-        return backup_fail(failure, ERR_CORRUPT, "%s has the wrong size, %llu bytes", name,
+    if (object->facts.bytes < MAX(range->stored_bytes, (uint64_t)1))
+        return backup_fail(failure, ERR_CORRUPT, "%s is truncated to %llu bytes", name,
                            (unsigned long long)object->facts.bytes);
     return 0;
 }

@@ -255,21 +255,6 @@ static bool has_parameters(const char *key)
     return strcmp(key, "parameters") == 0 || strcmp(key, "global_parameters") == 0;
 }
 
-static bool replaces_offsets(const struct definitions_file *self, const struct node *node)
-{
-    const char *key;
-    json_t *value;
-
-    for (size_t i = 0; i < self->count; i++)
-        json_object_foreach(self->documents[i], key, value)
-        {
-            for (size_t k = 0; has_parameters(key) && k < json_array_size(value); k++)
-                if (definitions_replace_offset(node, json_array_get(value, k)))
-                    return true;
-        }
-    return false;
-}
-
 static void read_part(const struct definitions_file *self, enum part part, const struct node *node,
                       struct definitions *out)
 {
@@ -348,10 +333,9 @@ int definitions_file_import(struct definitions_file *self, struct node *node, st
     }
     if (self->count == 0)
         return 0;
-    if (replaces_offsets(self, node)) {
-        definitions_fini(&self->definitions);
-        read_part(self, ALL_PARTS, node, &self->definitions);
-    }
+    /* The documents were read before the node existed, but what it has stored decides some of their effects. */
+    definitions_fini(&self->definitions);
+    read_part(self, ALL_PARTS, node, &self->definitions);
     if (self->skips_unchanged &&
         !definitions_have_changed(&self->definitions, node, documents, self->count)) {
         log_info("definitions were imported before and have not changed", "files=%zu", self->count);
