@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 180
+# timeout: 300
 # auth_backends: an HTTP service says who users are and what they may do; it may be slow, wrong or gone.
 import itertools
 import json
@@ -237,9 +237,9 @@ def a_permission_in_use_ends_with_a_denial_but_not_with_an_outage():
         publisher.open(2)
         assert publisher.is_refused(), f"the outage gave {user} the permission back"
 
-    def outlasts_an_outage(user, **more):
+    def outlasts_an_outage(user, answer=down, **more):
         publisher = Publisher(user, **more)
-        answers[user] = down
+        answers[user] = answer
         publisher.publish_until(lambda: all(service.count(kind, username=user) > 1 for kind in ("resource", "topic")))
         refused(user=user, **more)
         return publisher
@@ -262,9 +262,10 @@ def a_permission_in_use_ends_with_a_denial_but_not_with_an_outage():
         with Configured(cache + service.settings()) as own:
             outlasts_an_outage("cached", port=own.port)
 
-    with ThreadPoolExecutor(6) as pool:
+    with ThreadPoolExecutor(7) as pool:
         cases = [pool.submit(ends_with, *case) for case in (("denied", "deny"), ("forbidden", (403, "")))]
         cases += map(pool.submit, (gets_nothing_new, does_not_wait_for_retries, behind_a_cache))
+        cases.append(pool.submit(outlasts_an_outage, "limited", (429, "")))
         try:
             for case in cases:
                 case.result()
@@ -406,6 +407,38 @@ def who_hangs_holds_up_nobody_else():
         hangs.set()
     for thread in waiting:
         thread.join()
+
+
+@check
+def retries_that_hang_leave_most_workers_free():
+    """Each login's first request times out. From then on, only eight of their retries are at the service at a time."""
+    hanging, released = [], threading.Event()
+
+    def hang():
+        hanging.append(time.monotonic())
+        released.wait()
+        return "allow"
+
+    def publish_until(condition, what):
+        def holds():
+            assert not any(pool.map(Publisher.is_refused, publishers))
+            return condition()
+
+        until(holds, what, patience=60)
+
+    conf = f"auth_backends.1 = http\nauth_http.request_timeout = 2000\n{service.settings()}"
+    with Configured(conf) as own, ThreadPoolExecutor(24) as pool:
+        publishers = [Publisher(unique("crowd"), port=own.port) for _ in range(24)]
+        answers.update({publisher.user: hang for publisher in publishers})
+        try:
+            asked = [service.count("resource", username=publisher.user) for publisher in publishers]
+            publish_until(lambda: all(service.count("resource", username=publisher.user) > count
+                                      for publisher, count in zip(publishers, asked)), "each first request")
+            first = len(hanging) + 24
+            publish_until(lambda: len(hanging) >= first + 24, "three rounds of retries")
+        finally:
+            released.set()
+    assert hanging[first + 23] - hanging[first] > 3, "24 retries began within two timeouts"
 
 
 @check

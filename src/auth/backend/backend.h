@@ -48,7 +48,7 @@ struct answer {
     enum verdict verdict;
     char reason[ANSWER_TEXT_MAX]; /* for the log */
     bool is_disclosed;            /* The reason of this refusal is for the client too. */
-    /* The verdict is unknown because the server is down, hangs or reports a failure of its own. Any other reply that cannot
+    /* The verdict is unknown because the server is down, hangs, is overloaded or reports a failure of its own. Any other reply that cannot
      * be understood, such as status 403 or a locked account, may be meant as a denial. */
     bool is_outage;
 
@@ -78,6 +78,7 @@ struct auth_backend {
     bool is_instant;         /* it answers all but logins at once, so a shard may ask */
     bool authorizes_tags;    /* its tags count even if another backend checks the password */
     _Atomic bool stops;      /* who waits gives up */
+    _Atomic uint32_t probes; /* retries under way for logins whose last request hung */
 };
 
 /* Ask; once the backend stops nobody knows. `answer` is filled, and to be given back by answer_fini. */

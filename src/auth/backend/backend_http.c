@@ -169,7 +169,8 @@ static void http_ask(struct auth_backend *base, const struct question *question,
         answer_set(answer, VERDICT_UNKNOWN, "%s answers with status %ld", url, reply.status);
     else
         read_body(question, reply.body, backend->settings.discloses_reasons, answer);
-    answer->is_outage = rc != 0 || reply.status >= 500;
+    answer->is_outage =
+        rc != 0 || reply.status >= 500 || reply.status == 408 || reply.status == 429;
     http_reply_fini(&reply);
     explicit_bzero(form, strlen(form));
     mem_free(form);

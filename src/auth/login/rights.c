@@ -22,6 +22,10 @@
 #define SILENCE_MS 1000U
 /* A permission that the login has not needed for this long does not outlast an outage. */
 #define IN_USE_MS 60000U
+/* A client waits this long at most for a worker that would only renew its permission. */
+#define OVERDUE_MS 10000U
+/* Retries that may hang get only so many of a backend's workers, and the rest stay free for logins and other users. */
+#define PROBES_MAX 8U
 
 struct kept {
     struct list link;    /* in its bucket */
@@ -58,6 +62,8 @@ struct rights {
     uint64_t answered;
     uint64_t last_retry;      /* the number of the newest question that no inquiry waits for */
     uint64_t silent_until_ms; /* the backend hangs, and is not asked until then */
+    uint64_t outage_ms;       /* when the last request met an outage; 0 if it was answered */
+    bool hangs;               /* the last request that was sent got no answer for long */
     struct inquiry *waiting;  /* oldest first */
     struct inquiry *last_waiting;
     bool is_at_work; /* `work` is a worker's, with a reference */
@@ -257,6 +263,12 @@ static bool has_expired(const struct rights *rights)
     return rights->expires_s != 0 && clock_wall_ms() / 1000 >= rights->expires_s;
 }
 
+static bool is_in_outage(const struct rights *rights, uint64_t now_ms)
+{
+    return rights->outage_ms != 0 &&
+           (now_ms - rights->outage_ms < RIGHTS_KEEP_MS || rights->answered < rights->last_retry);
+}
+
 /* Opens the question again if its answer is too old. The client does not wait for a retry that follows an outage closely,
  * because a backend that hangs would stall it for one timeout after the other. Under the mutex. */
 static enum verdict use(struct rights *rights, struct kept *kept)
@@ -265,7 +277,7 @@ static enum verdict use(struct rights *rights, struct kept *kept)
 
     if (now_ms >= kept->until_ms && !(rights->is_frozen && kept->verdict == VERDICT_YES)) {
         kept->is_granted &= now_ms - kept->used_ms < IN_USE_MS;
-        kept->is_stale &= kept->is_granted && now_ms - kept->answered_ms < RIGHTS_KEEP_MS;
+        kept->is_stale = kept->is_granted && is_in_outage(rights, now_ms);
         open_again(rights, kept);
         if (kept->is_stale)
             rights->last_retry = rights->opened;
@@ -347,8 +359,33 @@ static void take_answer(struct rights *rights, struct kept *kept, const struct a
         kept->until_ms = kept->answered_ms + REFUSAL_MS;
     str_free(kept->disclosure);
     kept->disclosure = answer->is_disclosed ? str_dup(str_from_c(answer->reason)) : (struct str){0};
-    if (answer->is_outage && kept->answered_ms - began_ms >= SILENCE_MS)
-        rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;
+    rights->outage_ms = answer->is_outage ? kept->answered_ms : 0;
+}
+
+/* Returns why the backend is not asked this question, or NULL. Under the mutex. */
+static const char *reason_to_skip(const struct rights *rights, const struct kept *kept,
+                                  uint64_t now_ms)
+{
+    if (now_ms < rights->silent_until_ms)
+        return "the previous request got no answer";
+    if (kept->is_granted && !kept->is_stale && !rights->is_doubted &&
+        now_ms - kept->used_ms >= OVERDUE_MS)
+        return "too many requests wait for the backend";
+    return NULL;
+}
+
+/* Returns whether the request was sent. An open question is never forgotten, so it can be read without the mutex. */
+static bool ask_backend(const struct rights *rights, const struct kept *kept, bool is_probe,
+                        struct answer *answer)
+{
+    struct auth_backend *backend = rights->backend;
+    bool has_turn = !is_probe || atomic_fetch_add(&backend->probes, 1) < PROBES_MAX;
+
+    if (has_turn)
+        backend_ask(backend, &kept->question, answer);
+    if (is_probe)
+        atomic_fetch_sub(&backend->probes, 1);
+    return has_turn;
 }
 
 /* The oldest. One at a time for a login, so none gets more of the backend than others; but if the backend hangs, those that wait
@@ -364,17 +401,23 @@ static bool answer_one(struct rights *rights)
     kept = rights->open;
     if (kept) {
         uint64_t began_ms = clock_mono_ms();
-        bool is_silent = began_ms < rights->silent_until_ms;
+        const char *reason = reason_to_skip(rights, kept, began_ms);
+        bool is_probe = kept->is_stale && rights->hangs;
+        bool is_sent;
+
         rights->open = kept->opened;
         pthread_mutex_unlock(&rights->mutex);
-        if (is_silent)
-            answer = (struct answer){.verdict = VERDICT_UNKNOWN,
-                                     .reason = "the previous request got no answer",
-                                     .is_outage = true};
-        else /* An open question is never forgotten, so it can be read without the mutex. */
-            backend_ask(rights->backend, &kept->question, &answer);
+        is_sent = !reason && ask_backend(rights, kept, is_probe, &answer);
+        if (!is_sent) {
+            answer_set(&answer, VERDICT_UNKNOWN, "%s", reason ? reason : "other requests hang");
+            answer.is_outage = true;
+        }
         pthread_mutex_lock(&rights->mutex);
         take_answer(rights, kept, &answer, began_ms);
+        if (is_sent)
+            rights->hangs = answer.is_outage && kept->answered_ms - began_ms >= SILENCE_MS;
+        if (is_sent && rights->hangs)
+            rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;
         is_stale = kept->is_stale;
         rights->answered++;
     }
@@ -386,7 +429,8 @@ static bool answer_one(struct rights *rights)
     return kept != NULL;
 }
 
-/* Who has waited since then needs all answers together: none may be too old when he comes. Under the mutex. */
+/* Who has waited since then needs all answers together: none may be too old when he comes. Nor could he use his
+ * other permissions meanwhile. Under the mutex. */
 static void renew(struct rights *rights, uint64_t since_ms)
 {
     uint64_t now_ms = clock_mono_ms();
@@ -398,6 +442,8 @@ static void renew(struct rights *rights, uint64_t since_ms)
             struct kept *kept = CONTAINER_OF(link, struct kept, link);
             if (kept->answered_ms >= since_ms)
                 kept->until_ms = MAX(kept->until_ms, now_ms + REFUSAL_MS);
+            if (kept->used_ms + IN_USE_MS > since_ms)
+                kept->used_ms = MIN(kept->used_ms + (now_ms - since_ms), now_ms);
         }
 }
 
