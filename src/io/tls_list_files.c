@@ -95,20 +95,21 @@ int tls_load_lists(SSL_CTX *ssl, const struct tls_revocations *lists, const SSL_
     struct loading self = {X509_STORE_add_lookup(store, X509_LOOKUP_file()), complaint};
     bool may_be_empty =
         lists->check == TLS_REVOCATION_BEST_EFFORT || lists->download_ms > 0 || lists->count > 1;
+    bool is_usable = true;
 
-    for (uint32_t i = 0; i < lists->count; i++) {
-        if (!load_path(&self, lists->paths[i], may_be_empty) && !former) {
-            (void)snprintf(error, TLS_ERROR_MAX, "%s", complaint);
-            return ERR_USAGE;
-        }
-    }
+    for (uint32_t i = 0; i < lists->count && (is_usable || former); i++)
+        is_usable = load_path(&self, lists->paths[i], may_be_empty);
     if (complaint[0] == '\0')
         return 0;
+    /* Without the list, best_effort would admit all that it revokes, while the other checks refuse its CA's clients. */
+    if (!former && (!is_usable || lists->check == TLS_REVOCATION_BEST_EFFORT)) {
+        (void)snprintf(error, TLS_ERROR_MAX, "%s", complaint);
+        return ERR_USAGE;
+    }
     if (former)
         keep_former_lists(store, SSL_CTX_get_cert_store(former));
-    log_warn_rarely(
-        "a certificate revocation list cannot be read, so its newest revocations do not "
-        "count; correct or remove the file",
-        "error=\"%s\"", complaint);
+    log_warn_rarely("a certificate revocation list cannot be read, and only one that was read "
+                    "before stands in for it; correct or remove the file",
+                    "error=\"%s\"", complaint);
     return 0;
 }

@@ -60,6 +60,18 @@ static bool agree_on(const X509_CRL *a, const X509_CRL *b, int nid)
     return ASN1_OCTET_STRING_cmp(extension_of(a, nid), extension_of(b, nid)) == 0;
 }
 
+static bool has_unknown_critical_extension(const X509_CRL *list)
+{
+    for (int at = -1; (at = X509_CRL_get_ext_by_critical(list, 1, at)) >= 0;) {
+        int nid = OBJ_obj2nid(X509_EXTENSION_get_object(X509_CRL_get_ext(list, at)));
+
+        if (nid != NID_delta_crl && nid != NID_issuing_distribution_point &&
+            nid != NID_authority_key_identifier)
+            return true;
+    }
+    return false;
+}
+
 /* The numbers decide between two lists of the same second. */
 static bool is_later(const X509_CRL *list, const X509_CRL *other)
 {
@@ -148,7 +160,7 @@ static bool lifts_hold(const struct inquiry *self, X509_CRL *list, const X509_CR
 
     return (entry == ENTRY_RELEASED || (entry == ENTRY_NONE && is_whole)) &&
            is_later(list, holding) && X509_cmp_current_time(X509_CRL_get0_lastUpdate(list)) < 0 &&
-           is_signed_by(list, self->issuer);
+           !has_unknown_critical_extension(list) && is_signed_by(list, self->issuer);
 }
 
 static bool is_lifted(const struct inquiry *self, X509_CRL *holding)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Each value of crl_check means what it means in Erlang's ssl, and no resumed session outlasts its certificate.
+# timeout: 180
 import datetime
 import http.server
 import itertools
@@ -80,11 +81,14 @@ class Certificate:
         key = self.key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
         self.file = write(self.chain, key)
 
-    def revokes(self, *others, end=TOMORROW, begin=BEGIN, is_delta=False, reason=REASONS.key_compromise, only=None):
+    def revokes(self, *others, end=TOMORROW, begin=BEGIN, is_delta=False, reason=REASONS.key_compromise, only=None,
+                is_odd=False):
         draft = x509.CertificateRevocationListBuilder(self.name, date(begin), date(end))
         draft = draft.add_extension(x509.CRLNumber(1 + is_delta), False)
         if is_delta:
             draft = draft.add_extension(x509.DeltaCRLIndicator(1), True)
+        if is_odd:
+            draft = draft.add_extension(x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3"), b"\5\0"), True)
         if only:
             scope = x509.IssuingDistributionPoint(None, None, False, False, frozenset(only), False, False)
             draft = draft.add_extension(scope, True)
@@ -371,14 +375,19 @@ def a_bad_list_holds_up_no_other_and_its_revocations_stay():
 
     first, second = Certificate(good), Certificate(silent)
     os.mkdir(hashed := os.path.join(directory.name, "hashed"))
-    os.symlink("deleted", f"{hashed}/0.r0")
     write(good.revokes(first), name="hashed/1.r0"), write(silent.revokes(), name="hashed/2.r0")
     conf, ports = listeners("best_effort", hashed)
     with Configured(conf) as broker:
-        assert b"hashed/0.r0" in broker.log()
+        os.symlink("deleted", f"{hashed}/0.r0")
         write(b"<html>", name="hashed/1.r0"), write(silent.revokes(second), name="hashed/2.r0")
         eq(outcomes_after_reload(), ["refused", "refused", "admitted"])
         write(good.revokes(begin=BEGIN + 60), name="hashed/1.r0")
+        eq(outcomes_after_reload(), ["admitted", "refused", "admitted"])
+    with Configured(conf, starts=False) as broker:
+        assert "hashed/0.r0" in broker.refused()
+    conf, ports = listeners("peer", hashed)
+    with Configured(conf) as broker:
+        assert b"hashed/0.r0" in broker.log()
         eq(outcomes_after_reload(), ["admitted", "refused", "admitted"])
 
 
@@ -398,6 +407,7 @@ def any_list_of_its_ca_can_revoke_a_certificate():
             ([good.revokes(client, reason=hold), good.revokes(begin=later)], "admitted"),
             ([good.revokes(), good.revokes(client, reason=hold, is_delta=True)], "refused"),
             ([good.revokes(client, reason=hold), good.revokes(begin=TOMORROW - 1)], "refused"),
+            ([good.revokes(client, reason=hold), good.revokes(begin=later, is_odd=True)], "refused"),
             ([good.revokes(client, reason=hold, only={hold}), good.revokes(begin=later, only=others)], "refused"),
             ([good.revokes(client, reason=hold), good.revokes(client, is_delta=True, reason=REASONS.remove_from_crl)],
              "admitted"),
