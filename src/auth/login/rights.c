@@ -22,7 +22,7 @@
 #define SILENCE_MS 1000U
 /* A permission that the login has not needed for this long does not outlast an outage. */
 #define IN_USE_MS 60000U
-/* A client waits this long at most for a worker that would only renew its permission. */
+/* A renewal that has waited this long for a worker is put off, so that its client can go on. */
 #define OVERDUE_MS 10000U
 /* Retries that may hang get only so many of a backend's workers, and the rest stay free for logins and other users. */
 #define PROBES_MAX 8U
