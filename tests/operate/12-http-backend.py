@@ -28,6 +28,8 @@ pause = threading.Event().wait
 
 def rules(kind, f):
     user = f["username"]
+    if user == "torn" and user in answers:
+        return answers[user](f)
     if user in answers:
         return answers[user]() if callable(answers[user]) else answers[user]
     if kind == "user":
@@ -439,6 +441,31 @@ def retries_that_hang_leave_most_workers_free():
         finally:
             released.set()
     assert hanging[first + 23] - hanging[first] > 3, "24 retries began within two timeouts"
+
+
+@check
+def a_question_that_hangs_hides_no_denial():
+    released = threading.Event()
+
+    def answer(fields):
+        if fields.get("routing_key") == "free.hangs":
+            released.wait()
+        return "deny" if fields.get("routing_key") == "free.denied" and is_withdrawn else "allow"
+
+    def is_refused():
+        return publisher.is_refused("free.hangs") or publisher.is_refused("free.denied")
+
+    with Configured(f"auth_backends.1 = http\nauth_http.request_timeout = 2000\n{service.settings()}") as own:
+        publisher, is_withdrawn = Publisher("torn", port=own.port), False
+        assert not is_refused()
+        answers["torn"] = answer
+        try:
+            until(lambda: is_refused() or b"keeps a permission" in own.log(), "the timeout", patience=60)
+            is_withdrawn = True
+            until(is_refused, "the denial", patience=60)
+        finally:
+            released.set()
+        assert b"free.denied" in own.log() and b"topic 'free.hangs'" not in own.log()
 
 
 @check

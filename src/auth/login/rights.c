@@ -362,11 +362,12 @@ static void take_answer(struct rights *rights, struct kept *kept, const struct a
     rights->outage_ms = answer->is_outage ? kept->answered_ms : 0;
 }
 
-/* Returns why the backend is not asked this question, or NULL. Under the mutex. */
+/* Returns why the backend is not asked this question, or NULL. A retry that holds up nobody is sent even after another question
+ * has hung, or that one could hide a denial for ever. Under the mutex. */
 static const char *reason_to_skip(const struct rights *rights, const struct kept *kept,
-                                  uint64_t now_ms)
+                                  bool is_awaited, uint64_t now_ms)
 {
-    if (now_ms < rights->silent_until_ms)
+    if (now_ms < rights->silent_until_ms && (is_awaited || !kept->is_stale))
         return "the previous request got no answer";
     if (kept->is_granted && !kept->is_stale && !rights->is_doubted &&
         now_ms - kept->used_ms >= OVERDUE_MS)
@@ -390,7 +391,7 @@ static bool ask_backend(const struct rights *rights, const struct kept *kept, bo
 
 /* The oldest. One at a time for a login, so none gets more of the backend than others; but if the backend hangs, those that wait
  * behind do not wait as long once more. False: none is open. */
-static bool answer_one(struct rights *rights)
+static bool answer_one(struct rights *rights, bool is_awaited)
 {
     struct answer answer = {0};
     bool is_stale = false;
@@ -401,7 +402,7 @@ static bool answer_one(struct rights *rights)
     kept = rights->open;
     if (kept) {
         uint64_t began_ms = clock_mono_ms();
-        const char *reason = reason_to_skip(rights, kept, began_ms);
+        const char *reason = reason_to_skip(rights, kept, is_awaited || rights->waiting, began_ms);
         bool is_probe = kept->is_stale && rights->hangs;
         bool is_sent;
 
@@ -451,7 +452,7 @@ void rights_find_out(struct rights *rights)
 {
     uint64_t began_ms = clock_mono_ms();
 
-    while (rights->backend && answer_one(rights))
+    while (rights->backend && answer_one(rights, true))
         ;
     pthread_mutex_lock(&rights->mutex);
     renew(rights, began_ms);
@@ -586,7 +587,7 @@ static void find_out(struct work *work)
     bool goes_on = tell_ready(rights);
 
     while (goes_on) {
-        (void)answer_one(rights);
+        (void)answer_one(rights, false);
         goes_on = tell_ready(rights);
         if (!atomic_load(&rights->backend->stops)) /* else no answer takes time */
             break;
