@@ -180,6 +180,8 @@ def routes():
     for method, pattern, description in sorted(found, key=lambda route: (route[0] != "GET", route[0] == "DELETE")):
         if method == "DELETE":
             names.restore()
+        if (method, pattern) == ("DELETE", "/api/vhosts/{name}"):
+            api.delete(f"/vhosts/{V}/deletion/protection")
         for path in sorted({pattern.format(vhost=V, name=name) for name in (V, Q)}):
             if min([send(method, path, body) for body in bodies(method, description)]) < 300:
                 accepted[method].add(pattern)
