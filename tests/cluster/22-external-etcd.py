@@ -169,6 +169,18 @@ def an_etcd_that_starts_without_its_data_is_only_down():
 
 
 @check
+def a_reset_that_fails_without_etcd_removes_nothing_later():
+    b.ctl("stop_app")
+    etcd.kill()
+    until(lambda: not can_change(a), "the outage", 3 * PATIENCE)
+    assert "no node was removed" in b.ctl("reset", code=69)
+    etcd.start()
+    until(lambda: can_change(a), "a change")
+    b.ctl("start_app")
+    await_cluster([a, b])
+
+
+@check
 def one_of_two_crashes_and_loses_its_disk():
     b.wipe()
     a.declare("second")
@@ -259,6 +271,8 @@ def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
 
     a.declare("expiring", {"x-message-ttl": 3_600_000, "x-queue-leader-locator": "client-local"})
     a.publish("expiring", b"kept")
+    a.declare("log", {**STREAM, "x-initial-cluster-size": 1, "x-queue-leader-locator": "client-local"})
+    a.ctl("set_policy", "short", "^log$", '{"max-age": "1h"}')
     for _ in range(2):  # The first stamp may have begun before the queue was declared.
         before = last_stamped()
         a.declare(spare := unique())
@@ -267,9 +281,13 @@ def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
     snapshot = etcd.snapshot()
     etcd.start()
     until(lambda: a.tool("set_policy", "dead", "^expiring$", '{"dead-letter-exchange": "amq.direct"}')[0] == 0)
+    a.ctl("clear_policy", "short")
+    until(lambda: "short" not in b.ctl("list_policies"), "the change on b")
+    b.kill()
     etcd.restore(snapshot)
-    a.await_log("lower limits could drop messages of queue 'expiring'")
+    a.await_log("lower limits could drop messages of queue")
     a.await_log("delete the keys below /shop/")
+    b.start()  # It has no replica of the stream, and so loses nothing.
     eq((a.halt(), b.halt()), ([], []))
     etcd.as_root("kv/deleterange", key=encoded("/shop/"), range_end=encoded("/shop0"))
     a.ctl("--data-dir", a.data, "force_boot")
@@ -277,7 +295,8 @@ def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
     b.start()
     assert "dead" in b.ctl("list_policies")
     eq(b.take("expiring"), b"kept")
-    a.ctl("delete_queue", "expiring")
+    for queue in "expiring", "log":
+        a.ctl("delete_queue", queue)
 
 
 @check

@@ -58,6 +58,17 @@ static const struct queue_record *find_agreed(const struct vhost *vhost,
     return queue && queue->ref.incarnation == declare->incarnation ? queue : NULL;
 }
 
+/* Does the cluster's metadata place the queue, or a replica of it, on this node? */
+static bool is_placed_here(const struct node *node, const struct vhost *vhost,
+                           const struct queue_record *queue)
+{
+    const struct replicated_queue *replicated =
+        view_find_replicated(catalog_working_view(vhost), queue->ref.incarnation);
+
+    return replicated ? group_find(&replicated->group, node->home) != NULL
+                      : queue_home(queue) == node->home;
+}
+
 /* Returns whether the cluster's metadata lets this node keep its stored messages of the declared queue.
  * A stream's entries are not counted at this point, so every stream is assumed to have some. */
 static bool is_kept(const struct comparison *self, struct str vhost_name,
@@ -67,17 +78,12 @@ static bool is_kept(const struct comparison *self, struct str vhost_name,
     const struct vhost *vhost = catalog_find_working_vhost(agreed_first(node->agreed), vhost_name);
     const struct queue_record *queue = find_agreed(vhost, declare);
     bool is_same = queue && declare->incarnation <= self->check->last_shared;
-    const struct replicated_queue *replicated;
 
     if (queue_arguments_type(declare->arguments) == QUEUE_STREAM)
         return is_same;
     if (!has_messages(self->recovery, declare->incarnation))
         return true;
-    if (!is_same)
-        return false;
-    replicated = view_find_replicated(catalog_working_view(vhost), declare->incarnation);
-    return replicated ? group_find(&replicated->group, node->home) != NULL
-                      : queue_home(queue) == node->home;
+    return is_same && is_placed_here(node, vhost, queue);
 }
 
 static bool keeps_less(const struct queue_effective *a, const struct queue_effective *b)
@@ -99,8 +105,9 @@ static bool gets_lower_limits(struct comparison *self, struct str vhost_name,
     struct queue_effective before;
     struct queue_effective after;
 
-    if (!queue || (queue_arguments_type(declare->arguments) != QUEUE_STREAM &&
-                   !has_messages(self->recovery, declare->incarnation)))
+    if (!queue || !(queue_arguments_type(declare->arguments) == QUEUE_STREAM
+                        ? is_placed_here(self->node, agreed, queue)
+                        : has_messages(self->recovery, declare->incarnation)))
         return false;
     before = policy_queue_effective(&self->own_policies, catalog_working_view(own), declare->name,
                                     declare->arguments);

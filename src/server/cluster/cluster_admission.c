@@ -63,10 +63,18 @@ static int remove_peer(const struct errand *errand, const char *name)
 
     if (!find_peer(errand->node, name, &peer))
         return ERR_NOT_FOUND;
+    /* A removal that is proposed takes effect whenever etcd is back, long after its command has failed. */
+    if (!errand->life->membership && agreed_lacks_majority(errand->node))
+        return errand_decline(errand, ERR_AGAIN, "etcd takes no changes, so no node was removed");
     if ((rc = remove_voter(errand, &peer)) != 0)
         return rc;
     rc = life_delete_node(errand->node, &peer);
     cluster_life_follow(errand->life, errand->node);
+    if (rc != 0 && agreed_lacks_majority(errand->node))
+        return errand_decline(errand, rc,
+                              "etcd has not confirmed the removal of %s and its queues, which may "
+                              "still take effect",
+                              name);
     return rc;
 }
 

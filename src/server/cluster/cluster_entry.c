@@ -186,7 +186,11 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
         life_agreement_settings(life, cluster_new_number());
     int rc = cluster_state_restore(life_directory(life), &settings);
 
-    if (rc != 0)
+    if (rc == ERR_NOT_FOUND)
+        snprintf(reason, MEMBER_ERROR_MAX,
+                 "the cluster metadata snapshot cannot be restored: not found, as after a crash. "
+                 "Force a node that has stopped cleanly, or restore etcd's data");
+    else if (rc != 0)
         snprintf(reason, MEMBER_ERROR_MAX, "the cluster metadata snapshot cannot be restored: %s",
                  err_text(rc));
     return rc;
