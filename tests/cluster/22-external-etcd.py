@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import urllib.request
 
+import metrics
 from broker import free_port
 from certificates import Authority
 from cluster import Node, await_cluster, form
@@ -134,6 +135,29 @@ def etcd_is_compacted_and_restarts():
         eq(channel.count("first"), 1)  # the node did not have to restart
 
 
+def voters_of(node):
+    """The status of the health check, the missing voters in the node's row, and the two gauges."""
+    api = Api(node.http_port())
+    status = api.send("GET", "/health/checks/etcd-voters")[0]
+    figures = metrics.read(port=node.http_port("metrics"))
+    gauges = [figures[f"tokkimq_etcd_voters_{name}"] for name in ("online", "missing")]
+    return status, api.get(f"/nodes/{node.name}").get("missing_etcd_voters"), gauges
+
+
+@check
+def health_checks_and_metrics_notice_a_dead_etcd():
+    healthy = 200, [], [1, 0]
+    until(lambda: voters_of(a) == healthy, "a voter that is online")
+    etcd.kill()
+    try:
+        until(lambda: voters_of(a) == (503, ["external etcd"], [0, 1]), "a missing voter", 3 * PATIENCE)
+        Api(a.http_port()).get("/healthchecks/node")  # Load balancers keep the node, whose queues still work.
+    finally:
+        etcd.start()
+    for node in a, b:
+        until(lambda: voters_of(node) == healthy and can_change(node), "the voter's return", 3 * PATIENCE)
+
+
 @check
 def a_full_etcd_is_named():
     alarm = {"alarm": "NOSPACE", "memberID": etcd.as_root("kv/put", key=encoded("/other"))["header"]["member_id"]}
@@ -248,6 +272,19 @@ def a_node_far_from_etcd_knows_its_replicas_when_a_change_is_answered():
     eq(b.halt(), [])
     b.configure(SETTINGS)
     eq(found, [0, 0, 1], "readers at the leader")
+
+
+@check
+def a_new_node_founds_no_second_cluster_in_an_emptied_etcd():
+    newcomer = Node("n", starts=False)
+    newcomer.configure(SETTINGS)
+    etcd.as_root("kv/deleterange", key=encoded("/shop/"), range_end=encoded("/shop0"))
+    newcomer.start(wait=False)
+    try:
+        newcomer.await_log("this node joins a cluster")
+        assert b"first of a new cluster" not in newcomer.log()
+    finally:
+        newcomer.kill()
 
 
 @check

@@ -7,7 +7,7 @@
 
 /* These two never wait, and may be a few seconds old. */
 void etcd_voters_count(const struct request *request, uint64_t *online, uint64_t *missing);
-/* Adds "missing_etcd_voters" to the row of a node whose cluster runs its own etcd. */
+/* Adds "missing_etcd_voters" to the row of a node that is in a cluster. */
 void etcd_voters_add_to_row(const struct request *request, json_t *row);
 
 /* Asks etcd, and returns what CLUSTER_VOTERS describes. The caller owns the result. */

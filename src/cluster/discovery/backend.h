@@ -6,11 +6,12 @@
 #include "base/arena.h"
 #include "cluster/discovery/discovery.h"
 
-/* One call of a backend. Backends keep nothing between calls. */
+/* One call of a backend. Backends keep nothing between calls, except for `etcd`. */
 struct discovery_call {
     const struct discovery_settings *settings;
     const char *own_name;
     struct arena texts; /* freed after the call */
+    struct etcd *etcd;  /* The first request makes it, and whoever has made the call frees it. */
     char error[DISCOVERY_ERROR_MAX];
 };
 
@@ -20,6 +21,8 @@ struct discovery_backend {
     /* NULL, both: nodes do not register. A registration ends by itself after `*ttl_s`. */
     int (*announce)(struct discovery_call *call, uint32_t *ttl_s);
     int (*withdraw)(struct discovery_call *call);
+    /* Asks whether the registry still has this node. It is NULL if the registry restores lost entries by itself. */
+    int (*find_self)(struct discovery_call *call, bool *is_listed);
 };
 
 extern const struct discovery_backend discovery_classic, discovery_dns, discovery_k8s,

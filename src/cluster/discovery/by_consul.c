@@ -171,4 +171,5 @@ static int withdraw(struct discovery_call *call)
                NULL);
 }
 
-const struct discovery_backend discovery_consul = {list, announce, withdraw};
+const struct discovery_backend discovery_consul = {
+    .list = list, .announce = announce, .withdraw = withdraw};

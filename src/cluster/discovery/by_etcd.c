@@ -8,15 +8,13 @@
 /* Takes `request`. The answer is the caller's. */
 static int ask(struct discovery_call *call, const char *path, json_t *request, json_t **answer)
 {
-    struct etcd *etcd;
-    int rc = etcd_new(&call->settings->etcd.client, &etcd, call->error);
+    int rc = call->etcd ? 0 : etcd_new(&call->settings->etcd.client, &call->etcd, call->error);
 
     *answer = NULL;
     if (rc != 0)
         json_decref(request);
-    else if (etcd_ask(etcd, path, request, answer) != 0)
-        rc = discovery_fail(call, "%s", etcd_error(etcd));
-    etcd_free(etcd);
+    else if (etcd_ask(call->etcd, path, request, answer) != 0)
+        rc = discovery_fail(call, "%s", etcd_error(call->etcd));
     return rc;
 }
 
@@ -72,4 +70,14 @@ static int withdraw(struct discovery_call *call)
     return rc;
 }
 
-const struct discovery_backend discovery_etcd = {list, announce, withdraw};
+static int find_self(struct discovery_call *call, bool *is_listed)
+{
+    json_t *answer;
+    int rc = ask(call, "kv/range", request_get(key_for(call, call->own_name), 0), &answer);
+
+    *is_listed = first_kv(answer) != NULL;
+    json_decref(answer);
+    return rc;
+}
+
+const struct discovery_backend discovery_etcd = {list, announce, withdraw, find_self};

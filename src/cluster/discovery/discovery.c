@@ -3,6 +3,7 @@
 #include "cluster/discovery/backend.h"
 
 #include "base/chore.h"
+#include "base/clock.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -106,6 +107,7 @@ json_t *discovery_list(const struct discovery_settings *settings, const char *ow
     int rc = settings->backend ? settings->backend->list(&call, names) : 0;
 
     arena_fini(&call.texts);
+    etcd_free(call.etcd);
     if (rc == 0)
         return names;
     memcpy(error, call.error, sizeof call.error);
@@ -118,19 +120,29 @@ json_t *discovery_list(const struct discovery_settings *settings, const char *ow
 struct registration {
     struct chore chore;
     struct discovery_call call;
+    uint64_t renewal_ms; /* The registration is renewed then, or as soon as it is lost. */
 };
 
 static uint32_t renew(void *context)
 {
-    struct discovery_call call = ((const struct registration *)context)->call;
+    struct registration *self = context;
+    const struct discovery_backend *backend = self->call.settings->backend;
+    uint32_t pause_ms = DISCOVERY_CHECK_MS;
+    bool is_listed = false;
     uint32_t ttl_s = 0;
-    int rc = call.settings->backend->announce(&call, &ttl_s);
+    int rc = 0;
 
-    arena_fini(&call.texts);
+    if (backend->find_self && clock_mono_ms() < self->renewal_ms)
+        rc = backend->find_self(&self->call, &is_listed);
+    if (rc == 0 && !is_listed && (rc = backend->announce(&self->call, &ttl_s)) == 0) {
+        pause_ms = ttl_s * 1000 / 3;
+        self->renewal_ms = clock_mono_ms() + pause_ms;
+    }
+    arena_fini(&self->call.texts);
     if (rc == 0)
-        return ttl_s * 1000 / 3;
+        return backend->find_self ? MIN(pause_ms, DISCOVERY_CHECK_MS) : pause_ms;
     log_warn_rarely("peer discovery: cannot register this node, will retry", "error='%s'",
-                    call.error);
+                    self->call.error);
     return RETRY_MS;
 }
 
@@ -164,5 +176,6 @@ void registration_stop(struct registration *self)
                  "needed",
                  "error='%s'", self->call.error);
     arena_fini(&self->call.texts);
+    etcd_free(self->call.etcd);
     mem_free(self);
 }

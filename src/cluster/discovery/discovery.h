@@ -106,6 +106,9 @@ json_t *discovery_list(const struct discovery_settings *settings, const char *ow
 /* Does the list name every node that should exist? A list that is computed from the name of a pod does not. */
 bool discovery_is_complete(const struct discovery_settings *settings, const char *own_name);
 
+/* A node checks this often that an external etcd still lists it, and registers again if not. */
+#define DISCOVERY_CHECK_MS 1000U
+
 /* Keeps this node listed in etcd or Consul. Owner: the caller. Thread: its own. Freed by: registration_stop. */
 struct registration;
 

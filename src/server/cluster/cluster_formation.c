@@ -16,6 +16,7 @@
 /* So long after the configured retries the start fails. */
 #define GIVE_UP_MS (10ULL * ROUND_MS)
 #define NAP_US (50 * 1000)
+#define REGISTRATION_WAIT_MS (3ULL * DISCOVERY_CHECK_MS)
 
 struct search {
     struct cluster_life *life;
@@ -26,6 +27,7 @@ struct search {
     char reason[MEMBER_ERROR_MAX]; /* why it waits */
     uint64_t told;                 /* hash of the reason that was logged last */
     uint32_t refusals;
+    uint64_t listed_since_ms; /* Peer discovery has answered since then; 0: it does not answer. */
     json_t *former; /* life_list_former_nodes; NULL until this node would begin a cluster */
 };
 
@@ -140,12 +142,25 @@ static bool awaits_former_node(struct search *search)
     return is_patient;
 }
 
+/* A new etcd looks like one that has just lost its data, until the running nodes have registered there again. */
+static bool awaits_registrations(struct search *search)
+{
+    if (search->settings->backend != discovery_backend_find("etcd") ||
+        clock_mono_ms() >= search->listed_since_ms + REGISTRATION_WAIT_MS)
+        return false;
+    snprintf(search->reason, sizeof search->reason,
+             "running nodes get a moment to register again, in case etcd has lost its data");
+    return true;
+}
+
 static struct next_step look(struct search *search)
 {
     json_t *names = discovery_list(search->settings, life_name(search->life), search->reason);
     struct next_step step = {.action = NEXT_WAIT};
 
     search->node[0] = '\0';
+    if (!names || search->listed_since_ms == 0)
+        search->listed_since_ms = names ? clock_mono_ms() : 0;
     if (names)
         step = judge(search, names);
     json_decref(names);
@@ -179,7 +194,7 @@ static int try_once(struct search *search)
     struct cluster_life *life = search->life;
     struct next_step step = look(search);
 
-    if (step.action == NEXT_BEGIN && awaits_former_node(search))
+    if (step.action == NEXT_BEGIN && (awaits_registrations(search) || awaits_former_node(search)))
         step.action = NEXT_WAIT;
     if (step.action == NEXT_BEGIN) {
         life->seeking = SEEKING_NOT; /* next_step.h says why it looks twice */

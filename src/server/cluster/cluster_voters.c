@@ -2,11 +2,13 @@
 /* Reports which nodes vote in etcd, and which votes are missing. admin/request/program.h has the format. */
 #include "server/cluster/cluster_tasks_internal.h"
 #include "base/url_secrets.h"
+#include "broker/metadata/agreed.h"
 #include "broker/state/peers.h"
 
 #include <string.h>
 
 #define EXTERNAL_MS 2000U
+#define EXTERNAL_NAME "external etcd"
 
 static json_t *describe_member(const char *name, const char *membership,
                                const struct voter_status *status)
@@ -22,7 +24,7 @@ static json_t *describe_member(const char *name, const char *membership,
                      "version", status->version);
 }
 
-/* The nodes run no voters then, so none can be missing. The endpoints are listed instead. */
+/* The nodes run no voters then, so the endpoints are listed instead. */
 static void add_external(const struct cluster_life *life, json_t *members)
 {
     const struct etcd_settings *client = &life_formation(life)->etcd.client;
@@ -124,6 +126,16 @@ static void add_unlisted(const struct voters *voters, const struct roll *roll,
     }
 }
 
+/* Endpoints may be load balancers or spare addresses, so an external etcd counts as one voter, which is missing
+ * while it takes no changes. */
+static void count_external(const struct node *node, struct vote_count *tally)
+{
+    if (agreed_lacks_majority(node))
+        json_array_append_new(tally->missing, json_string(EXTERNAL_NAME));
+    else
+        tally->online = 1;
+}
+
 json_t *life_describe_voters(struct cluster_life *life, const struct node *node, bool is_fresh)
 {
     struct vote_count tally = {.members = json_array(), .missing = json_array()};
@@ -139,7 +151,10 @@ json_t *life_describe_voters(struct cluster_life *life, const struct node *node,
         (is_fresh ? membership_survey : membership_last_survey)(life->membership, &voters);
     else if (is_clustered && is_fresh)
         add_external(life, tally.members);
-    if (voters.count > 0) {
+    if (is_clustered && !life->membership) {
+        count_external(node, &tally);
+        seats = 1;
+    } else if (voters.count > 0) {
         cluster_life_roll(life, &roll);
         add_listed(life, node, &voters, &roll, &tally);
         add_unlisted(&voters, &roll, &tally);
