@@ -33,7 +33,10 @@ struct mqtt_session {
     uint64_t links_until_ms; /* a will from before this node's start waits so long for its links */
     uint64_t
         takeover_ms; /* when `conn` is closed even if it still retains; 0: nobody has asked yet */
-    uint32_t asked_home;  /* the node that was last asked; the cluster's founder has number 0 */
+    uint32_t asked_home; /* the node that was last asked; the cluster's founder has number 0 */
+    /* Without a majority, this node has passed over the record of a clean session at `passed_home`. */
+    uint32_t passed_home;
+    bool has_passed_record;
     bool is_wanted;       /* another node has asked for the end of `conn` */
     bool is_ours;         /* this node is responsible, and `record` is valid */
     bool exists;          /* it has begun and not ended */

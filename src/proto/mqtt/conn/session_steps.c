@@ -7,6 +7,7 @@
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
+#include "broker/metadata/agreed.h"
 #include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/moved_queue.h"
@@ -25,7 +26,11 @@
  *
  * In a cluster every session has a record, and the node that wrote it last is its home. To take a connected session
  * over, a node asks for it and waits until the home has closed the connection and says so in the record. If the
- * home is down or silent, the node takes the session anyway; the old home gives up when it sees that. */
+ * home is down or silent, the node takes the session anyway; the old home gives up when it sees that.
+ *
+ * Without a majority no record can be written. A clean session has no messages that two nodes could disagree about, so its
+ * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
+ * client id meanwhile, one then gives up. */
 
 /* How often a waiting node looks whether the home has gone down. */
 #define CLAIM_POLL_MS 100U
@@ -38,6 +43,8 @@
 /* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
  * at the other broker. This is the interval at which a kept session looks again. */
 #define FOLLOWED_POLL_MS 1000U
+/* A session whose record waits for the majority looks again at this interval. */
+#define MAJORITY_POLL_MS 1000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
 {
@@ -73,6 +80,28 @@ static bool write_record(struct mqtt_session *session, const struct session_reco
     return true;
 }
 
+static bool is_clean(const struct session_record *record)
+{
+    return record->expiry_s == 0 && record->shares.len == 0;
+}
+
+/* Older nodes know no guards (session_guard.h), so a late record could replace that of a persistent session there. */
+static bool may_go_without_majority(const struct mqtt_session *session)
+{
+    const struct node *node = session->shard->broker->node;
+
+    return session_record_has_guards(node) && agreed_is_alone(node->agreed) &&
+           !mqtt_any_durable_queue(session);
+}
+
+/* The record that was passed over may have changed in the meantime, which this node must see before it replaces it. */
+static bool must_record_wait(const struct mqtt_session *session)
+{
+    return session->exists && is_clean(&session->record) &&
+           (may_go_without_majority(session) ||
+            (session->has_passed_record && agreed_may_be_outdated(session->shard->broker)));
+}
+
 /* On a single node most clean sessions never touch the catalog. */
 static bool store(struct mqtt_session *session)
 {
@@ -80,6 +109,11 @@ static bool store(struct mqtt_session *session)
                         session->record.expiry_s > 0 || session->record.shares.len > 0;
     bool was_dirty = session->is_dirty;
 
+    if (was_dirty && must_record_wait(session)) {
+        if (!timer_is_running(&session->timer))
+            mqtt_session_wake_in(session, MAJORITY_POLL_MS);
+        return false;
+    }
     session->is_dirty = false;
     if (!session->exists)
         return session->is_stored && write_record(session, NULL);
@@ -162,6 +196,13 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
 
     if (!is_local && !session->next)
         return false;
+    if (stored && !is_local && is_clean(stored) && session->next->request->expiry_s == 0 &&
+        may_go_without_majority(session)) {
+        mqtt_session_adopt(session, NULL);
+        session->has_passed_record = true;
+        session->passed_home = stored->home;
+        return false;
+    }
     if (is_local || !stored || !must_wait_for_home(session, stored)) {
         mqtt_session_adopt(session, stored);
         return stored && !session->is_stored && store(session);
@@ -211,6 +252,10 @@ static bool follow_catalog(struct mqtt_session *session)
     bool has_record =
         session_record_read(broker_view(here, session->vhost), session->item.key, &stored);
 
+    session->has_passed_record &=
+        has_record && stored.home == session->passed_home && is_clean(&stored);
+    if (session->has_passed_record)
+        has_record = false;
     if (has_record ? stored.home != here->node->home : session->is_stored)
         session->is_ours = session->is_stored = session->exists = false;
     if (session->conn && (session->next || !session->is_ours || session->is_wanted))
@@ -522,6 +567,17 @@ static bool step_without_connection(struct mqtt_session *session)
     return false;
 }
 
+/* A CONNECT that is certain to be refused must neither close the session's connection, nor end the session later. */
+static void refuse_without_majority(struct mqtt_session *session)
+{
+    bool has_shares = session->is_ours && session->record.shares.len > 0;
+    struct refusal refusal;
+
+    if (agreed_check(session->shard->broker->node, &refusal) != 0 &&
+        (session->next->request->expiry_s > 0 || has_shares || !may_go_without_majority(session)))
+        mqtt_session_refuse_next(session, refusal.text);
+}
+
 bool mqtt_session_step(struct mqtt_session *session)
 {
     bool has_vhost = !broker_view(session->shard->broker, session->vhost)->deleted;
@@ -532,6 +588,8 @@ bool mqtt_session_step(struct mqtt_session *session)
         session->exists = false;
         return false;
     }
+    if (session->next)
+        refuse_without_majority(session);
     if (follow_catalog(session))
         return true;
     if (!session->is_ours)

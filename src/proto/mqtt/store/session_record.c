@@ -78,7 +78,7 @@ static struct str encode(const struct session_record *record)
     return str_of(w.start, writer_len(&w));
 }
 
-static bool may_guard(const struct node *node)
+bool session_record_has_guards(const struct node *node)
 {
     return node->agreed && !peers_have_older(node, PEER_VERSION_0_12);
 }
@@ -87,7 +87,7 @@ static bool may_guard(const struct node *node)
 struct str session_record_guard(const struct node *node, struct str session_key,
                                 char text[SESSION_GUARD_BYTES])
 {
-    if (!may_guard(node))
+    if (!session_record_has_guards(node))
         return STR("");
     (void)snprintf(text, SESSION_GUARD_BYTES, SESSION_GUARD_PREFIX "%u %.*s", node->home,
                    STR_ARG(session_key));
@@ -122,7 +122,7 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         .is_deletion = !record,
     };
 
-    if (may_guard(here->node))
+    if (session_record_has_guards(here->node))
         add_guard(here, vhost, is_own, &change.setting, guard);
     setting_change_start(here, &change);
     str_free(change.setting.value);

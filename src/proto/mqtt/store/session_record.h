@@ -47,6 +47,8 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
                           struct str session_key, const struct session_record *record, bool is_own,
                           const struct operation *operation);
+/* Is the node in a cluster whose nodes all know guards (session_guard.h)? */
+bool session_record_has_guards(const struct node *node);
 /* Returns the second name that lets a retained message pass only while this node has the session (session_guard.h). It is
  * empty if the node is in no cluster or an older node could not read it, and else borrows `text`. */
 #define SESSION_GUARD_BYTES (16U + SESSION_KEY_MAX)

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Clients with clean sessions connect and publish while etcd is down, and their ids are unique again when it is back.
+import signal
+
+from harness import PATIENCE, check, eq, main, until
+from mqtt_brokers import MqttNode
+from mqtt_wire import Client
+
+UNAVAILABLE, TAKEN_OVER = 0x88, 0x8E
+nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
+b.join(a)
+c.join(a)
+reader = a.client("reader").subscribe("data")
+a.lasting("keeper").subscribe("kept").disconnect()
+listener = a.lasting("listener").subscribe("other")
+clients = {name: a.client(name) for name in ("stayer", "mover", "double")}
+
+
+def is_open(client):
+    try:
+        client.ping()
+    except (AssertionError, ConnectionError, EOFError):
+        return False
+    return True
+
+
+def will_of(text):
+    return "data", text, 1, False, {}
+
+
+@check
+def new_clients_publish():
+    for node in nodes:
+        node.freeze_etcd()
+    for node in nodes:
+        until(lambda: node.tool("add_vhost", "refused")[0] != 0, "the loss of the majority", 3 * PATIENCE)
+    for version, qos in (4, 1), (5, 1), (5, 2):
+        client = b.client(version=version)
+        eq(client.publish("data", "reading", qos) or 0, 0)
+        reader.gets("reading")
+        client.disconnect()
+    eq(b.client().publish("kept", "during the outage"), 0)
+
+
+@check
+def clients_come_back_to_any_node():
+    for name, node in ("stayer", a), ("mover", b):
+        clients[name].disconnect()
+        clients[name] = node.client(name, will=will_of(name))
+        eq(clients[name].publish("data", "back"), 0)
+        reader.gets("back")
+
+
+@check
+def a_will_is_published():
+    c.client(will=will_of("gone")).drop()
+    reader.gets("gone")
+
+
+@check
+def a_persistent_session_is_neither_begun_nor_resumed_nor_ended():
+    for node in a, b:
+        for options in {"clean": False, "session_expiry": 600}, {"clean": False}, {}:
+            for name in "keeper", "listener":
+                Client(node.mqtt_port).connect(name, UNAVAILABLE, **options)
+    assert is_open(listener)
+    Client(c.mqtt_port).connect("newcomer", UNAVAILABLE, clean=False, session_expiry=600)
+
+
+@check
+def each_id_has_one_connection_when_etcd_is_back():
+    twins = [b.client("twin"), c.client("twin")]
+    doubles = [clients["double"], c.client("double")]
+    for node in nodes:
+        node.signal_etcd(signal.SIGCONT)
+    for pair in twins, doubles:
+        until(lambda: sum(map(is_open, pair)) == 1, "the end of one connection", 6 * PATIENCE)
+    assert is_open(doubles[1])
+
+
+@check
+def the_sessions_of_the_outage_are_like_any_other():
+    for node in nodes:
+        until(lambda: node.tool("add_vhost", "allowed")[0] == 0, "the majority", 3 * PATIENCE)
+    for name in "stayer", "mover":
+        clients[name].subscribe(name)
+        eq(c.client().publish(name, "hello"), 0)
+        clients[name].gets("hello")
+        c.client(name)
+        clients[name].ends(TAKEN_OVER)
+
+
+@check
+def the_persistent_session_has_its_messages():
+    a.lasting("keeper").gets("during the outage")
+    for node in nodes:
+        eq(node.halt(), [])
+
+
+main()
