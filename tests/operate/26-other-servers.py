@@ -9,10 +9,11 @@ import ssl
 import struct
 import subprocess
 import threading
+import types
 
 from certificates import Authority
 from configured import Configured
-from harness import PATIENCE, TOKKI, check, eq, lacks, main, skip
+from harness import PATIENCE, TOKKI, check, eq, lacks, main, skip, until
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -75,6 +76,19 @@ def definitions_come_over_https():
         with downloading(server, path, *options) as broker:
             said = broker.refused()
             assert reason in said and "sesame" not in said, said
+
+
+@check
+def a_start_that_waits_for_its_definitions_says_so_and_can_be_stopped():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(3 * PATIENCE)
+        with downloading(types.SimpleNamespace(server_port=silent.getsockname()[1]), "/?token=sesame") as broker:
+            broker.start(wait=False)
+            with silent.accept()[0]:
+                until(lambda: b"downloading the definitions" in broker.log(), "the log line")
+                broker.process.terminate()
+                eq(broker.process.wait(PATIENCE), 0)
+            assert b"sesame" not in broker.log()
 
 
 @check

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How a caller interrupts the slow calls of an object store. */
+/* How a caller interrupts slow calls, such as those of an object store. */
 #ifndef TOKKI_BACKUP_OBJECTS_PATIENCE_H
 #define TOKKI_BACKUP_OBJECTS_PATIENCE_H
 

@@ -106,11 +106,11 @@ static int add_errors(struct lines *errors, struct lines *of_definitions)
 }
 
 static int read_url(struct definitions_file *self, const struct settings *settings,
-                    struct lines *errors)
+                    struct patience patience, struct lines *errors)
 {
     struct http_reply reply;
     json_error_t error = {0};
-    int rc = definitions_download(settings, &reply, errors);
+    int rc = definitions_download(settings, patience, &reply, errors);
     FILE *body = rc == 0 && reply.len > 0 ? fmemopen(reply.body, reply.len, "r") : NULL;
     json_t *document = body ? json_document_read(body, &error) : NULL;
 
@@ -128,7 +128,8 @@ static int read_url(struct definitions_file *self, const struct settings *settin
     return ERR_USAGE;
 }
 
-static int read_sources(const struct settings *settings, bool downloads,
+/* Without `download`, the URL is left out. */
+static int read_sources(const struct settings *settings, const struct patience *download,
                         struct definitions_file *out, struct lines *errors)
 {
     int rc = 0;
@@ -138,8 +139,8 @@ static int read_sources(const struct settings *settings, bool downloads,
     for (size_t i = 0; i < ARRAY_LEN(settings->definitions); i++)
         if (read_path(out, settings->definitions[i], errors) != 0)
             rc = ERR_USAGE;
-    if (rc == 0 && downloads)
-        rc = read_url(out, settings, errors);
+    if (rc == 0 && download)
+        rc = read_url(out, settings, *download, errors);
     if (rc == 0)
         definitions_read((const json_t *const *)out->documents, out->count, NULL, &settings->node,
                          NULL, &out->definitions);
@@ -153,13 +154,13 @@ static int read_sources(const struct settings *settings, bool downloads,
 int definitions_file_read(const struct settings *settings, struct definitions_file *out,
                           struct lines *errors)
 {
-    return read_sources(settings, false, out, errors);
+    return read_sources(settings, NULL, out, errors);
 }
 
-int definitions_file_fetch(const struct settings *settings, struct definitions_file *out,
-                           struct lines *errors)
+int definitions_file_fetch(const struct settings *settings, struct patience patience,
+                           struct definitions_file *out, struct lines *errors)
 {
-    return read_sources(settings, settings->definitions_url != NULL, out, errors);
+    return read_sources(settings, settings->definitions_url ? &patience : NULL, out, errors);
 }
 
 /* A node with data, or one that joins a cluster, may have what the files refer to. */

@@ -5,6 +5,7 @@
 #define TOKKI_MAIN_DEFINITIONS_FILE_H
 
 #include "admin/definitions/definitions.h"
+#include "backup/objects/patience.h"
 #include "server/settings/settings.h"
 
 /* All files, as one. Owner: who starts the node. Freed by: definitions_file_fini. */
@@ -31,8 +32,8 @@ MUST_CHECK int definitions_file_foresee(struct definitions_file *self,
 MUST_CHECK int definitions_file_import(struct definitions_file *self, struct node *node,
                                        struct lines *errors);
 /* Does what definitions_file_read does, and also downloads the document of definitions.https.url. */
-MUST_CHECK int definitions_file_fetch(const struct settings *settings, struct definitions_file *out,
-                                      struct lines *errors);
+MUST_CHECK int definitions_file_fetch(const struct settings *settings, struct patience patience,
+                                      struct definitions_file *out, struct lines *errors);
 /* Imports what definitions_file_import has left out. ERR_IN_USE: another import has not ended. Thread: any but a shard. */
 MUST_CHECK int definitions_file_import_queues(const struct definitions_file *self,
                                               struct node *node, struct lines *errors);

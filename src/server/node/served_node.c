@@ -295,10 +295,11 @@ static int serve(struct node *node, const struct settings *settings,
 
 /* What the definitions bring needs no default. */
 static int make_node(const struct settings *settings, struct node_settings *node_settings,
-                     struct definitions_file *definitions, struct node **node, struct lines *errors)
+                     struct patience patience, struct definitions_file *definitions,
+                     struct node **node, struct lines *errors)
 {
     bool is_restored = definitions_file_is_restored(settings);
-    int rc = definitions_file_fetch(settings, definitions, errors);
+    int rc = definitions_file_fetch(settings, patience, definitions, errors);
 
     if (rc != 0)
         return rc;
@@ -328,7 +329,8 @@ int served_node_start(const struct settings *settings, struct str name,
     node_settings.history = seat->history;
     rc = stream_directory_open(settings, &node_settings.stream_disk, errors);
     if (rc == 0)
-        rc = make_node(settings, &node_settings, &definitions, &node, errors);
+        rc =
+            make_node(settings, &node_settings, preparation->patience, &definitions, &node, errors);
     if (rc != 0) {
         log_free(log);
         log_free(spill);

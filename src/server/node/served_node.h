@@ -3,6 +3,7 @@
 #ifndef TOKKI_MAIN_SERVED_NODE_H
 #define TOKKI_MAIN_SERVED_NODE_H
 
+#include "backup/objects/patience.h"
 #include "broker/node/recover.h"
 #include "broker/node/disk_watch.h"
 #include "broker/state/node.h"
@@ -39,6 +40,7 @@ struct node_preparation {
     const char *plugins_file; /* says which protocols it speaks */
     bool runs_links;          /* shovels and federation */
     bool is_first_start;      /* The node had no data, as after it has joined a cluster. */
+    struct patience patience; /* It limits the wait for definitions from a web server. */
 };
 
 /* Load what the logs hold, listen, start all threads. Takes the logs and the seat. What is wrong is in `errors`, and nothing is left.

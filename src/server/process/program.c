@@ -62,7 +62,7 @@ struct program {
     struct authority_cache authority;
     struct cluster_life cluster;
     struct cluster_cleanup cleanup;
-    bool is_start_cancelled;   /* A signal has ended the wait for the other nodes. */
+    bool is_start_cancelled;   /* A signal has ended a wait of the start. */
     _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
     /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
     pthread_mutex_t http_mutex;
@@ -104,7 +104,7 @@ static bool goes_on(void *context)
     return !signals_end_is_due();
 }
 
-static bool waits_for_cluster(void *context)
+static bool start_goes_on(void *context)
 {
     struct program *program = context;
 
@@ -117,8 +117,9 @@ static int start_node(struct program *program, struct log *log, struct log *spil
 {
     const struct settings *settings = &program->configuration->settings;
     bool is_drill = backup_status_role(&program->backup_status) == BACKUP_ROLE_DRILL;
-    const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data,
-                                                 !is_drill, log_is_new(log)};
+    const struct node_preparation preparation = {
+        prepare_node, program,         program->plugins_file.data,
+        !is_drill,    log_is_new(log), {start_goes_on, program}};
     const struct node *node;
     struct cluster_seat seat = {0};
     int rc = reset_guard_check(settings, log_is_new(log), reasons);
@@ -126,8 +127,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     /* A starting node may declare queues, so the others must no longer count it as stopped. */
     door_set_peers(program->door, NULL, NULL);
     if (rc == 0)
-        rc = cluster_life_enter(&program->cluster, log_is_new(log), waits_for_cluster, &seat,
-                                reasons);
+        rc = cluster_life_enter(&program->cluster, log_is_new(log), start_goes_on, &seat, reasons);
     if (rc != 0) {
         mem_free(seat.check.authors);
         log_free(log);
@@ -693,7 +693,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
         supervisor_tell("READY=1");
         rc = serve(&program);
     } else if (program.is_start_cancelled) {
-        log_info("node stopped", "reason=\"%s\"", "a signal came while it waited for its cluster");
+        log_info("node stopped", "reason=\"%s\"", "a signal came while its start waited");
         lines_fini(complaints);
         rc = 0;
     }
