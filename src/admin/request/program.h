@@ -62,11 +62,12 @@ struct cluster_answer {
 struct program_access {
     void *program;
     struct str node_name;
-    char *const *arguments;         /* of the command line; NULL follows the last */
-    struct str plugins_file;        /* of enabled plugins */
-    const char *traces_dir;         /* NULL: in the data directory */
-    const char *rabbitmq_data;      /* The start has found a RabbitMQ node's data here; or NULL. */
-    enum compatibility_level level; /* as it was configured when the program started */
+    char *const *arguments;          /* of the command line; NULL follows the last */
+    struct str plugins_file;         /* of enabled plugins */
+    const _Atomic uint64_t *plugins; /* This plugin_set is in effect. */
+    const char *traces_dir;          /* NULL: in the data directory */
+    const char *rabbitmq_data;       /* The start has found a RabbitMQ node's data here; or NULL. */
+    enum compatibility_level level;  /* as it was configured when the program started */
     const struct protocol_module *const *protocols; /* NULL follows the last */
     const struct backup_settings *backup;           /* They may be read only while a node runs. */
     struct backup_status *backup_status;

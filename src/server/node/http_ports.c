@@ -5,7 +5,6 @@
 #include "admin/http/access_log.h"
 #include "base/err.h"
 #include "server/node/default_ports.h"
-#include "server/node/enabled_plugins.h"
 
 #include <errno.h>
 
@@ -132,10 +131,9 @@ static int open_all_of(struct admin_server *server, const struct settings *setti
 }
 
 int http_ports_follow(struct admin_server *server, const struct settings *settings,
-                      const char *plugins_file, struct lines *errors)
+                      plugin_set enabled, struct lines *errors)
 {
-    plugin_set enabled;
-    int rc = enabled_plugins_read(plugins_file, &enabled, errors);
+    int rc = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(ports) && rc == 0; i++) {
         bool is_open = admin_server_is_open(server, ports[i].role);

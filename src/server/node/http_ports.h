@@ -8,10 +8,9 @@
 #include "base/config/plugins.h"
 #include "server/node/listener_check.h"
 
-/* Open the ports whose plugins `plugins_file` has, close the others. What is wrong is in
- * `errors`: -errno, or ERR_USAGE (the file). */
+/* Opens the ports of the `enabled` plugins, and closes the others. `errors` explains a failure. */
 MUST_CHECK int http_ports_follow(struct admin_server *server, const struct settings *settings,
-                                 const char *plugins_file, struct lines *errors);
+                                 plugin_set enabled, struct lines *errors);
 /* Close them all; waits for requests that are being served there. */
 void http_ports_close(struct admin_server *server);
 /* That of `role`; NULL: not configurable. */

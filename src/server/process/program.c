@@ -57,7 +57,8 @@ struct program {
     const char *name;           /* of the node */
     uint64_t started_ms;        /* monotonic */
     struct str plugins_file;
-    struct arena arena; /* holds it */
+    struct arena arena;         /* holds it */
+    _Atomic plugin_set plugins; /* That file had these when the ports last followed it. */
     struct cookie cookie;
     struct authority_cache authority;
     struct cluster_life cluster;
@@ -68,6 +69,8 @@ struct program {
     pthread_mutex_t http_mutex;
 
     pthread_mutex_t mutex;
+    /* Requests use this result of program_find_files, since a file system may hang. */
+    json_t *files;
     pthread_cond_t fulfilled;
     enum node_wish wish;
     int result;           /* of the last wish */
@@ -220,6 +223,24 @@ static int stop(struct program *program)
 
 static int follow_plugins(void *context, struct node *node, struct lines *reasons);
 
+static void find_files(struct program *program)
+{
+    json_t *files = program_find_files(program->configuration);
+
+    pthread_mutex_lock(&program->mutex);
+    json_decref(program->files);
+    program->files = files;
+    pthread_mutex_unlock(&program->mutex);
+}
+
+static int reload_configuration(struct program *program, struct lines *reasons)
+{
+    int rc = configuration_reload(program->configuration, reasons);
+
+    find_files(program);
+    return rc;
+}
+
 /* The ports for HTTP read the configuration: they are closed while it changes, and open with what it says then. */
 static int renew_configuration(struct program *program, struct lines *reasons)
 {
@@ -230,6 +251,7 @@ static int renew_configuration(struct program *program, struct lines *reasons)
     http_ports_close(program->admin);
     rc = configuration_renew(program->configuration, reasons);
     pthread_mutex_unlock(&program->http_mutex);
+    find_files(program);
     opened = follow_plugins(program, NULL, reasons);
     return rc != 0 ? rc : opened;
 }
@@ -341,7 +363,7 @@ static int fulfil(struct program *program, enum node_wish wish, struct lines *re
         return reset(program);
     case WISH_RELOAD:
         look_around(program);
-        return configuration_reload(program->configuration, reasons);
+        return reload_configuration(program, reasons);
     case WISH_NONE:
         break;
     }
@@ -483,7 +505,7 @@ static void reload(void *context)
 {
     struct lines reasons = {0};
 
-    if (configuration_reload(((struct program *)context)->configuration, &reasons) != 0)
+    if (reload_configuration(context, &reasons) != 0)
         tell_failure(context, WISH_RELOAD, &reasons);
     look_around(context);
     lines_fini(&reasons);
@@ -515,8 +537,13 @@ static const char *answer_signals(struct program *program)
 
 static json_t *describe_program(void *context)
 {
-    const struct program *program = context;
-    return program_describe(program->configuration, program->started_ms);
+    struct program *program = context;
+    json_t *facts;
+
+    pthread_mutex_lock(&program->mutex);
+    facts = program_describe(program->files, program->started_ms);
+    pthread_mutex_unlock(&program->mutex);
+    return facts;
 }
 
 static json_t *list_settings(void *context, const struct limits *limits)
@@ -556,14 +583,25 @@ static void end_program(void *context)
         log_error("cannot stop the program; stop its process yourself", "errno=%d", errno);
 }
 
+/* The caller holds http_mutex. */
+static int follow_http_plugins(struct program *program, struct lines *reasons)
+{
+    plugin_set enabled;
+    int rc = enabled_plugins_read(program->plugins_file.data, &enabled, reasons);
+
+    if (rc != 0)
+        return rc;
+    atomic_store(&program->plugins, enabled);
+    return http_ports_follow(program->admin, &program->configuration->settings, enabled, reasons);
+}
+
 static int follow_plugins(void *context, struct node *node, struct lines *reasons)
 {
     struct program *program = context;
     int rc;
 
     pthread_mutex_lock(&program->http_mutex);
-    rc = http_ports_follow(program->admin, &program->configuration->settings,
-                           program->plugins_file.data, reasons);
+    rc = follow_http_plugins(program, reasons);
     pthread_mutex_unlock(&program->http_mutex);
     if (rc == 0 && node)
         rc = client_ports_follow(node, &program->configuration->settings,
@@ -581,6 +619,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         .node_name = str_from_c(program->name),
         .arguments = program->configuration->options->arguments,
         .plugins_file = program->plugins_file,
+        .plugins = &program->plugins,
         .rabbitmq_data =
             rabbitmq_data_report(&program->arena, program->configuration->settings.data_dir),
         .traces_dir = program->configuration->settings.traces_dir,
@@ -611,8 +650,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         program->mapper =
             far_door_announce(program->door, &program->configuration->settings, program->name);
         cluster_life_set_door(&program->cluster, program->door);
-        return http_ports_follow(program->admin, &program->configuration->settings,
-                                 program->plugins_file.data, complaints);
+        return follow_http_plugins(program, complaints);
     }
     /* Clients can be served all the same. */
     log_warn("cannot create the admin socket in the data directory; local CLI tools cannot reach "
@@ -661,6 +699,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     pthread_mutex_init(&program.http_mutex, NULL);
     pthread_cond_init(&program.fulfilled, NULL);
     pid_file_write(settings->pid_file);
+    find_files(&program);
     program.plugins_file = enabled_plugins_find(&program.arena, settings);
     enabled_plugins_take_variable(program.plugins_file.data);
     enabled_plugins_report(program.plugins_file.data);
@@ -705,6 +744,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     cluster_life_fini(&program.cluster);
     disk_free(program.held);
     pid_file_remove(settings->pid_file);
+    json_decref(program.files);
     arena_fini(&program.arena);
     lines_fini(&program.reasons);
     pthread_cond_destroy(&program.fulfilled);

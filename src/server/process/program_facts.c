@@ -75,19 +75,22 @@ static json_t *log_files(const struct configuration *configuration)
     return files;
 }
 
-json_t *program_describe(struct configuration *configuration, uint64_t started_ms)
+json_t *program_find_files(const struct configuration *configuration)
 {
     const struct settings *settings = &configuration->settings;
-    json_t *facts;
 
-    pthread_mutex_lock(&configuration->mutex);
-    facts = json_pack("{s:s, s:s, s:s, s:s, s:i, s:I, s:o, s:o, s:o}", "product_name", "TokkiMQ",
-                      "product_version", TOKKIMQ_VERSION, "crypto_lib_version",
-                      OpenSSL_version(OPENSSL_VERSION), "os", "Linux", "pid", (int)getpid(),
-                      "uptime", (json_int_t)((clock_mono_ms() - started_ms) / 1000U),
-                      "data_directory", path_of(settings->data_dir), "config_files",
-                      config_files(settings), "log_files", log_files(configuration));
-    pthread_mutex_unlock(&configuration->mutex);
+    return json_pack("{s:o, s:o, s:o}", "data_directory", path_of(settings->data_dir),
+                     "config_files", config_files(settings), "log_files", log_files(configuration));
+}
+
+json_t *program_describe(const json_t *files, uint64_t started_ms)
+{
+    json_t *facts = json_pack("{s:s, s:s, s:s, s:s, s:i, s:I}", "product_name", "TokkiMQ",
+                              "product_version", TOKKIMQ_VERSION, "crypto_lib_version",
+                              OpenSSL_version(OPENSSL_VERSION), "os", "Linux", "pid", (int)getpid(),
+                              "uptime", (json_int_t)((clock_mono_ms() - started_ms) / 1000U));
+
+    json_object_update_new(facts, json_deep_copy(files));
     return facts;
 }
 

@@ -8,8 +8,12 @@
 #include <jansson.h>
 #include <time.h>
 
-/* Both as struct program_access says (admin/request/program.h). */
-json_t *program_describe(struct configuration *configuration, uint64_t started_ms);
+/* Resolves the paths of the data directory, the configuration and the log, which takes as long as their file systems do.
+ * The caller owns the result. Thread: main. */
+json_t *program_find_files(const struct configuration *configuration);
+
+/* Both as struct program_access says (admin/request/program.h). `files` is what program_find_files has returned. */
+json_t *program_describe(const json_t *files, uint64_t started_ms);
 json_t *program_settings(struct configuration *configuration, const struct limits *limits);
 
 #endif

@@ -17,7 +17,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define ANSWER_MS 5000U
@@ -81,12 +80,6 @@ static json_t *describe_descriptors(const struct node *node)
                      "total_limit", (json_int_t)limit.rlim_cur, "sockets_used",
                      (json_int_t)atomic_load(&node->open_connections), "sockets_limit",
                      (json_int_t)limit.rlim_cur - descriptor_reserve(DESCRIPTOR_CLIENT));
-}
-
-static uint64_t free_bytes_of(const char *path)
-{
-    struct statvfs fs;
-    return statvfs(path, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
 }
 
 static json_t *describe_totals(const struct node *node)
@@ -153,7 +146,6 @@ static void get_node_status(struct request *request)
     const struct program_access *program = request->program;
     const struct limits *limits = node_limits(request->node);
     json_t *status = program->describe(program->program);
-    const char *directory = json_string_value(json_object_get(status, "data_directory"));
     json_int_t memory_limit = (json_int_t)limits->memory_bytes;
 
     json_object_set_new(status, "rabbitmq_version",
@@ -171,7 +163,7 @@ static void get_node_status(struct request *request)
                   describe_memory(request->node), "vm_memory_calculation_strategy", "rss",
                   "vm_memory_high_watermark_limit", memory_limit,
                   "vm_memory_high_watermark_setting", describe_watermark(limits), "disk_free",
-                  (json_int_t)free_bytes_of(directory ? directory : "."), "disk_free_limit",
+                  (json_int_t)atomic_load(&request->node->disk_free_bytes), "disk_free_limit",
                   (json_int_t)limits->disk_free_bytes, "file_descriptors",
                   describe_descriptors(request->node), "totals", describe_totals(request->node)));
     json_object_set_new(status, "total_memory",

@@ -20,7 +20,7 @@ static plugin_set read_file(const struct request *request)
 json_t *node_plugin_names(const struct request *request)
 {
     json_t *names = json_array();
-    plugin_set set = plugins_that_work(plugins_with_needs(read_file(request)));
+    plugin_set set = plugins_that_work(atomic_load(request->program->plugins));
 
     for (size_t i = 0; i < plugin_count; i++)
         if (set & (1ULL << i))
