@@ -2,6 +2,7 @@
 # timeout: 180
 # Clients with clean sessions connect and publish while etcd is down, and their ids are unique again when it is back.
 import signal
+import time
 
 from harness import PATIENCE, check, eq, main, until
 from mqtt_brokers import MqttNode
@@ -29,10 +30,30 @@ def will_of(text):
     return "data", text, 1, False, {}
 
 
+def begin_connect(node, name, **options):
+    client = Client(node.mqtt_port)
+    client.socket.settimeout(3 * PATIENCE)
+    client.write(client.connect_packet(name, **options))
+    return client
+
+
 @check
-def new_clients_publish():
+def connects_before_the_loss_is_noticed_leave_no_trace():
+    """The last checks look for the traces: a will, a closed listener, and the end of the kept session."""
     for node in nodes:
         node.freeze_etcd()
+    refused = [begin_connect(node, "listener", clean=False, session_expiry=600) for node in (a, b)]
+    refused.append(begin_connect(a, "keeper"))
+    early = begin_connect(c, "early", will=will_of("never connected"))
+    for client in refused:
+        eq(client.read().reason, UNAVAILABLE)
+    if early.read().reason == 0:
+        early.disconnect()
+    assert is_open(listener)
+
+
+@check
+def new_clients_publish():
     for node in nodes:
         until(lambda: node.tool("add_vhost", "refused")[0] != 0, "the loss of the majority", 3 * PATIENCE)
     for version, qos in (4, 1), (5, 1), (5, 2):
@@ -89,11 +110,30 @@ def the_sessions_of_the_outage_are_like_any_other():
         clients[name].gets("hello")
         c.client(name)
         clients[name].ends(TAKEN_OVER)
+        reader.gets(name)
 
 
 @check
-def the_persistent_session_has_its_messages():
+def the_refused_clients_have_changed_nothing():
     a.lasting("keeper").gets("during the outage")
+    assert is_open(listener)
+    reader.quiet()
+
+
+@check
+def a_clean_start_that_is_refused_for_a_silent_node_keeps_the_session():
+    c.lasting("sleeper").subscribe("dreams").disconnect()
+    eq(a.client().publish("dreams", "confirmed"), 0)
+    begin = len(a.log())
+    c.freeze()
+    try:
+        until(lambda: b"link to a node is down" in a.log()[begin:], "the silence", 3 * PATIENCE)
+        eq(begin_connect(a, "sleeper").read().reason, UNAVAILABLE)
+    finally:
+        c.thaw()
+    time.sleep(8)  # A session retries what has failed after 5 s.
+    until(lambda: b"remote node is linked" in a.log()[begin:], "the node's return", 3 * PATIENCE)
+    a.lasting("sleeper").gets("confirmed")
     for node in nodes:
         eq(node.halt(), [])
 

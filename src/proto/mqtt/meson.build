@@ -26,6 +26,7 @@ sources += files(
   'conn/request.c',
   'conn/resend.c',
   'conn/session.c',
+  'conn/session_majority.c',
   'conn/session_steps.c',
   'conn/shared.c',
   'conn/subscribe.c',

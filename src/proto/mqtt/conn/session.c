@@ -13,8 +13,6 @@
 #include "io/call.h"
 
 #define RETRY_MS 5000U
-/* How long another node may take to close its connection. */
-#define CLAIM_MS 5000U
 /* What a lasting session counts at least. It covers a small will, so an ordinary client can always come back. */
 #define SESSION_BYTES 1024U
 
@@ -99,7 +97,7 @@ static void on_step(struct deferred *work, struct shard *here)
     if (session->holds_stop)
         calls_hold(here);
     stop_working(session);
-    if (!session->conn && !session->next && !session->exists)
+    if (!session->conn && !session->next && !session->exists && !session->has_late_write)
         free_session(NULL, hamt_remove(&shard->sessions, &shard->edit, session->item.hash,
                                        session->item.key));
 }
@@ -147,6 +145,8 @@ bool mqtt_session_go_on(const struct operation *operation)
         shard_defer(shard_of(session), &session->step, on_step);
         return true;
     }
+    /* A clean start that is refused leaves a session that is still whole. An expired one begins to end again. */
+    session->is_ending &= session->has_lost_part;
     mqtt_session_refuse_next(session, operation->refusal.text);
     if (session->is_awaited)
         mqtt_fail(session->conn, MQTT_UNAVAILABLE, "%s", operation->refusal.text);
@@ -323,8 +323,9 @@ void mqtt_session_claim(struct mqtt_conn *conn)
 
     mqtt_session_refuse_next(session, "a newer connection has the same client id");
     session->next = conn;
+    session->has_probed = false;
     session->ask_again_ms = 0;
-    session->claim_until_ms = shard_of(session)->now_ms + CLAIM_MS;
+    session->claim_until_ms = shard_of(session)->now_ms + MQTT_CLAIM_MS;
     client_wait(&conn->client);
     wake(session);
 }

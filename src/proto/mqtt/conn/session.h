@@ -11,6 +11,9 @@ struct bind;
 struct mqtt_conn;
 struct rights;
 
+/* How long another node may take to close its connection. */
+#define MQTT_CLAIM_MS 5000U
+
 /* All connections of a client id come to one shard, where this object gives the session to one at a time. Between the
  * nodes of a cluster its record decides (session_steps.c).
  *
@@ -41,6 +44,9 @@ struct mqtt_session {
     bool is_ours;         /* this node is responsible, and `record` is valid */
     bool exists;          /* it has begun and not ended */
     bool is_ending;       /* its parts are being deleted */
+    bool has_lost_part;   /* That deletion has begun, and so must be completed. */
+    bool has_probed;      /* The majority was probed for `next`. */
+    bool has_late_write;  /* A write of the record has failed, but may still take effect. */
     bool is_stored;       /* the catalog has a record with this node as home */
     bool is_dirty;        /* `record` has changed since then */
     bool is_working;      /* a step is due or under way */
@@ -94,7 +100,7 @@ void mqtt_sessions_step_clock(struct clock_follower *follower, int64_t step_ms);
 /* The wall clock, with the steps that the sessions of this shard have followed. */
 uint64_t mqtt_session_now_ms(const struct mqtt_session *session);
 
-/* ---- between session.c and session_steps.c ---- */
+/* ---- between session.c, session_steps.c and session_majority.c ---- */
 
 /* The session's user is deleted. It loses its will, and keeps its messages, as in RabbitMQ: the client may come back under
  * another name. Whoever resumes it counts as another user, and needs the permission for its topics. */

@@ -7,7 +7,6 @@
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
-#include "broker/metadata/agreed.h"
 #include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/moved_queue.h"
@@ -18,6 +17,7 @@
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/conn/late_wills.h"
+#include "proto/mqtt/conn/session_majority.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/conn/will_check.h"
 
@@ -26,11 +26,7 @@
  *
  * In a cluster every session has a record, and the node that wrote it last is its home. To take a connected session
  * over, a node asks for it and waits until the home has closed the connection and says so in the record. If the
- * home is down or silent, the node takes the session anyway; the old home gives up when it sees that.
- *
- * Without a majority no record can be written. A clean session has no messages that two nodes could disagree about, so its
- * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
- * client id meanwhile, one then gives up. */
+ * home is down or silent, the node takes the session anyway; the old home gives up when it sees that. */
 
 /* How often a waiting node looks whether the home has gone down. */
 #define CLAIM_POLL_MS 100U
@@ -43,8 +39,6 @@
 /* An expired MQTT session is kept while import-from or export-to has a shovel for its queue, because its client may be
  * at the other broker. This is the interval at which a kept session looks again. */
 #define FOLLOWED_POLL_MS 1000U
-/* A session whose record waits for the majority looks again at this interval. */
-#define MAJORITY_POLL_MS 1000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
 {
@@ -63,12 +57,14 @@ static void on_written(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_session *session = operation->context;
 
-    (void)here;
-    if (mqtt_session_go_on(operation))
+    if (mqtt_session_go_on(operation)) {
         session->is_stored =
             !CONTAINER_OF(operation, struct setting_change, operation)->is_deletion;
-    else
+        session->has_late_write = false;
+    } else {
         session->is_dirty = true;
+        session->has_late_write = here->node->agreed != NULL;
+    }
 }
 
 static bool write_record(struct mqtt_session *session, const struct session_record *record)
@@ -80,28 +76,6 @@ static bool write_record(struct mqtt_session *session, const struct session_reco
     return true;
 }
 
-static bool is_clean(const struct session_record *record)
-{
-    return record->expiry_s == 0 && record->shares.len == 0;
-}
-
-/* Older nodes know no guards (session_guard.h), so a late record could replace that of a persistent session there. */
-static bool may_go_without_majority(const struct mqtt_session *session)
-{
-    const struct node *node = session->shard->broker->node;
-
-    return session_record_has_guards(node) && agreed_is_alone(node->agreed) &&
-           !mqtt_any_durable_queue(session);
-}
-
-/* The record that was passed over may have changed in the meantime, which this node must see before it replaces it. */
-static bool must_record_wait(const struct mqtt_session *session)
-{
-    return session->exists && is_clean(&session->record) &&
-           (may_go_without_majority(session) ||
-            (session->has_passed_record && agreed_may_be_outdated(session->shard->broker)));
-}
-
 /* On a single node most clean sessions never touch the catalog. */
 static bool store(struct mqtt_session *session)
 {
@@ -109,11 +83,8 @@ static bool store(struct mqtt_session *session)
                         session->record.expiry_s > 0 || session->record.shares.len > 0;
     bool was_dirty = session->is_dirty;
 
-    if (was_dirty && must_record_wait(session)) {
-        if (!timer_is_running(&session->timer))
-            mqtt_session_wake_in(session, MAJORITY_POLL_MS);
+    if (was_dirty && mqtt_majority_holds_record(session))
         return false;
-    }
     session->is_dirty = false;
     if (!session->exists)
         return session->is_stored && write_record(session, NULL);
@@ -153,7 +124,7 @@ void mqtt_session_adopt(struct mqtt_session *session, const struct session_recor
     record->will_rest = record->will_rest.len > 0 ? str_dup(record->will_rest) : str_of(NULL, 0);
     record->shares = record->shares.len > 0 ? str_dup(record->shares) : str_of(NULL, 0);
     session->is_ours = true;
-    session->is_ending = session->is_imported = false;
+    session->is_ending = session->has_lost_part = session->is_imported = false;
     session->exists = stored || mqtt_any_durable_queue(session);
     session->is_stored = stored && stored->home == home;
     if (session->is_stored)
@@ -196,8 +167,7 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
 
     if (!is_local && !session->next)
         return false;
-    if (stored && !is_local && is_clean(stored) && session->next->request->expiry_s == 0 &&
-        may_go_without_majority(session)) {
+    if (stored && !is_local && mqtt_majority_lets_pass(session, stored)) {
         mqtt_session_adopt(session, NULL);
         session->has_passed_record = true;
         session->passed_home = stored->home;
@@ -253,7 +223,7 @@ static bool follow_catalog(struct mqtt_session *session)
         session_record_read(broker_view(here, session->vhost), session->item.key, &stored);
 
     session->has_passed_record &=
-        has_record && stored.home == session->passed_home && is_clean(&stored);
+        has_record && stored.home == session->passed_home && session_record_is_clean(&stored);
     if (session->has_passed_record)
         has_record = false;
     if (has_record ? stored.home != here->node->home : session->is_stored)
@@ -414,8 +384,9 @@ static void on_share_left(struct operation *operation, struct broker_shard *here
 static void on_queue_deleted(struct operation *operation, struct broker_shard *here)
 {
     const struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
-    const struct mqtt_session *session = operation->context;
+    struct mqtt_session *session = operation->context;
 
+    session->has_lost_part |= session->is_ending && operation->refusal.code == 0;
     if (!queue_name_is_hidden(delete->name))
         client_audit_write(
             here, session->next ? &session->next->client.base : NULL,
@@ -447,13 +418,14 @@ static bool delete_parts(struct mqtt_session *session)
 
     if (session->record.shares.len > 0) {
         const struct operation operation = operation_of(session, on_share_left);
+        session->has_lost_part = true;
         mqtt_share_leave(session, first_share(session), &operation);
         return true;
     }
     if (queue)
         return delete_queue(session, queue);
     if (!mqtt_will_is_late(session))
-        session->exists = session->is_ending = false;
+        session->exists = session->is_ending = session->has_lost_part = false;
     return false;
 }
 
@@ -567,17 +539,6 @@ static bool step_without_connection(struct mqtt_session *session)
     return false;
 }
 
-/* A CONNECT that is certain to be refused must neither close the session's connection, nor end the session later. */
-static void refuse_without_majority(struct mqtt_session *session)
-{
-    bool has_shares = session->is_ours && session->record.shares.len > 0;
-    struct refusal refusal;
-
-    if (agreed_check(session->shard->broker->node, &refusal) != 0 &&
-        (session->next->request->expiry_s > 0 || has_shares || !may_go_without_majority(session)))
-        mqtt_session_refuse_next(session, refusal.text);
-}
-
 bool mqtt_session_step(struct mqtt_session *session)
 {
     bool has_vhost = !broker_view(session->shard->broker, session->vhost)->deleted;
@@ -585,14 +546,13 @@ bool mqtt_session_step(struct mqtt_session *session)
     if (session->next && (!has_vhost || session->next->client.state != CLIENT_OPEN))
         mqtt_session_refuse_next(session, "its vhost was deleted");
     if (!has_vhost) {
-        session->exists = false;
+        session->exists = session->has_late_write = false;
         return false;
     }
-    if (session->next)
-        refuse_without_majority(session);
-    if (follow_catalog(session))
+    if ((session->next && mqtt_majority_check_next(session)) || follow_catalog(session))
         return true;
-    if (!session->is_ours)
-        return false;
-    return (!session->conn && step_without_connection(session)) || store(session);
+    if (session->is_ours &&
+        ((!session->conn && step_without_connection(session)) || store(session)))
+        return true;
+    return mqtt_majority_await_late_write(session);
 }

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sessions ask the agreement whether changes get through, and probe it with empty entries. */
+#include "proto/mqtt/conn/session_majority.h"
+
+#include "broker/metadata/agreed.h"
+#include "broker/state/peers.h"
+#include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/queues.h"
+
+/* A session that waits for the majority looks again at this interval. */
+#define MAJORITY_POLL_MS 1000U
+
+static const struct node *node_of(const struct mqtt_session *session)
+{
+    return session->shard->broker->node;
+}
+
+static void look_again_later(struct mqtt_session *session)
+{
+    if (!timer_is_running(&session->timer))
+        mqtt_session_wake_in(session, MAJORITY_POLL_MS);
+}
+
+/* The wait for another node's connection begins only now, however long the probe took. */
+static void on_probed(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_session *session = operation->context;
+
+    session->claim_until_ms = here->shard->now_ms + MQTT_CLAIM_MS;
+    mqtt_session_go_on(operation);
+}
+
+static void start_probe(struct mqtt_session *session)
+{
+    agreed_refresh_start(session->shard->broker,
+                         &(struct operation){.done = on_probed, .context = session});
+}
+
+/* Older nodes know no guards (session_guard.h), so a late record could replace that of a persistent session there. */
+static bool may_go_without_majority(const struct mqtt_session *session)
+{
+    const struct node *node = node_of(session);
+
+    return session_record_has_guards(node) && agreed_is_alone(node->agreed) &&
+           !mqtt_any_durable_queue(session);
+}
+
+bool mqtt_majority_lets_pass(const struct mqtt_session *session,
+                             const struct session_record *stored)
+{
+    return session_record_is_clean(stored) && session->next->request->expiry_s == 0 &&
+           may_go_without_majority(session);
+}
+
+/* A record that was passed over may have changed in the meantime, which this node must see before it replaces it. */
+bool mqtt_majority_holds_record(struct mqtt_session *session)
+{
+    bool must_wait =
+        session->exists && session_record_is_clean(&session->record) &&
+        (may_go_without_majority(session) ||
+         (session->has_passed_record && agreed_may_be_outdated(session->shard->broker)));
+
+    if (must_wait)
+        look_again_later(session);
+    return must_wait;
+}
+
+/* Would `next` close a connection on any node, or end a persistent session? */
+static bool would_displace(const struct mqtt_session *session)
+{
+    const struct node *node = node_of(session);
+    struct session_record stored;
+
+    if (session->conn)
+        return true;
+    if (!session_record_read(broker_view(session->shard->broker, session->vhost), session->item.key,
+                             &stored))
+        return false;
+    if (session->next->clean_start && !session_record_is_clean(&stored))
+        return true;
+    return stored.home != node->home && stored.ended_ms == 0 && peer_home_is_up(node, stored.home);
+}
+
+bool mqtt_majority_check_next(struct mqtt_session *session)
+{
+    const struct node *node = node_of(session);
+    bool has_shares = session->is_ours && session->record.shares.len > 0;
+    struct refusal refusal;
+
+    if (!node->agreed)
+        return false;
+    if (agreed_check(node, &refusal) != 0) {
+        if (session->next->request->expiry_s > 0 || has_shares || !may_go_without_majority(session))
+            mqtt_session_refuse_next(session, refusal.text);
+        return false;
+    }
+    if (!agreed_lacks_majority(node) && (session->has_probed || !would_displace(session)))
+        return false;
+    session->has_probed = true;
+    start_probe(session);
+    return true;
+}
+
+bool mqtt_majority_await_late_write(struct mqtt_session *session)
+{
+    if (!session->has_late_write || session->exists)
+        return false;
+    if (agreed_lacks_majority(node_of(session))) {
+        look_again_later(session);
+        return false;
+    }
+    session->has_late_write = false;
+    start_probe(session);
+    return true;
+}

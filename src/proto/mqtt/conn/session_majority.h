@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a session does while its node has no majority, or may just have lost it. */
+#ifndef TOKKI_MQTT_SESSION_MAJORITY_H
+#define TOKKI_MQTT_SESSION_MAJORITY_H
+
+#include "proto/mqtt/conn/session.h"
+
+/* Without a majority no record can be written. A clean session has no messages that two nodes could disagree about, so its
+ * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
+ * client id meanwhile, one then gives up.
+ *
+ * Any other CONNECT is refused, and must leave no trace. A change that times out still takes effect later, so a CONNECT that
+ * would close a connection or end a session first makes sure that the majority answers. */
+
+static inline bool session_record_is_clean(const struct session_record *record)
+{
+    return record->expiry_s == 0 && record->shares.len == 0;
+}
+
+/* May `next` begin a session here, although another node's record `stored` cannot be replaced now? */
+bool mqtt_majority_lets_pass(const struct mqtt_session *session,
+                             const struct session_record *stored);
+/* Returns true if the changed record must not be written yet. The session then wakes up to try again. */
+bool mqtt_majority_holds_record(struct mqtt_session *session);
+
+/* These two are steps: they return true when they have started a request. */
+
+/* Refuses `next` if it needs a majority that is missing, or finds out whether there is one. */
+bool mqtt_majority_check_next(struct mqtt_session *session);
+/* Keeps an ended session until a write that has timed out can no longer arrive, so that its record is deleted. A record
+ * without a session would count as that of a crash, and its will would be published. */
+bool mqtt_majority_await_late_write(struct mqtt_session *session);
+
+#endif
