@@ -152,10 +152,12 @@ def health_checks_and_metrics_notice_a_dead_etcd():
     try:
         until(lambda: voters_of(a) == (503, ["external etcd"], [0, 1]), "a missing voter", 3 * PATIENCE)
         Api(a.http_port()).get("/healthchecks/node")  # Load balancers keep the node, whose queues still work.
+        assert "external etcd takes no" in a.ctl("cluster_status")
     finally:
         etcd.start()
     for node in a, b:
         until(lambda: voters_of(node) == healthy and can_change(node), "the voter's return", 3 * PATIENCE)
+        assert "external etcd takes no" not in node.ctl("cluster_status")
 
 
 @check

@@ -104,7 +104,7 @@ int task_status(const struct errand *errand)
             json_object_set(json_array_get(nodes, at), "status", replies[i].body);
         json_decref(replies[i].body);
     }
-    life_add_warnings(errand->life, &roll, nodes);
+    life_add_warnings(errand->life, errand->node, &roll, nodes);
     if (has_thread)
         pthread_join(thread, NULL);
     else if (!roll.has_external_etcd)

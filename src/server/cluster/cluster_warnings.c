@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What cluster_status and the log warn of: a cluster of two nodes, a lone witness, a split cluster, and sole copies. */
+/* What cluster_status and the log warn of: a cluster of two nodes, a lone witness, a split cluster, an external etcd's outage, and sole copies. */
 #include "server/cluster/cluster_life_internal.h"
 
 #include "admin/api/node/unreplicated.h"
 #include "base/log.h"
+#include "broker/metadata/agreed.h"
 
 #include <string.h>
 
@@ -40,19 +41,20 @@ static void mark_foreign(json_t *node, const char *name)
             name));
 }
 
-void life_add_warnings(const struct cluster_life *life, const struct roll *roll, json_t *nodes)
+void life_add_warnings(const struct cluster_life *life, const struct node *node,
+                       const struct roll *roll, json_t *nodes)
 {
     uint32_t running = 1;
     json_t *own = NULL;
 
     for (uint32_t i = 0; i < roll->count; i++) {
-        json_t *node = json_array_get(nodes, i);
-        const json_t *status = json_object_get(node, "status");
+        json_t *row = json_array_get(nodes, i);
+        const json_t *status = json_object_get(row, "status");
         const json_t *history = json_object_get(status, "history");
         if (strcmp(roll->nodes[i].name, life_name(life)) == 0)
-            own = node;
+            own = row;
         else if (history && (uint64_t)json_integer_value(history) != roll->cluster)
-            mark_foreign(node, roll->nodes[i].name);
+            mark_foreign(row, roll->nodes[i].name);
         else if (status)
             running++;
     }
@@ -60,6 +62,11 @@ void life_add_warnings(const struct cluster_life *life, const struct roll *roll,
         json_object_set_new(
             own, "warning",
             json_string("Only two nodes run; " PAIR_RISK ". Start " PAIR_REMEDY "."));
+    if (own && node && roll->has_external_etcd && agreed_lacks_majority(node))
+        json_object_set_new(
+            own, "warning",
+            json_string("The external etcd takes no changes from this node, so "
+                        "nothing can be declared and no queue fails over: see the node's log."));
 }
 
 void cluster_life_note_sole_copies(struct cluster_life *life, const struct node *node)
