@@ -92,23 +92,25 @@ def a_persistent_session_is_neither_begun_nor_resumed_nor_ended():
 @check
 def each_id_has_one_connection_when_etcd_is_back():
     twins = [b.client("twin"), c.client("twin")]
-    doubles = [clients["double"], c.client("double")]
+    doubles = [clients["double"], c.client("double", will=will_of("double"))]
     for node in nodes:
         node.signal_etcd(signal.SIGCONT)
     for pair in twins, doubles:
         until(lambda: sum(map(is_open, pair)) == 1, "the end of one connection", 6 * PATIENCE)
     assert is_open(doubles[1])
+    clients["double"] = doubles[1]
 
 
 @check
 def the_sessions_of_the_outage_are_like_any_other():
     for node in nodes:
         until(lambda: node.tool("add_vhost", "allowed")[0] == 0, "the majority", 3 * PATIENCE)
-    for name in "stayer", "mover":
-        clients[name].subscribe(name)
+    for name, client in clients.items():
+        client.subscribe(name)
         eq(c.client().publish(name, "hello"), 0)
-        clients[name].gets("hello")
-        c.client(name)
+        client.gets("hello")
+    for name in "stayer", "double":  # Only these two are known to have their records by now.
+        b.client(name)
         clients[name].ends(TAKEN_OVER)
         reader.gets(name)
 
