@@ -20,6 +20,8 @@ KNOWN = {
     "Tokens with unknown keys cause at most one download in 5 seconds, which starts at the discovery document.":
         r": unknown key: .*: (adds|lacks) GET https:/(keys|\.well-known)",
     # ---- TokkiMQ accepts what the operator has meant
+    "A bad signature causes a download, at most every 5 seconds, since an old key id may have a new key.":
+        r" an issuer: forged: .*: adds GET https:/(keys|\.well-known)",
     "A user without one of the preferred claims is named by sub, as in RabbitMQ 3.13, and not 'unknown'.":
         r"^oauth2 with filed keys: .*: allowed as unknown \S+ against allowed as erin ",
     "additional_scopes_key may name a claim that has dots, as in RabbitMQ 3.13.": r": dotted name: .* against allowed",
