@@ -4,10 +4,12 @@
 import base64
 import hashlib
 import json
+import os
+import subprocess
 import urllib.request
 
 from configured import Configured, run_tool
-from harness import TOKKI, check, eq, main, skip, until
+from harness import TOKKI, check, eq, lacks, main, skip, until
 from management import Api
 from wire import connect
 
@@ -32,6 +34,19 @@ def health_checks():
         broker.ctl("stop_app")
         for name in checks:
             broker.diagnostics(name, code=64)
+
+
+@check
+def an_interface_has_its_broadcast_address():
+    if os.geteuid() != 0:
+        lacks("needs root for a network namespace")
+    tool = os.path.join(os.path.dirname(os.environ["TOKKI_BIN"]), "rabbitmq-diagnostics")
+    script = (
+        "ip link add near type veth peer name far && ip address add 10.1.0.1/24 broadcast + dev near && "
+        '"$0" list_network_interfaces --offline --formatter json'
+    )
+    listed = json.loads(subprocess.check_output(["unshare", "--net", "sh", "-c", script, tool]))["interfaces"]
+    eq((listed["near"].get("broadaddr"), listed["far"].get("broadaddr")), (["10.1.0.255"], None))
 
 
 @check

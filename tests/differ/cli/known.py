@@ -62,7 +62,7 @@ KNOWN = [
     # Other members and forms of JSON.
     r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags)$",
     r"^cluster_status: lacks \w+ \.feature_flags\[\]\.callbacks$",
-    r"^list_network_interfaces: lacks str \S*\.(addr|hwaddr|netmask|message)$",
+    r"^list_network_interfaces: lacks str \S*\.(addr|broadaddr|hwaddr|netmask|message)$",
     r"^(resolver_info: lacks str \.resolver\.lookup|rebalance: lacks dict )$",
     # RabbitMQ prints Erlang's or Elixir's form of a value.
     r"^(certificates|list_deprecated_features): (lacks|adds) (#\{\}|\[|\]|\[\]|Output)$",

@@ -91,6 +91,9 @@ static json_t *describe_interfaces(const struct ifaddrs *each)
             add_hardware(interface, (const struct sockaddr_ll *)(const void *)each->ifa_addr);
         if (address_text(each->ifa_netmask, text, sizeof text))
             add(interface, "netmask", text);
+        if ((each->ifa_flags & IFF_BROADCAST) &&
+            address_text(each->ifa_broadaddr, text, sizeof text))
+            add(interface, "broadaddr", text);
     }
     return interfaces;
 }
