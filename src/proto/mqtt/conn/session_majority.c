@@ -15,12 +15,6 @@ static const struct node *node_of(const struct mqtt_session *session)
     return session->shard->broker->node;
 }
 
-static void look_again_later(struct mqtt_session *session)
-{
-    if (!timer_is_running(&session->timer))
-        mqtt_session_wake_in(session, MAJORITY_POLL_MS);
-}
-
 /* The wait for another node's connection begins only now, however long the probe took. */
 static void on_probed(struct operation *operation, struct broker_shard *here)
 {
@@ -60,8 +54,8 @@ bool mqtt_majority_holds_record(struct mqtt_session *session)
         (may_go_without_majority(session) ||
          (session->has_passed_record && agreed_may_be_outdated(session->shard->broker)));
 
-    if (must_wait)
-        look_again_later(session);
+    if (must_wait && !timer_is_running(&session->timer))
+        mqtt_session_wake_in(session, MAJORITY_POLL_MS);
     return must_wait;
 }
 
@@ -106,7 +100,8 @@ bool mqtt_majority_await_late_write(struct mqtt_session *session)
     if (!session->has_late_write || session->exists)
         return false;
     if (agreed_lacks_majority(node_of(session))) {
-        look_again_later(session);
+        /* This replaces the expiry timer, which is due at once for a session that has ended. */
+        mqtt_session_wake_in(session, MAJORITY_POLL_MS);
         return false;
     }
     session->has_late_write = false;
