@@ -21,7 +21,8 @@ struct discovery_backend {
     /* NULL, both: nodes do not register. A registration ends by itself after `*ttl_s`. */
     int (*announce)(struct discovery_call *call, uint32_t *ttl_s);
     int (*withdraw)(struct discovery_call *call);
-    /* Asks whether the registry still has this node. It is NULL if the registry restores lost entries by itself. */
+    /* Asks whether this node is still registered, so that it can register again before its renewal is due. Only the etcd
+     * backend has this function; it is NULL for the others. */
     int (*find_self)(struct discovery_call *call, bool *is_listed);
 };
 

@@ -583,7 +583,7 @@ static void end_program(void *context)
         log_error("cannot stop the program; stop its process yourself", "errno=%d", errno);
 }
 
-/* The caller holds http_mutex. */
+/* Reads the file of enabled plugins, and opens or closes the HTTP ports to match it. The caller holds http_mutex. */
 static int follow_http_plugins(struct program *program, struct lines *reasons)
 {
     plugin_set enabled;

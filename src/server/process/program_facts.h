@@ -12,8 +12,10 @@
  * The caller owns the result. Thread: main. */
 json_t *program_find_files(const struct configuration *configuration);
 
-/* Both as struct program_access says (admin/request/program.h). `files` is what program_find_files has returned. */
+/* Returns the version, pid and uptime for `status`, with a copy of `files` from program_find_files. It touches no file system.
+ * The caller owns the result. */
 json_t *program_describe(const json_t *files, uint64_t started_ms);
+/* Returns the settings in the form that struct program_access describes (admin/request/program.h). */
 json_t *program_settings(struct configuration *configuration, const struct limits *limits);
 
 #endif

@@ -40,12 +40,13 @@ struct mqtt_session {
     /* Without a majority, this node has passed over the record of a clean session at `passed_home`. */
     uint32_t passed_home;
     bool has_passed_record;
-    bool is_wanted;       /* another node has asked for the end of `conn` */
-    bool is_ours;         /* this node is responsible, and `record` is valid */
-    bool exists;          /* it has begun and not ended */
-    bool is_ending;       /* its parts are being deleted */
-    bool has_lost_part;   /* That deletion has begun, and so must be completed. */
-    bool has_probed;      /* The majority was probed for `next`. */
+    bool is_wanted; /* another node has asked for the end of `conn` */
+    bool is_ours;   /* this node is responsible, and `record` is valid */
+    bool exists;    /* it has begun and not ended */
+    bool is_ending; /* its parts are being deleted */
+    bool
+        has_lost_part; /* A queue or subscription is gone, so the session's end cannot be cancelled. */
+    bool has_probed;      /* This node has asked etcd for a majority since `next` arrived. */
     bool has_late_write;  /* A write of the record has failed, but may still take effect. */
     bool is_stored;       /* the catalog has a record with this node as home */
     bool is_dirty;        /* `record` has changed since then */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sessions ask the agreement whether changes get through, and probe it with empty entries. */
+/* To learn whether a majority answers, a session writes an empty entry to etcd, which does no harm if it arrives late. */
 #include "proto/mqtt/conn/session_majority.h"
 
 #include "broker/metadata/agreed.h"

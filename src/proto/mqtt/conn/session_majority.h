@@ -17,18 +17,18 @@ static inline bool session_record_is_clean(const struct session_record *record)
     return record->expiry_s == 0 && record->shares.len == 0;
 }
 
-/* May `next` begin a session here, although another node's record `stored` cannot be replaced now? */
+/* May the waiting CONNECT begin a session here, although another node's record `stored` cannot be replaced now? */
 bool mqtt_majority_lets_pass(const struct mqtt_session *session,
                              const struct session_record *stored);
 /* Returns true if the changed record must not be written yet. The session then wakes up to try again. */
 bool mqtt_majority_holds_record(struct mqtt_session *session);
 
-/* These two are steps: they return true when they have started a request. */
-
-/* Refuses `next` if it needs a majority that is missing, or finds out whether there is one. */
+/* Refuses the waiting CONNECT (`session->next`) if it needs a majority and this node has none. Returns true if it has begun
+ * to ask etcd whether there is one; the session takes its next step after the answer. */
 bool mqtt_majority_check_next(struct mqtt_session *session);
 /* Keeps an ended session until a write that has timed out can no longer arrive, so that its record is deleted. A record
- * without a session would count as that of a crash, and its will would be published. */
+ * without a session would count as that of a crash, and its will would be published. Returns true if it has begun to ask
+ * etcd for the changes that this node has missed. */
 bool mqtt_majority_await_late_write(struct mqtt_session *session);
 
 #endif
