@@ -92,6 +92,23 @@ def an_application_can_reconnect():
 
 
 @check
+def subscribers_and_reply_queues_need_no_etcd():
+    subscriber, publisher = channel(a), channel(c)
+    publisher.rpc("confirm.select")
+    subscriber.bind(queue := subscriber.queue(), "x", "news")
+    for exchange, key in ("x", "news"), ("", queue):
+        publisher.publish(exchange, key, b"during the outage", mandatory=True)
+        publisher.wait("basic.ack")
+        eq(subscriber.get(queue).body, b"during the outage")
+    subscriber.rpc("queue.unbind", queue=queue, exchange="x", routing_key="news")
+    publisher.publish("x", "news", b"unbound", mandatory=True)
+    publisher.wait("basic.return")
+    subscriber.rpc("queue.delete", queue=queue)
+    publisher.publish("", queue, b"deleted", mandatory=True)
+    publisher.wait("basic.return")
+
+
+@check
 def all_nodes_agree_when_etcd_is_back():
     for host in hosts:
         host.signal_etcd(signal.SIGCONT)

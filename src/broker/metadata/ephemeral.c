@@ -23,7 +23,7 @@ bool ephemeral_is_possible(const struct node *node)
 {
     const struct ephemeral *self = ephemeral_of(node);
 
-    return node->agreed && !agreed_lacks_majority(node) &&
+    return node->agreed && !atomic_load(&node->agreed->is_lost) &&
            !peers_have_older(node, PEER_VERSION_EPHEMERAL) &&
            atomic_load(&self->acknowledged) >= self->overdue;
 }

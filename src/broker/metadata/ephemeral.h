@@ -16,8 +16,8 @@
  * 2. A node applies a change only when it has applied the agreement as far as the home had. The home also passes on the
  *    agreed commands that remove something of these queues. So both ways end in the same catalog, however they interleave.
  * 3. A change is answered when every other node has it, or does not run. If one is silent or out of reach, the
- *    change takes the agreed way after all. So it is refused without a majority, and a node that was frozen or cut off
- *    finds it in etcd.
+ *    change takes the agreed way after all. So it is refused in a minority, and a node that was frozen or cut off
+ *    finds it in etcd. While the nodes answer each other, these queues work even if etcd is down.
  * 4. A new link begins with the home's whole set, which replaces what the other node had of it. A node that starts waits
  *    for the sets of the nodes that it reaches, and for their copies of the other sets. When a link breaks the queues stay, so
  *    publishes to them are refused and not dropped. They end when a majority has lost the home for long (proto/peer/absence.h).

@@ -255,10 +255,11 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
     struct catalog_command command = {.kind = CATALOG_QUEUE_DECLARE,
                                       .vhost = declare->vhost->name,
                                       .vhost_incarnation = declare->vhost->incarnation};
+    bool is_ephemeral = can_be_ephemeral(declare, here->node);
 
     operation->is_audited = declare->durable && !queue_name_is_hidden(declare->name);
     if (check_room(declare, here->node) != 0 ||
-        agreed_check(here->node, &operation->refusal) != 0) {
+        (!is_ephemeral && agreed_check(here->node, &operation->refusal) != 0)) {
         operation_return(operation, here);
         return;
     }
@@ -301,7 +302,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .shard = declare->placement,
         .slot = declare->slot,
     };
-    if (can_be_ephemeral(declare, here->node)) {
+    if (is_ephemeral) {
         command.queue_declare.incarnation = ephemeral_new_incarnation(here->node);
         ephemeral_decide(operation, here, &command, declare_applied, declare_await_nodes);
     } else {

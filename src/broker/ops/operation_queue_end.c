@@ -224,6 +224,15 @@ static void note_count(struct queue_delete *delete, uint64_t ready)
         delete->message_count = (uint32_t)MIN(ready, (uint64_t)UINT32_MAX);
 }
 
+/* The home deletes such a queue by itself, so it needs no majority. */
+static bool is_ephemeral(struct broker_shard *here, const struct queue_delete *delete)
+{
+    const struct queue_record *queue =
+        view_find_queue(broker_view(here, delete->vhost), delete->name);
+
+    return queue && queue->is_ephemeral && queue->ref.incarnation == delete->queue.incarnation;
+}
+
 static void delete_decide(struct operation *operation, struct broker_shard *here);
 
 /* On the shard of this node's copy. */
@@ -326,7 +335,7 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         delete_none(operation, here);
         return;
     }
-    if (agreed_check(here->node, &operation->refusal) != 0) {
+    if (!is_ephemeral(here, delete) && agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
         return;
     }
