@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
-# Clients with clean sessions connect and publish while etcd is down, and their ids are unique again when it is back.
+# Clients with clean sessions connect, publish and subscribe while etcd is down, and their ids are unique again when it is back.
 import signal
 import time
 
 from harness import PATIENCE, check, eq, main, until
 from mqtt_brokers import MqttNode
-from mqtt_wire import Client
+from mqtt_wire import UNSUBSCRIBE, Client, binary, packet, u16
 
-UNAVAILABLE, TAKEN_OVER = 0x88, 0x8E
+NO_SUBSCRIBERS, FAILED, UNAVAILABLE, TAKEN_OVER = 0x10, 0x83, 0x88, 0x8E
 nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
 b.join(a)
 c.join(a)
@@ -16,6 +16,11 @@ reader = a.client("reader").subscribe("data")
 a.lasting("keeper").subscribe("kept").disconnect()
 listener = a.lasting("listener").subscribe("other")
 clients = {name: a.client(name) for name in ("stayer", "mover", "double")}
+a.api.put("/users/strict", {"password": "secret", "tags": ""})
+a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|qos[01]$"))
+a.client().publish("state", "on", retain=True)
+earlier = {version: b.client(version=version).subscribe("old") for version in (4, 5)}
+subscribers = []
 
 
 def is_open(client):
@@ -62,6 +67,30 @@ def new_clients_publish():
         reader.gets("reading")
         client.disconnect()
     eq(b.client().publish("kept", "during the outage"), 0)
+
+
+@check
+def new_clients_subscribe():
+    for node, version, name in (a, 4, None), (b, 5, None), (c, 5, "가" * 76), (c, 5, "가" * 75 + "나"):
+        subscribers.append(node.client(name, version=version).subscribe("news/+").subscribe("flash", 0))
+        subscribers[-1].subscribe("state").gets("on")
+        subscribers[-1].unsubscribe("state")
+    for node in nodes:
+        for topic in "state", "flash", "news/1":
+            node.client().publish(topic, topic)
+        for client in subscribers:
+            eq({client.receive().payload for _ in range(2)}, {b"flash", b"news/1"})
+
+
+@check
+def a_client_whose_subscription_cannot_change_is_told_to_connect_again():
+    earlier[5].subscribe("new", granted=FAILED).ends(FAILED)
+    b.client(earlier[5].id).subscribe("old").subscribe("new").disconnect()
+    earlier[4].write(packet(UNSUBSCRIBE, u16(9) + binary("old"), 2))
+    eq(earlier[4].file.read(), b"", "an UNSUBACK, which MQTT 3 takes for a success")
+    strict = a.client(login=("strict", "secret")).subscribe("new", granted=FAILED)
+    assert "no majority" in strict.suback.props["text"]
+    strict.ends(FAILED)
 
 
 @check
@@ -113,6 +142,21 @@ def the_sessions_of_the_outage_are_like_any_other():
         b.client(name)
         clients[name].ends(TAKEN_OVER)
         reader.gets(name)
+
+
+@check
+def the_subscriptions_of_the_outage_last_and_end_like_any_other():
+    for client in subscribers:
+        client.subscribe("later")
+    for topic in "news/2", "later":
+        eq(a.client().publish(topic, topic), 0)
+        for client in subscribers:
+            client.gets(topic)
+    for client in subscribers:
+        client.disconnect()
+    for node in nodes:
+        until(lambda: node.client().publish("news/3", "unheard") == NO_SUBSCRIBERS, "the end of the queues")
+    a.client(login=("strict", "secret")).subscribe("new")
 
 
 @check

@@ -36,6 +36,7 @@ struct mqtt_request {
     struct key_list retained; /* for the filter in work ... */
     size_t retained_sent;     /* ... and the bytes of this list that are done */
     bool was_subscribed;
+    bool has_met_outage; /* A filter was refused because a majority or a queue is down. */
     uint32_t answered;
     uint8_t reasons[];
 };

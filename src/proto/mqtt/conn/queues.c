@@ -4,9 +4,11 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/metadata/agreed.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/state/names.h"
 #include "core/catalog/binding.h"
 #include "core/routing/topic.h"
 #include "core/table.h"
@@ -15,6 +17,8 @@
 #include <stdio.h>
 
 #define VARIANT_MAX 99U
+/* A random variant has this bit, so it is never one of those that are counted. */
+#define VARIANT_RANDOM 0x80000000U
 #define ARGUMENTS_ROOM 64U
 #define BINDING_KEY_ROOM (32U + UINT8_MAX)
 
@@ -29,6 +33,9 @@ struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_q
         snprintf(suffix, sizeof suffix, "qos%u", kind);
     else
         snprintf(suffix, sizeof suffix, "qos%u-%u", kind, variant);
+    if (variant & VARIANT_RANDOM) /* The variant alone makes the name unique. */
+        session_key =
+            str_cut_utf8(session_key, UINT8_MAX - strlen(MQTT_QUEUE_PREFIX) - strlen(suffix));
     mqtt_name_join(out, STR(MQTT_QUEUE_PREFIX), session_key, str_from_c(suffix));
     return mqtt_name_str(out);
 }
@@ -136,6 +143,23 @@ bool mqtt_avoid_foreign_queues(struct mqtt_session *session)
     return session->record.variant != variant;
 }
 
+/* The nodes need no etcd for exclusive queues whose names nobody can guess (broker/metadata/ephemeral.h). So a clean session
+ * gets such names if it declares its first queue during an outage. Its record can do without them, because they end with
+ * the connection. */
+static void adapt_queue_names(struct mqtt_session *session)
+{
+    const struct agreed *agreed = session->shard->broker->node->agreed;
+    bool needs_random = agreed && session->record.expiry_s == 0 && agreed_is_alone(agreed);
+
+    if (needs_random == ((session->record.variant & VARIANT_RANDOM) != 0) ||
+        mqtt_queue_find(session, MQTT_QUEUE_QOS0) || mqtt_queue_find(session, MQTT_QUEUE_QOS1))
+        return;
+    if (needs_random)
+        session->record.variant = (uint32_t)token_generate() | VARIANT_RANDOM;
+    else
+        mqtt_choose_queue_names(session);
+}
+
 /* ---- queues ---- */
 
 void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,
@@ -155,12 +179,25 @@ void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,
     queue_declare_start(conn->client.broker, &request);
 }
 
+/* A permission may cover only the usual names. The client then has to wait for the majority, and is told so. */
+static void on_declared(struct operation *operation, struct broker_shard *here)
+{
+    struct refusal outage;
+
+    if (CONTAINER_OF(operation, struct queue_declare, operation)->is_server_named &&
+        operation->refusal.code == REFUSAL_ACCESS_REFUSED && agreed_check(here->node, &outage) != 0)
+        operation->refusal = outage;
+    mqtt_request_done(operation, here);
+}
+
 static void declare(struct mqtt_conn *conn, enum mqtt_queue kind, struct str name)
 {
-    struct queue_declare request = {.operation = mqtt_request_operation(conn),
+    struct queue_declare request = {.operation = client_operation(&conn->client, on_declared),
                                     .vhost = conn->channel.vhost,
                                     .name = name,
-                                    .exclusive = true};
+                                    .exclusive = true,
+                                    .is_server_named =
+                                        (conn->session->record.variant & VARIANT_RANDOM) != 0};
     uint32_t backlog_max = conn->shard->settings->qos0_backlog_max;
     uint8_t arguments[ARGUMENTS_ROOM];
     struct writer w = writer_of(arguments, sizeof arguments);
@@ -193,9 +230,10 @@ int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch, ope
 int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
 {
     struct mqtt_name text;
-    struct str name =
-        mqtt_queue_name(conn->session_key, conn->session->record.variant, kind, &text);
+    struct str name;
 
+    adapt_queue_names(conn->session);
+    name = mqtt_queue_name(conn->session_key, conn->session->record.variant, kind, &text);
     if (!mqtt_queue_find(conn->session, kind)) {
         declare(conn, kind, name);
         return ERR_AGAIN;

@@ -336,6 +336,15 @@ static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct 
     return 0;
 }
 
+/* A queue that is down is refused like a missing exchange, which only an operator can mend. */
+static bool is_outage(const struct mqtt_conn *conn, const struct refusal *refusal)
+{
+    const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
+
+    return refusal->code == REFUSAL_INTERNAL_ERROR ||
+           (refusal->code == REFUSAL_NOT_FOUND && view_find_exchange(view, conn->shard->exchange));
+}
+
 /* The text of the last refusal stays for the answer. */
 static void finish_wish(struct mqtt_conn *conn, enum mqtt_type type, const struct wish *wish)
 {
@@ -347,11 +356,12 @@ static void finish_wish(struct mqtt_conn *conn, enum mqtt_type type, const struc
     else if (type == MQTT_UNSUBSCRIBE && !request->was_subscribed)
         reason = MQTT_NO_SUBSCRIPTION;
     request->reasons[request->answered++] = reason;
+    request->has_met_outage |= is_outage(conn, &request->refusal);
     request->refusal.code = REFUSAL_NONE;
     request->step = 0;
 }
 
-static void answer(struct mqtt_conn *conn, enum mqtt_type type)
+static void write_answer(struct mqtt_conn *conn, enum mqtt_type type)
 {
     const struct mqtt_request *request = conn->request;
     struct mqtt_ack ack = {.id = request->packet.id};
@@ -363,12 +373,25 @@ static void answer(struct mqtt_conn *conn, enum mqtt_type type)
         ack.properties = mqtt_reason_string(conn, request->refusal.text, bytes, room);
     mqtt_write_suback(&w, conn->version, type, &ack, str_of(request->reasons, request->answered));
     mqtt_output_end(conn, &w);
+}
+
+/* Most clients subscribe once for each connection and never read the answer. So an outage ends the connection,
+ * as in RabbitMQ, or they would stay without messages when it is over. An UNSUBACK of MQTT 3 cannot report one at all. */
+static void answer(struct mqtt_conn *conn, enum mqtt_type type)
+{
+    const struct mqtt_request *request = conn->request;
+    bool has_failed = request->has_met_outage && (type == MQTT_SUBACK || conn->version != MQTT_5);
+
+    if (type == MQTT_SUBACK || !has_failed)
+        write_answer(conn, type);
     if (request->refusal.text[0])
         client_log(&conn->client, LOG_ERROR, "a topic filter is refused: %s",
                    request->refusal.text);
     if (memchr(request->reasons, MQTT_NOT_AUTHORIZED, request->answered) &&
         conn->shard->settings->disconnects_unauthorized)
         mqtt_fail(conn, MQTT_NOT_AUTHORIZED, "a topic filter is not authorized");
+    else if (has_failed)
+        mqtt_fail(conn, MQTT_UNAVAILABLE, "a subscription cannot be changed now");
     mqtt_sys_watch(conn);
     mqtt_request_end(conn);
 }
