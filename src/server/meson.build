@@ -15,6 +15,7 @@ server_sources += files(
   'cluster/cluster_joining.c',
   'cluster/cluster_life.c',
   'cluster/cluster_links.c',
+  'cluster/cluster_outsiders.c',
   'cluster/cluster_reach.c',
   'cluster/cluster_send_on.c',
   'cluster/cluster_stamp.c',

@@ -290,6 +290,25 @@ def a_new_node_founds_no_second_cluster_in_an_emptied_etcd():
 
 
 @check
+def both_sides_warn_if_a_new_node_was_faster_than_the_running_ones():
+    newcomer = Node("m", starts=False)
+    newcomer.configure(SETTINGS)
+    a.freeze()
+    try:
+        etcd.as_root("kv/deleterange", key=encoded("/shop/"), range_end=encoded("/shop0"))
+        newcomer.start()
+    finally:
+        a.thaw()
+    for node, other in (a, newcomer), (newcomer, a):
+        node.await_log("SPLIT CLUSTER")
+        (warning,) = node.status()["warnings"]
+        assert warning.startswith("SPLIT CLUSTER") and other.name in warning, warning
+    eq(newcomer.nodes(), ("m", "m"))
+    eq(newcomer.halt(), [])
+    until(lambda: "SPLIT" not in a.ctl("cluster_status"), "the end of the warning", 3 * PATIENCE)
+
+
+@check
 def etcd_loses_its_data():
     etcd.kill()
     etcd.begin()

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "server/cluster/cluster_outsiders.h"
 #include "server/cluster/cluster_stamp.h"
 #include "server/node/cluster_state.h"
 
@@ -495,6 +496,7 @@ int cluster_life_enter(struct cluster_life *life, bool is_blank, bool (*goes_on)
 
 void cluster_life_leave(struct cluster_life *life)
 {
+    cluster_outsiders_stop(life);
     life_close_etcd(life);
     life->serves = false;
     life->keeps_metadata = false;
@@ -548,4 +550,5 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
     /* The stamp comes last, since it would make the snapshot of an earlier history count for this one. */
     if (node->settings.agreed)
         cluster_stamp_start(life, node);
+    cluster_outsiders_start(life);
 }

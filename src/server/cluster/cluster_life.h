@@ -36,6 +36,7 @@ struct cluster_life {
     struct membership *membership;         /* NULL: not started, or etcd is external */
     char keys[AGREEMENT_PREFIX_MAX + 1];   /* prefix of the agreement's keys in an external etcd */
     struct registration *registration;     /* NULL: none */
+    struct chore *outsider_watch;          /* cluster_outsiders.h; NULL: none */
     struct stamper *stamper;               /* cluster_stamp.h; NULL: none */
     uint64_t first_incarnation;            /* the catalog's last one when this node started */
     _Atomic enum seeking seeking;
@@ -58,6 +59,7 @@ struct cluster_life {
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
     json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
     struct awaited_nodes awaited; /* The mutex guards this, too. */
+    char outsiders[AWAITED_MAX];  /* So it does these names, which are separated by commas. */
 };
 
 /* Learns from the data directory whether it is in a cluster. Errors are told. */

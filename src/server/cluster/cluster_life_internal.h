@@ -144,8 +144,8 @@ MUST_CHECK int life_put_founder(struct cluster_life *life, struct node *node);
 void life_warn_of_pair(const struct roll *roll);
 void life_warn_of_lone_witness(const struct cluster_life *life, const struct roll *roll);
 /* Give a "warning" to those of `nodes` (task_status) that an operator has to look at. `node` is NULL if it is stopped. */
-void life_add_warnings(const struct cluster_life *life, const struct node *node,
-                       const struct roll *roll, json_t *nodes);
+void life_add_warnings(struct cluster_life *life, const struct node *node, const struct roll *roll,
+                       json_t *nodes);
 
 /* ---- cluster_etcd.c ---- */
 

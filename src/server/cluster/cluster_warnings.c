@@ -41,8 +41,31 @@ static void mark_foreign(json_t *node, const char *name)
             name));
 }
 
-void life_add_warnings(const struct cluster_life *life, const struct node *node,
-                       const struct roll *roll, json_t *nodes)
+/* A single node has no row, so it gets one for this warning. */
+static void warn_of_outsiders(struct cluster_life *life, json_t *own, json_t *nodes)
+{
+    char names[AWAITED_MAX];
+    const char *earlier = json_string_in(own, "warning");
+
+    pthread_mutex_lock(&life->mutex);
+    memcpy(names, life->outsiders, sizeof names);
+    pthread_mutex_unlock(&life->mutex);
+    if (names[0] == '\0')
+        return;
+    if (!own) {
+        own = json_pack("{s:s, s:s}", "name", life_name(life), "type", "disc");
+        json_array_append_new(nodes, own);
+    }
+    json_object_set_new(
+        own, "warning",
+        json_sprintf("SPLIT CLUSTER: peer discovery lists nodes that run apart from this one, and "
+                     "share nothing with it: %s. Save the messages of the side that you give up, "
+                     "and run stop_app, force_reset, join_cluster and start_app there.%s%s",
+                     names, earlier[0] ? " " : "", earlier));
+}
+
+void life_add_warnings(struct cluster_life *life, const struct node *node, const struct roll *roll,
+                       json_t *nodes)
 {
     uint32_t running = 1;
     json_t *own = NULL;
@@ -67,6 +90,7 @@ void life_add_warnings(const struct cluster_life *life, const struct node *node,
             own, "warning",
             json_string("The external etcd takes no changes from this node, so "
                         "nothing can be declared and no queue fails over: see the node's log."));
+    warn_of_outsiders(life, own, nodes);
 }
 
 void cluster_life_note_sole_copies(struct cluster_life *life, const struct node *node)
