@@ -192,6 +192,20 @@ static void calls_share_the_time_of_a_turn(void **state)
     stop(set);
 }
 
+/* The thread that stops the node may lose its core after any of the requests. */
+static void no_shard_stops_before_all_know_of_it(void **state)
+{
+    struct shard_set *set = shards_open(SHARDS);
+
+    for (uint16_t i = 0; i < SHARDS; i++) {
+        assert_false(set->shards[0]->stopping);
+        atomic_store(&set->shards[i]->stop_requested, true);
+        shard_step(set->shards[0]);
+    }
+    assert_true(set->shards[0]->stopping);
+    shards_close(set);
+}
+
 #define CALLERS 4
 
 struct caller {
@@ -258,6 +272,7 @@ int main(void)
         cmocka_unit_test(who_gives_up_leaves_the_call_to_its_end),
         cmocka_unit_test(the_stop_waits_for_calls_under_way),
         cmocka_unit_test(calls_share_the_time_of_a_turn),
+        cmocka_unit_test(no_shard_stops_before_all_know_of_it),
         cmocka_unit_test(each_call_ends_once_whenever_the_shards_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -312,10 +312,20 @@ static void turn(struct shard *shard, const struct epoll_event *events, int coun
     run_deferred(shard);
 }
 
+/* A shard that stops closes its clients, which the other shards must not take for clients that have left. So it waits until
+ * all have the request, which the last one gets last. */
+static bool may_stop(const struct shard *shard)
+{
+    const struct shard *last = shard->set->shards[shard->set->count - 1];
+
+    return atomic_load_explicit(&shard->stop_requested, memory_order_acquire) &&
+           atomic_load_explicit(&last->stop_requested, memory_order_acquire);
+}
+
 /* True: the shard has ended. */
 static bool stop_if_requested(struct shard *shard)
 {
-    if (!atomic_load_explicit(&shard->stop_requested, memory_order_acquire))
+    if (!may_stop(shard))
         return false;
     if (!shard->stopping) {
         shard->stopping = true;
@@ -450,10 +460,10 @@ static void finish_mail(struct shard_set *set)
 static void stop_first(struct shard_set *set, uint16_t count)
 {
     atomic_store(&set->takes_calls, false);
-    for (uint16_t i = 0; i < count; i++) {
+    for (uint16_t i = 0; i < set->count; i++)
         atomic_store_explicit(&set->shards[i]->stop_requested, true, memory_order_release);
+    for (uint16_t i = 0; i < count; i++)
         shard_wake(set->shards[i]);
-    }
     for (uint16_t i = 0; i < count; i++)
         pthread_join(set->shards[i]->thread, NULL);
     finish_mail(set);
