@@ -14,6 +14,7 @@ sources += files(
   'etcd/member.c',
   'etcd/member_command.c',
   'etcd/member_failure.c',
+  'etcd/member_wal.c',
   'etcd/membership.c',
   'etcd/membership_caller.c',
   'etcd/membership_compare.c',

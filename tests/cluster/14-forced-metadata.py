@@ -63,7 +63,6 @@ def a_node_that_crashed_later_starts_first():
     eq(a.halt(), [])
     b.declare("before-the-crash")
     b.publish("before-the-crash", b"kept")
-    b.ctl("add_vhost", "last")  # etcd writes down that a change is committed together with the next one
     b.power_off()
     c.power_off()
     b.start(wait=False)

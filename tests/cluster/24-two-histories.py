@@ -12,7 +12,6 @@ a, b, c = network.cluster("abc")
 def both_sides_go_on():
     a.declare("old")
     a.publish("old", b"kept")
-    a.ctl("add_vhost", "last")  # etcd writes down that a change is committed together with the next one
     c.kill()  # its member of etcd keeps its data, and the others keep calling it
     network.cut([c], [a, b])
     c.ctl("--data-dir", c.data, "force_boot")

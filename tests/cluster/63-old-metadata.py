@@ -9,6 +9,8 @@ from cluster import Node
 from harness import check, eq, main, until
 from replicated import send
 
+LIMITS = "lower limits could drop messages"
+
 
 def two_nodes(letters):
     """Returns two stopped nodes, of which the first is the only voter, and a snapshot of that one."""
@@ -40,11 +42,16 @@ def stamp_of(node):
         return file.read()
 
 
-def refuses_and_keeps(node, queue, danger="would drop the messages"):
+def refuses(node, queue, danger):
     node.start(wait=False)
     until(lambda: not node.alive(), "the end of the start", 90)
     log = node.log()[node.log_begin:]
     assert b"metadata is older" in log and f"{danger} of queue '{queue}'".encode() in log, log
+    return log
+
+
+def refuses_and_keeps(node, queue, danger="would drop the messages"):
+    refuses(node, queue, danger)
     os.remove(f"{node.data}/cluster.json")
     node.start()
     eq(node.take(queue), b"kept")
@@ -108,7 +115,7 @@ def a_restored_node_keeps_a_queue_that_only_looks_like_one_of_the_present():
     eq(a.stop() + b.stop(), [])
 
 
-def refuses_older_policy(letters, older, newer):
+def go_back_to_an_older_policy(letters, older, newer):
     a, b = map(Node, letters)
     b.join(a)
     stamp = stamp_of(b)
@@ -125,18 +132,30 @@ def refuses_older_policy(letters, older, newer):
     a.kill()
     restore(a, snapshot)
     a.start()
-    refuses_and_keeps(b, "limited", "lower limits could drop messages")
+    return a, b
+
+
+@check
+def an_older_policy_drops_nothing_and_the_newer_one_can_be_forced_after_a_crash():
+    a, b = go_back_to_an_older_policy("pq", '{"max-length": 1}', '{"max-length": 100}')
+    for _ in range(2):  # A service manager starts it again.
+        log = refuses(b, "limited", LIMITS)
+    halt(a)
+    b.ctl("--data-dir", b.data, "force_boot")
+    b.start()
+    a.start()
+    eq((a.take("limited"), a.take("limited")), (b"kept", b"newest"))
+    assert "100" in a.ctl("list_policies") and b"force_boot" in log
     eq(b.stop() + a.stop(), [])
 
 
 @check
-def an_older_policy_drops_nothing():
-    refuses_older_policy("pq", '{"max-length": 1}', '{"max-length": 100}')
-
-
-@check
 def nor_does_one_without_a_dead_letter_exchange():
-    refuses_older_policy("PQ", '{"max-length": 100}', '{"max-length": 100, "dead-letter-exchange": "amq.fanout"}')
+    newer = '{"max-length": 100, "dead-letter-exchange": "amq.fanout"}'
+    a, b = go_back_to_an_older_policy("PQ", '{"max-length": 100}', newer)
+    refuses_and_keeps(b, "limited", LIMITS)
+    assert not os.path.exists(f"{b.data}/etcd/data.kept"), "a later force_boot would return to it"
+    eq(b.stop() + a.stop(), [])
 
 
 def diverge(letters, leave, come_back):

@@ -8,6 +8,7 @@ fuzzers += {
   'conf': files('conf/fuzz_conf.c'),
   'definitions': files('definitions/fuzz_definitions.c'),
   'epmd': files('epmd/fuzz_epmd.c'),
+  'etcd_logs': files('etcd_logs/fuzz_etcd_logs.c'),
   'eval_expressions': files('eval_expressions/fuzz_eval_expressions.c'),
   'frames': files('frames/fuzz_frames.c'),
   'link_clients': files('link_clients/fuzz_link_clients.c'),

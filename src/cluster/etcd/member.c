@@ -3,6 +3,7 @@
  *
  *     <data directory>/etcd/   data/                                        etcd's own
  *                              data.old/                                    the last quarantined data/
+ *                              data.kept/                                   one that force_boot may need
  *                              authority.pem, node.pem, node-key.pem        new with each start
  *                              log, log.0, log.1
  */
@@ -17,6 +18,7 @@
 #include "base/thread.h"
 #include "cluster/etcd/member_command.h"
 #include "cluster/etcd/member_failure.h"
+#include "cluster/etcd/member_wal.h"
 #include "cluster/net/authority.h"
 #include "cluster/util/child.h"
 
@@ -50,7 +52,9 @@
 #define PATIENCE_MS 10000U
 /* So many exits without a good run between them are no accident. */
 #define FAILURES_MAX 3U
+#define MEMBER_WAL MEMBER_DATA "/member/wal"
 #define QUARANTINE MEMBER_DATA ".old"
+#define KEPT MEMBER_DATA ".kept"
 
 enum {
     ENVIRONMENT_NOTICES,
@@ -372,6 +376,18 @@ int member_check(const char *name, char error[MEMBER_ERROR_MAX])
     return find_program_for(name, program, error);
 }
 
+/* etcd repairs a torn end of its log by itself, so the start goes on after a failure. */
+static void keep_last_changes(struct member *member, const char *directory)
+{
+    const char *path = arena_print(&member->texts, "%s/" MEMBER_WAL, directory).data;
+    int rc = member_wal_commit_all(path);
+
+    if (rc != 0)
+        log_warn("this node's etcd may lose the last change before its crash; check the queues "
+                 "and policies that were changed last",
+                 "path='%s' error='%s'", path, err_text(rc));
+}
+
 int member_start(const struct member_setup *setup, struct member **out,
                  char error[MEMBER_ERROR_MAX])
 {
@@ -390,6 +406,8 @@ int member_start(const struct member_setup *setup, struct member **out,
     directory = arena_print(&member->texts, "%s/etcd", setup->directory).data;
     member->command = member_command(&member->texts, program, setup, directory);
     fill_texts(member, setup, directory);
+    if (setup->is_last)
+        keep_last_changes(member, directory);
     rc = make_files(member, setup, directory, error);
     if (rc == 0)
         rc = open_descriptors(member, error);
@@ -450,7 +468,7 @@ bool member_has_data(const char *directory)
     bool has_log = false;
     DIR *files;
 
-    if (path_of(directory, MEMBER_DATA "/member/wal", path) != 0)
+    if (path_of(directory, MEMBER_WAL, path) != 0)
         return false;
     files = opendir(path);
     if (!files)
@@ -491,7 +509,48 @@ int member_erase_all(const char *directory)
 {
     int rc = member_erase(directory);
 
+    if (rc == 0)
+        rc = erase_tree(directory, KEPT);
     return rc == 0 ? erase_tree(directory, QUARANTINE) : rc;
+}
+
+static int move_tree(const char *directory, const char *name, const char *new_name)
+{
+    char from[PATH_MAX];
+    char to[PATH_MAX];
+
+    if (path_of(directory, name, from) != 0 || path_of(directory, new_name, to) != 0)
+        return -ENAMETOOLONG;
+    return rename(from, to) == 0 ? 0 : -errno;
+}
+
+bool member_has_kept(const char *directory)
+{
+    char path[PATH_MAX];
+
+    return path_of(directory, KEPT, path) == 0 && access(path, F_OK) == 0;
+}
+
+int member_keep_quarantined(const char *directory)
+{
+    return member_has_kept(directory) ? 0 : move_tree(directory, QUARANTINE, KEPT);
+}
+
+int member_take_kept(const char *directory)
+{
+    int rc = member_quarantine(directory);
+
+    return rc == 0 ? move_tree(directory, KEPT, MEMBER_DATA) : rc;
+}
+
+int member_release_kept(const char *directory)
+{
+    int rc;
+
+    if (!member_has_kept(directory))
+        return 0;
+    rc = erase_tree(directory, QUARANTINE);
+    return rc == 0 ? move_tree(directory, KEPT, QUARANTINE) : rc;
 }
 
 int member_quarantine(const char *directory)

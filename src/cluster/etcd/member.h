@@ -79,7 +79,16 @@ bool member_has_data(const char *directory);
 MUST_CHECK int member_erase(const char *directory);
 /* The same, but the files are kept in etcd/data.old, where they replace earlier ones. */
 MUST_CHECK int member_quarantine(const char *directory);
-/* Erase the data and the quarantined files. */
+/* Erase the data, and the quarantined and kept files. */
 MUST_CHECK int member_erase_all(const char *directory);
+
+/* Quarantined files may turn out to be the only copy of newer metadata. They then move to etcd/data.kept, where no later
+ * quarantine replaces them. Errors: -errno. */
+MUST_CHECK int member_keep_quarantined(const char *directory);
+bool member_has_kept(const char *directory);
+/* The kept files become the member's data again, and its present data is quarantined. */
+MUST_CHECK int member_take_kept(const char *directory);
+/* The kept files, if any, return to the quarantine. */
+MUST_CHECK int member_release_kept(const char *directory);
 
 #endif

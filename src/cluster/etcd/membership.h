@@ -73,6 +73,9 @@ MUST_CHECK int membership_forget(struct membership *membership, const char *door
  * Its certificates are made of `cookie` (copied) from then on, which keeps the others out. */
 void membership_go_alone(struct membership *membership, const struct cookie *cookie);
 
+/* Has it replaced the files that it was opened with, and quarantined them (member.h)? NULL is fine. */
+bool membership_was_rebuilt(const struct membership *membership);
+
 /* The node begins an orderly stop, which other nodes that stop should know early. It does not wait. NULL is fine. */
 void membership_announce_stop(struct membership *membership);
 

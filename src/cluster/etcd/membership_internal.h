@@ -39,6 +39,7 @@ struct membership {
     struct chore chore;
     struct chore monitor;
     _Atomic bool stops;
+    _Atomic bool was_rebuilt;
     struct chore announcer;   /* records that the node is stopping */
     _Atomic bool is_stopping; /* the announcer was started */
     _Atomic bool announcer_stops;

@@ -54,7 +54,13 @@ static void retire_locked(struct membership *self, struct etcd *etcd, const char
         return;
     log_warn("this node's etcd data is damaged or outdated; rebuilding it from the other nodes",
              "cause='%s'", cause);
-    membership_quarantine_data(self);
+    if (membership_quarantine_data(self))
+        self->was_rebuilt = true;
+}
+
+bool membership_was_rebuilt(const struct membership *self)
+{
+    return self && self->was_rebuilt;
 }
 
 /* Only the others are asked, because this node's member may answer for a cluster of the past. */

@@ -213,10 +213,25 @@ static int check_listed(const struct cluster_life *life, const struct cluster_se
     return is_listed ? 0 : disagree(life, "any other", errors);
 }
 
-void cluster_life_explain_past(const struct cluster_life *life, struct lines *errors)
+/* After a crash, only the files of this node's etcd had its metadata. They were replaced before it could be compared. */
+static void keep_own_metadata(const struct cluster_life *life)
+{
+    int rc;
+
+    if (!membership_was_rebuilt(life->membership) || cluster_state_exists(life_directory(life)))
+        return;
+    rc = member_keep_quarantined(life_directory(life));
+    if (rc != 0)
+        log_error("cannot keep this node's former etcd data for force_boot; check the disk and "
+                  "the directory's permissions",
+                  "error='%s'", err_text(rc));
+}
+
+void cluster_life_refuse_past(const struct cluster_life *life, struct lines *errors)
 {
     const char *directory = life_directory(life);
 
+    keep_own_metadata(life);
     lines_add(errors, "the cluster's metadata is older than this node's or differs from it, "
                       "so this node or others "
                       "were restored from a snapshot. This node's messages are untouched");
@@ -233,6 +248,11 @@ void cluster_life_explain_past(const struct cluster_life *life, struct lines *er
                   "start this node first, after 'rabbitmqctl force_boot'. That drops the queues "
                   "that it does not know, with their messages",
                   directory);
+    else if (member_has_kept(directory))
+        lines_add(errors,
+                  "only if this node was not restored: to go on with its metadata, stop all nodes, "
+                  "and start this node first, after 'rabbitmqctl force_boot'. That drops the "
+                  "queues that it does not know, with their messages");
     lines_add(errors,
               "to read this node's messages outside the cluster, move %s/cluster.json away. To "
               "accept the cluster's queues and limits instead, and lose what they do not keep, "
@@ -274,7 +294,7 @@ static int check_not_behind(struct cluster_life *life, struct waiting *waiting,
     if (seat->check.history == 0 ||
         !cluster_state_is_ahead(life_directory(life), agreed_first(seat->agreed)))
         return 0;
-    cluster_life_explain_past(life, errors);
+    cluster_life_refuse_past(life, errors);
     return ERR_REFUSED;
 }
 
@@ -335,14 +355,17 @@ static bool needs_new_history(struct cluster_life *life, const struct roll *roll
 static int force_seat(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
                       struct cluster_seat *seat, struct lines *errors)
 {
-    int rc;
+    int rc = 0;
 
     history_begin(roll);
     log_warn("forced start: this node begins a new cluster generation. Other nodes that run "
              "without reaching it are a separate cluster until they restart",
              "generation=%u", roll->generation);
     /* After an orderly stop the snapshot has all that the node knew, and etcd's files may be damaged. */
-    rc = cluster_state_exists(life_directory(life)) ? member_quarantine(life_directory(life)) : 0;
+    if (cluster_state_exists(life_directory(life)))
+        rc = member_quarantine(life_directory(life));
+    else if (member_has_kept(life_directory(life)))
+        rc = member_take_kept(life_directory(life));
     if (rc != 0)
         lines_add(errors, "cannot move the old etcd data aside: %s", err_text(rc));
     else
@@ -543,6 +566,10 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
     cluster_life_set_starting(life, NULL);
     life->begins_again = false;
     cluster_state_forget(life_directory(life));
+    if ((rc = member_release_kept(life_directory(life))) != 0)
+        log_error("cannot move etcd/data.kept, to whose outdated metadata a force_boot would "
+                  "return; delete it from the data directory",
+                  "error='%s'", err_text(rc));
     if (node->settings.agreed && (rc = cluster_life_forget_stop(life)) != 0)
         log_warn("cannot delete the note of the last stop; check the disk of the data directory",
                  "error='%s'", err_text(rc));

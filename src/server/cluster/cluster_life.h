@@ -79,8 +79,9 @@ MUST_CHECK int cluster_life_set_roll(struct cluster_life *life, const struct rol
 MUST_CHECK int cluster_life_enter(struct cluster_life *life, bool is_blank,
                                   bool (*goes_on)(void *context), struct cluster_seat *seat,
                                   struct lines *errors);
-/* Adds to `errors` why the node does not follow metadata that went back in time, and how to go on. */
-void cluster_life_explain_past(const struct cluster_life *life, struct lines *errors);
+/* Adds to `errors` why the node does not follow metadata that went back in time, and how to go on. Keeps its own
+ * metadata for force_boot. */
+void cluster_life_refuse_past(const struct cluster_life *life, struct lines *errors);
 /* The node has ended, and its seat was given back. */
 void cluster_life_leave(struct cluster_life *life);
 /* The same for a node that has served, and whose catalog was at `place`. It notes which nodes have outlived it. */

@@ -142,7 +142,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     mem_free(seat.check.authors);
     if (rc != 0) {
         if (rc == ERR_EXISTS && seat.check.history != 0)
-            cluster_life_explain_past(&program->cluster, reasons);
+            cluster_life_refuse_past(&program->cluster, reasons);
         cluster_life_leave(&program->cluster);
         return rc;
     }
