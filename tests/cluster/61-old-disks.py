@@ -143,7 +143,6 @@ def a_node_does_not_follow_metadata_that_went_back():
     assert b"metadata is older" in b.log()
     a.kill()
     b.power_off()
-    shutil.rmtree(f"{b.data}/etcd/data", ignore_errors=True)
     eq(b.tool("--data-dir", b.data, "force_boot")[0], 0)
     start(b)
     start(a)
