@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # A client writes many retained messages and DISCONNECT, and leaves. In a cluster its connection is far behind then.
-from harness import check, eq
+from harness import SANITIZED, check, eq
 from mqtt_brokers import MqttNode, run
 from mqtt_wire import DISCONNECT, packet, raw
 
-COUNT = 4000
+COUNT = 800 if SANITIZED else 4000  # A node waits only 3 s for them, however slow it is.
 a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
 b.join(a)
 c.join(a)
