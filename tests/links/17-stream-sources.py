@@ -195,6 +195,7 @@ def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
         for bodies in numbers(20), ["last"]:
             there.fill("in", bodies)
             eq(here.bodies("out", len(bodies)), bodies)
+        here.status(pending=0)  # Otherwise the cut repeats the last message.
         with cable.unplugged():
             there.ch.rpc("queue.delete", queue="in")
             there.fill(there.queue("in", x_queue_type="stream"), numbers(count, 100))
