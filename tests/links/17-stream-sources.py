@@ -403,6 +403,7 @@ def an_offset_that_is_copied_from_another_cluster_skips_nothing():
         copied = read_stream(Site(broker, here.vhost), ["0", "1", backlog[2]]) | {"stream": own["stream"]}
     before_restore = own | {"offset": 2, "mark": 1}  # The stream now has another message there.
     unchanged = copied | {"cluster": own["cluster"]}
+    del unchanged["written"]  # An offset of 0.11 has no time.
     for value, expected in (copied, backlog), (before_restore, backlog), (unchanged, backlog[3:]):
         here.api.put(path, {"value": value})
         eq(here.api.get(path)["value"], value)

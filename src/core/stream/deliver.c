@@ -55,7 +55,7 @@ static bool wants(const struct stream_reader *reader, const struct found_chunk *
     for (uint32_t i = 0; i < reader->filter_count; i++)
         if (chunk_filter_may_have(chunk_filter(chunk->data, header), reader->filters[i]))
             return true;
-    return reader->filter_count == 0;
+    return reader->filter_count == 0 || reader->mark - header->offset < header->records;
 }
 
 /* Move the cursor to the next chunk before `limit` that the reader wants. */
@@ -133,39 +133,42 @@ static void deliver_shared(struct stream_reader *reader, struct shared_delivery 
 
 /* A compressed batch, or bytes that are no AMQP 1.0 sections, become the body as they are. */
 static struct message message_of_bytes(const struct queue *queue, const struct chunk_entry *entry,
-                                       uint64_t offset)
+                                       uint64_t offset, struct str more_headers)
 {
     uint8_t bytes[RAW_ENTRY_PROPERTIES_MAX];
-    struct str properties = raw_entry_properties(entry, offset, bytes);
+    struct str properties = raw_entry_properties(entry, offset, more_headers, bytes);
 
     return image_new(queue->host->shard, &queue->host->descriptors,
                      &(struct message_draft){STR(""), queue->name, properties, entry->bytes});
 }
 
 static struct message message_of_entry(const struct queue *queue, const struct chunk_entry *entry,
-                                       uint64_t offset, bool joins_data)
+                                       uint64_t offset, bool joins_data, struct str more_headers)
 {
     struct amqp10_incoming incoming = {.exchange = STR(""),
                                        .routing_key = queue->name,
                                        .joins_data = joins_data,
                                        .is_of_batch = entry->plain_bytes > 0};
-    uint8_t table[64];
+    uint8_t table[32 + RAW_ENTRY_MORE_MAX];
     struct writer headers = writer_of(table, sizeof table);
     struct message message;
 
     table_put_i64(&headers, STR("x-stream-offset"), (int64_t)offset);
+    if (UNLIKELY(more_headers.len > 0))
+        writer_str(&headers, more_headers);
     incoming.more_headers = writer_text(&headers);
     if (entry->is_batch || amqp10_message_from_stored(queue->host->shard, &queue->host->descriptors,
                                                       entry->bytes, &incoming, &message) != 0)
-        message = message_of_bytes(queue, entry, offset);
+        message = message_of_bytes(queue, entry, offset, more_headers);
     return message;
 }
 
 static void deliver_entry(struct stream_reader *reader, const struct chunk_entry *entry,
-                          uint64_t offset)
+                          uint64_t offset, struct str more_headers)
 {
     struct queue *queue = reader->consumer->queue;
-    struct message message = message_of_entry(queue, entry, offset, reader->joins_data);
+    struct message message =
+        message_of_entry(queue, entry, offset, reader->joins_data, more_headers);
 
     queue->stats.delivered_ack += entry->records;
     reader_deliver(reader, &message, offset);
@@ -216,7 +219,7 @@ size_t stream_unpack_chunk(struct queue *queue, const uint8_t *chunk,
 
     while (within.entry_at < entries.len && next_record(&within, entries, &part)) {
         struct message message =
-            message_of_entry(queue, &part, within.offset - part.records, false);
+            message_of_entry(queue, &part, within.offset - part.records, false, STR(""));
         take(context, &message);
         message_unref(queue->host->shard, &queue->host->descriptors, &message);
     }
@@ -238,7 +241,7 @@ bool stream_unpack_from(struct queue *queue, const uint8_t *chunk, uint64_t *off
 
         if (within.offset <= *offset)
             continue;
-        message = message_of_entry(queue, &part, within.offset - part.records, false);
+        message = message_of_entry(queue, &part, within.offset - part.records, false, STR(""));
         *offset = within.offset;
         goes_on = take(context, &message, within.offset - part.records);
         message_unref(queue->host->shard, &queue->host->descriptors, &message);
@@ -246,26 +249,30 @@ bool stream_unpack_from(struct queue *queue, const uint8_t *chunk, uint64_t *off
     return goes_on;
 }
 
-static void take_record(struct stream_reader *reader, struct str entries)
+static void take_record(struct stream_reader *reader, struct str entries, struct str more_headers)
 {
     uint64_t offset = reader->within.offset;
     struct chunk_entry part;
 
     if (next_record(&reader->within, entries, &part) && reader->within.offset > reader->from_offset)
-        deliver_entry(reader, &part, offset);
+        deliver_entry(reader, &part, offset, more_headers);
 }
 
 static void deliver_records(struct stream_reader *reader, const struct found_chunk *chunk)
 {
     struct str entries = chunk_entries(chunk->data, &chunk->header);
+    uint8_t table[RAW_ENTRY_MORE_MAX];
+    struct writer more_headers = writer_of(table, sizeof table);
 
+    if (UNLIKELY(reader->wants_times))
+        table_put_i64(&more_headers, STR(STREAM_WRITTEN_HEADER), (int64_t)chunk->header.time_ms);
     if (reader->within.position != reader->cursor.position) {
         memset(&reader->within, 0, sizeof reader->within);
         reader->within.position = reader->cursor.position;
         reader->within.offset = chunk->header.offset;
     }
     while (reader->within.entry_at < entries.len && consumer_is_ready(reader->consumer))
-        take_record(reader, entries);
+        take_record(reader, entries, writer_text(&more_headers));
     if (reader->within.entry_at == entries.len)
         reader->cursor.position += chunk_bytes(&chunk->header);
 }

@@ -28,6 +28,8 @@ struct stream_reader {
     uint64_t last_offset; /* where its last delivery began */
     uint64_t from_offset; /* it passes over earlier records ... */
     uint64_t from_ms;     /* ... and chunks */
+    uint64_t mark;        /* This is the offset of STREAM_MARK, or STREAM_NONE. */
+    bool wants_times;     /* Its deliveries have STREAM_WRITTEN_HEADER. */
     bool wants_chunks;
     bool is_unlisted;
     bool joins_data; /* amqp10_incoming.joins_data */

@@ -60,6 +60,8 @@ static void go_to(struct stream_reader *reader, struct start start)
 {
     const struct tape_point *end = &reader->cursor.stream->tape.end;
 
+    if (reader->mark != STREAM_NONE && reader->mark >= end->offset)
+        start = (struct start){START_OFFSET, 0};
     if (start.kind == START_TIME && start.target <= end->time_ms) {
         reader->from_ms = start.target;
         tape_cursor_seek(&reader->cursor, SEEK_TIME, start.target);
@@ -105,6 +107,7 @@ static struct stream_reader *reader_new(struct str arguments)
     uint32_t count =
         table_find(arguments, STR("x-stream-filter"), &filter) ? hash_values(&filter, hashes) : 0;
     struct stream_reader *reader;
+    int64_t mark = -1;
 
     if (count > 0 && table_is_true(arguments, STR("x-stream-match-unfiltered")))
         hashes[count++] = CHUNK_UNFILTERED;
@@ -113,6 +116,8 @@ static struct stream_reader *reader_new(struct str arguments)
     reader->filter_count = count;
     reader->wants_chunks = table_is_true(arguments, STR(STREAM_AS_CHUNKS));
     reader->is_unlisted = table_is_true(arguments, STR(STREAM_UNLISTED));
+    reader->wants_times = table_find_integer(arguments, STR(STREAM_MARK), &mark);
+    reader->mark = mark >= 0 ? (uint64_t)mark : STREAM_NONE;
     reader->within.position = STREAM_NONE;
     return reader;
 }

@@ -64,6 +64,12 @@
 #define STREAM_UNLISTED "x-stream-unlisted"
 /* A stream refuses a consumer that sets this, and a queue ignores it. A shovel thus tells the two apart. */
 #define STREAM_PROBE "x-tokkimq-stream-probe"
+/* A long: the offset of a message that the consumer has seen before, or -1. With it a shovel checks that the stream still has
+ * that message. No filter hides the message's chunk. If the stream ends before that offset, the consumer begins at the first
+ * message instead of waiting for the next one. Each delivery has STREAM_WRITTEN_HEADER. Version 0.11 ignores this argument. */
+#define STREAM_MARK "x-tokkimq-stream-mark"
+/* A long: the time of the message's chunk, in ms since 1970. It is the same on all replicas and in backups. */
+#define STREAM_WRITTEN_HEADER "x-tokkimq-stream-written"
 
 enum stream_turn { STREAM_TURN_ENDS, STREAM_TURN_BEGINS };
 

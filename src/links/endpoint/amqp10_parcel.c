@@ -71,7 +71,8 @@ void amqp10_parcel_of_entry(struct amqp10_parcel *out, const struct end *source,
     *out = (struct amqp10_parcel){.properties = mem_alloc(RAW_ENTRY_PROPERTIES_MAX),
                                   .parcel.is_raw_entry = true};
     out->parcel.message = (struct message_draft){
-        STR(""), STR(""), raw_entry_properties(entry, offset, out->properties), entry->bytes};
+        STR(""), STR(""), raw_entry_properties(entry, offset, STR(""), out->properties),
+        entry->bytes};
 }
 
 void amqp10_parcel_fini(struct amqp10_parcel *made)

@@ -25,6 +25,7 @@ struct retry_target;
 struct stream_mark {
     int64_t offset;      /* -1: not known */
     int64_t fingerprint; /* of the message at that offset */
+    int64_t written_ms;  /* A local stream stored the message at this time. 0: not known */
 };
 
 /* A message on its way over a bridge. All of it is borrowed for one call. */

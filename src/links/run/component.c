@@ -304,6 +304,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_IMPORTED, 0, 1),
                                                  NUMBER("mark", 0, INT64_MAX),
+                                                 NUMBER("written", 0, INT64_MAX),
                                                  NUMBER("filter", 0, INT64_MAX),
                                                  KEY("elsewhere", TABLE),
                                                  NUMBER("fingerprint", INT64_MIN, INT64_MAX),

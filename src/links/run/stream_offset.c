@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_setting.h"
 #include "broker/state/peers.h"
+#include "core/stream/requests.h"
 #include "links/run/component.h"
 #include "links/run/host.h"
 #include "links/run/stream_probe.h"
@@ -120,6 +121,7 @@ static void read_position(struct stream_offset *offset, const struct bridge *bri
                          : -1;
     offset->mark.offset = definition_number(value, "mark", -1);
     offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
+    offset->mark.written_ms = definition_number(value, "written", 0);
     /* An operator may have changed the offset alone. */
     if (offset->mark.offset != offset->next && offset->mark.offset != offset->next - 1)
         offset->mark.offset = -1;
@@ -143,6 +145,8 @@ static void put_position(struct writer *w, const struct stream_offset *offset,
         table_put_i64(w, STR("mark"), offset->mark.offset);
         table_put_i64(w, STR("fingerprint"), offset->mark.fingerprint);
     }
+    if (offset->mark.offset >= 0 && offset->mark.written_ms > 0 && may_add_new_keys)
+        table_put_i64(w, STR("written"), offset->mark.written_ms);
     if (offset->is_imported)
         table_put_i64(w, STR(SHOVEL_OFFSET_IMPORTED), 1);
     if (filter_hash(bridge) != 0 && !offset->has_new_filter && may_add_new_keys)
@@ -292,21 +296,42 @@ static int64_t fingerprint_of(const struct bridge *bridge, struct str body,
     return bridge->amqp10_definition.len > 0 || bridge->stream_port != 0 ? -hash - 1 : hash;
 }
 
-/* The sign tells the protocol of a fingerprint. The same message may look different in the other one. */
-static bool is_other_message(int64_t fingerprint, int64_t other)
+/* Returns the time at which a local stream stored the message, or 0 if the stream does not tell it. The header with that time
+ * is meant for the shovel alone, so this removes it from the parcel. */
+static int64_t take_written_time(struct stream_offset *offset, struct parcel *parcel)
 {
-    return (fingerprint < 0) == (other < 0) && fingerprint != other;
+    struct rewrite *rewrite = &offset->rewrite;
+    int64_t written_ms;
+
+    if (!rewrite_begin(rewrite, parcel->message.properties, 0) ||
+        !table_find_integer(rewrite->props.headers, STR(STREAM_WRITTEN_HEADER), &written_ms))
+        return 0;
+    (void)rewrite_remove_headers(rewrite, STR(STREAM_WRITTEN_HEADER));
+    parcel->message.properties = rewrite_finish(rewrite);
+    return written_ms;
 }
 
-/* Asked for an offset beyond its end, a stream may deliver the next message that arrives. If the first one has a higher
- * offset than was asked for, retention has removed the others, and nothing can be told. */
+/* Two messages with equal content still differ in their times. The sign tells the protocol of a fingerprint, because the
+ * same message may look different in the other protocol. */
+static bool is_other_message(struct stream_mark mark, struct stream_mark other)
+{
+    if (mark.written_ms > 0 && other.written_ms > 0 && mark.written_ms != other.written_ms)
+        return true;
+    return (mark.fingerprint < 0) == (other.fingerprint < 0) &&
+           mark.fingerprint != other.fingerprint;
+}
+
+/* Asked for an offset beyond its end, a stream delivers a message with a lower offset (see STREAM_MARK). That is no sign of
+ * another stream only if an operator has set the offset, which then has no mark. If the first message has a higher offset
+ * than was asked for, retention has removed the others, and nothing can be told. */
 static bool is_other_stream(const struct stream_offset *offset, struct stream_mark first)
 {
     if (first.offset < 0)
         return false;
     if (first.offset == offset->mark.offset)
-        return is_other_message(first.fingerprint, offset->mark.fingerprint);
-    return first.offset < first_wanted(offset) && !offset->is_same_stream;
+        return is_other_message(first, offset->mark);
+    return first.offset < first_wanted(offset) &&
+           (offset->mark.offset >= 0 || !offset->is_same_stream);
 }
 
 /* Returns true if only silence would show that the stream is shorter than the offset. A new filter may hide the mark, and
@@ -450,7 +475,8 @@ static bool is_ping_harmful(const struct end *source)
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
- * tell that from a silent network. A local stream that is shorter than an imported offset is silent until its next message. */
+ * tell that from a silent network. A local stream that is shorter than an imported offset is silent too, if it is empty or
+ * a 0.11 node serves it. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 {
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
@@ -574,7 +600,7 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
 {
     struct str given = definition_bytes(bridge->plan.definition, "src-consumer-args");
-    size_t room = given.len + MAX(OFFSET_ENTRY_BYTES, STREAM_PROBE_BYTES_MAX);
+    size_t room = given.len + MAX(2 * OFFSET_ENTRY_BYTES, STREAM_PROBE_BYTES_MAX);
     struct writer w;
 
     if (!has_offset(given) && !offset->detects_streams)
@@ -600,6 +626,8 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
         table_put_i64(&w, OFFSET, first_wanted(offset));
     else if (offset->since_s != 0)
         put_age(offset, &w);
+    if (bridge->mover.source->is_local)
+        table_put_i64(&w, STR(STREAM_MARK), offset->next >= 0 ? offset->mark.offset : -1);
     offset->polls_left = must_await_mark(offset, bridge->mover.source) ? MARK_POLLS : 0;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
@@ -640,6 +668,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         bridge->mover.needs_delivery = false;
         mover_update_flow(&bridge->mover);
     }
+    mark.written_ms = bridge->mover.source->is_local ? take_written_time(offset, parcel) : 0;
     if (content_props_parse(parcel->message.properties, &props) == 0 &&
         table_find_integer(props.headers, OFFSET, &mark.offset)) {
         mark.offset = MIN(mark.offset, INT64_MAX - 1);
@@ -733,4 +762,5 @@ void stream_offset_fini(struct stream_offset *offset)
 {
     str_free(offset->arguments);
     str_free(offset->elsewhere);
+    rewrite_fini(&offset->rewrite);
 }

@@ -15,12 +15,14 @@ struct stream_offset {
     int64_t stored;
     int64_t
         stream; /* the incarnation of the stream that `next` is of; 0: not known; -1: it is of another cluster */
-    /* The stream has that incarnation. If it is shorter than the offset, its replica lags or it has lost its end. */
+    /* The stream has that incarnation. It may still have lost its end, as after a restore, which only `mark` can show. */
     bool is_same_stream;
     /* An imported offset may come from another cluster, where an equal incarnation means another stream. */
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
+    /* This removes STREAM_WRITTEN_HEADER from the deliveries of a local stream. */
+    struct rewrite rewrite;
     /* A shovel that begins at the stream's end knows no offset before its first message, so it resumes by time. All these
      * times are of our own clock, in seconds since 1970. The source is only told the difference between two of them. */
     int64_t asked_s;    /* The bridge asked for its first consumer then. */
@@ -66,7 +68,8 @@ bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *
 int64_t stream_offset_records_to_skip(const struct stream_offset *offset, int64_t first,
                                       int64_t count);
 /* Before the mover gets the delivery. False: it is not to be forwarded. Either it was asked for only to know the stream
- * again, or the stream has been replaced. Then the source is closed, so that the next consumer begins at the first message. */
+ * again, or the stream has been replaced. Then the source is closed, so that the next consumer begins at the first message.
+ * The parcel may get other properties, which are valid until the next call. */
 MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge,
                                    struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
