@@ -73,6 +73,7 @@ sources += files(
   'run/static_shovels.c',
   'run/stream_offset.c',
   'run/stream_probe.c',
+  'run/stream_recheck.c',
   'run/stricter_limit.c',
   'run/tap_sieve.c',
   'run/tap_strays.c',

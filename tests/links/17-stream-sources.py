@@ -7,8 +7,8 @@ import pathlib
 import time
 
 from fake_clock import HOUR, FakeClock
-from harness import TOKKI, check, eq, main, unique, until
-from links import Cable, Site, numbers, start_other, start_ours
+from harness import TARGET, TOKKI, check, eq, main, only, unique, until
+from links import Cable, Site, ctl, numbers, start_other, start_ours
 
 ours, other = start_ours(), start_other()
 AMQP091 = {"src_queue": "in", "src_predeclared": True}
@@ -298,10 +298,75 @@ def a_stream_is_told_from_a_queue_over_amqp10_in_a_vhost_whose_name_is_not_ascii
         here.delete_shovel()
 
 
+def lose_attaches(cable, losses):
+    """For each attach to the source in turn, `losses` says whether its connection ends. The list shrinks meanwhile."""
+    def hold(data):
+        if b"\x00S\x12" in data and b"/amq/queue/in" in data and b"amqp:accepted" not in data and losses and losses.pop(0):
+            raise ConnectionResetError
+
+    cable.hold = hold
+
+
+@check
+def a_stream_in_such_a_vhost_skips_nothing_after_lost_attaches():
+    for first, count in ([], 0), ([], 1), (["a"], 3):
+        here, there, cable, _ = shovel("stream", {**AMQP10, "reconnect_delay": 1}, site=KoreanSite)
+        if first:
+            move(here, there, first, 1)
+        with cable.unplugged():
+            here.status(state="terminated")
+            there.fill("in", ["b"])
+            lose_attaches(cable, losses := [True] * count)
+        eq((here.bodies("out", 1), losses), (["b"], []))
+        here.delete_shovel()
+
+
+@only("rabbitmq3")
+def a_stream_that_could_not_be_told_from_a_queue_keeps_its_offset():
+    here, there, cable, _ = shovel("stream", {**AMQP10, "reconnect_delay": 1}, site=KoreanSite)
+    move(here, there, ["a"], 1)
+    with cable.unplugged():
+        here.status(state="terminated")
+        there.fill("in", ["b"])
+        lose_attaches(cable, [True, False, True])
+    here.status(state="running")
+    there.fill("in", ["c"])
+    eq(here.bodies("out", 1), ["c"])
+    until(lambda: b"restart the shovel to move the messages that it has missed" in ours.log(), "the warning")
+    ctl(ours, "restart_shovel", "-p", here.vhost, "s")
+    eq(here.bodies("out", 2), ["b", "c"])
+    here.delete_shovel()
+
+
+@check
+def an_idle_queue_in_such_a_vhost_is_read_without_reconnections_and_is_not_deleted():
+    here, there, _, definition = shovel("classic", {**AMQP10, "reconnect_delay": 0}, site=KoreanSite)
+    if TARGET == "rabbitmq3":  # It does not tell that the source is a queue.
+        until(lambda: stored(here, "since"), "the start time")
+    here.shovel(state="terminated", **definition | {"dest_uri": "amqp:///missing"})
+    there.ch.rpc("queue.delete", queue="in")
+    there.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    there.fill("in", ["a"])
+    here.shovel(**definition)
+    eq(here.bodies("out", 1), ["a"])
+    until(lambda: not stored(here), "no offset")
+    here.delete_shovel()
+
+
+@check
+def an_idle_queue_in_such_a_vhost_is_read_although_every_other_uri_fails():
+    here, there, cable, definition = shovel("classic", {**AMQP10, "reconnect_delay": 1}, site=KoreanSite)
+    with cable.unplugged():
+        here.shovel(**definition | {"src_uri": [definition["src_uri"], there.uri]})
+        there.fill("in", ["a"])
+        eq(here.bodies("out", 1), ["a"])
+    here.delete_shovel()
+
+
 @check
 def an_idle_queue_is_read_after_a_reconnection():
-    for queue_type in "classic", "quorum":
-        here, there, cable, _ = shovel(queue_type, AMQP10)
+    for queue_type, site in itertools.product(("classic", "quorum"), (Site, KoreanSite)):
+        here, there, cable, _ = shovel(queue_type, AMQP10, site=site)
         with cable.unplugged():
             here.status(state="terminated")
         here.status(state="running")

@@ -5,6 +5,7 @@
 #include "links/run/component.h"
 #include "links/run/host.h"
 #include "links/run/stream_offset.h"
+#include "links/run/stream_recheck.h"
 
 #include <stdio.h>
 
@@ -14,6 +15,7 @@
 struct shovel {
     struct bridge bridge;
     struct stream_offset offset;
+    struct stream_recheck recheck;
     char queue[256];  /* that it consumes */
     uint64_t limit;   /* of mover.forwarded, by src-delete-after */
     uint64_t ends_ms; /* by src-delete-after-duration; 0: never */
@@ -237,20 +239,40 @@ static void on_attached_idle(void *bridge, const struct end_reply *reply)
     stream_offset_restart_if_late(&shovel_of(bridge)->offset, bridge);
 }
 
+static void await_destination(struct bridge *bridge)
+{
+    redelivery_await_destination(
+        bridge, bridge->mover.source->is_amqp10 ? STR("") : str_from_c(shovel_of(bridge)->queue),
+        measure_and_consume);
+}
+
+static void on_attached_in_doubt(void *bridge, const struct end_reply *reply)
+{
+    (void)reply;
+    stream_recheck_start(&shovel_of(bridge)->recheck, bridge, await_destination);
+}
+
+static void attach_without_credit(struct bridge *bridge, end_replied *then)
+{
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME,
+            &(struct amqp_basic_consume){
+                .arguments = stream_offset_begin(&shovel_of(bridge)->offset, bridge)},
+            then);
+}
+
 /* An idle source of AMQP 1.0 attaches without credit, so that its queue neither expires nor is deleted. */
 static void on_source_ready(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
-    bool can_declare = !definition_says(bridge->plan.definition, "src-protocol", "amqp10");
 
     (void)reply;
-    if (!can_declare && bridge->mover.is_source_idle)
-        end_ask(bridge->mover.source, AMQP_BASIC_CONSUME,
-                &(struct amqp_basic_consume){
-                    .arguments = stream_offset_begin(&shovel_of(bridge)->offset, bridge)},
-                on_attached_idle);
-    redelivery_await_destination(
-        bridge, can_declare ? str_from_c(shovel_of(bridge)->queue) : STR(""), measure_and_consume);
+    if (shovel_of(bridge)->offset.is_in_doubt) {
+        attach_without_credit(bridge, on_attached_in_doubt);
+        return;
+    }
+    if (bridge->mover.source->is_amqp10 && bridge->mover.is_source_idle)
+        attach_without_credit(bridge, on_attached_idle);
+    await_destination(bridge);
 }
 
 /* A shovel without the name of a queue consumes the one that it has declared last. */
@@ -341,6 +363,7 @@ static void prepare_source(struct bridge *bridge)
 
 static void on_stopping(struct bridge *bridge)
 {
+    stream_recheck_end(&shovel_of(bridge)->recheck);
     stream_offset_stop(&shovel_of(bridge)->offset, bridge);
 }
 
@@ -351,6 +374,7 @@ static bool expects_failure(struct bridge *bridge, const char *reason)
 
 static void on_failed(struct bridge *bridge)
 {
+    stream_recheck_end(&shovel_of(bridge)->recheck);
     stream_offset_note_failure(&shovel_of(bridge)->offset, bridge);
 }
 

@@ -25,7 +25,6 @@
 #define HANDOVER_MS 2000U
 #define MARK_POLL_MS 900U
 #define MARK_POLLS 10U
-#define LOST_ATTACHES_MAX 3U
 
 /* ---- the parameter ---- */
 
@@ -338,7 +337,7 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
  * then silence shows nothing. */
 static bool must_await_mark(const struct stream_offset *offset, const struct end *source)
 {
-    return offset->mark.offset >= 0 && !offset->has_new_filter &&
+    return offset->mark.offset >= 0 && !offset->has_new_filter && !offset->is_in_doubt &&
            (source->is_local ? offset->is_imported : offset->is_presumed && !source->is_tokkimq);
 }
 
@@ -380,7 +379,6 @@ bool stream_offset_restart_if_late(struct stream_offset *offset, struct bridge *
 {
     int64_t late_s = (int64_t)clock_wall_s() - offset->reply_by_s;
 
-    offset->lost_attaches = 0;
     if (offset->reply_by_s == 0 || late_s < 0)
         return false;
     offset->slack_s += late_s + 1;
@@ -503,7 +501,7 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
     const struct end *source = bridge->mover.source;
     bool resumes = offset->next >= 0 || offset->since_s != 0;
     bool can_refuse = end_can_refuse(source, source_name(bridge->plan.definition));
-    bool is_assumed = declares_stream(bridge) || (is_amqp10_of_rabbitmq3(source) && can_refuse);
+    bool is_assumed = declares_stream(bridge) || is_amqp10_of_rabbitmq3(source);
     bool expects_stream = offset->is_proven || (is_assumed && !offset->is_refuted);
 
     if (!resumes && find_stored(bridge)) /* It is of another source. */
@@ -514,8 +512,8 @@ static void begin_presumed(struct stream_offset *offset, struct bridge *bridge,
     offset->is_probing = !resumes && !expects_stream && !offset->skips_probe &&
                          stream_probe_put(arguments, source, given);
     offset->skips_probe = false;
-    offset->may_crash_server =
-        (resumes || offset->is_probing) && !can_refuse && !source->ignores_queue_offsets;
+    offset->may_crash_server = (resumes || offset->is_probing) && !offset->is_in_doubt &&
+                               !can_refuse && !source->ignores_queue_offsets;
 }
 
 static void note_proof(struct stream_offset *offset)
@@ -580,19 +578,23 @@ bool stream_offset_expects_failure(struct stream_offset *offset, struct bridge *
     return false;
 }
 
-/* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection, but it happens at each attach. */
+/* Over AMQP 1.0, a crash of RabbitMQ 3 looks like any other lost connection, so it is no reason to forget the position. */
 void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bridge)
 {
     bool is_amqp10 = definition_says(bridge->plan.definition, "src-protocol", "amqp10");
-    bool has_crashed =
-        offset->may_crash_server && (is_amqp10 ? ++offset->lost_attaches >= LOST_ATTACHES_MAX
-                                               : bridge_has_remote_crashed(bridge));
+    bool may_have_crashed = offset->is_presumed && offset->may_crash_server;
 
-    offset->may_crash_server = false;
-    if (!offset->is_presumed || !has_crashed)
+    if (bridge->mover.has_source) /* Only the destination has failed, and the consumer stays. */
         return;
-    note_refusal(offset, bridge);
-    bridge_stop(bridge, BRIDGE_RESTARTS);
+    offset->may_crash_server = false;
+    if (may_have_crashed && !is_amqp10 && bridge_has_remote_crashed(bridge)) {
+        note_refusal(offset, bridge);
+        bridge_stop(bridge, BRIDGE_RESTARTS);
+    } else if (may_have_crashed && is_amqp10 && !timer_is_running(&bridge->timer)) {
+        /* With reconnect-delay 0, the shovel would otherwise stay down because its source is a queue. */
+        bridge_stop(bridge, BRIDGE_RESTARTS);
+    }
+    offset->is_in_doubt |= may_have_crashed && is_amqp10;
 }
 
 /* ---- following the messages ---- */
@@ -622,9 +624,9 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
     if (offset->asked_s == 0)
         offset->asked_s = (int64_t)clock_wall_s();
     w = writer_of(mem_alloc(room), room);
-    if (offset->next >= 0)
+    if (offset->next >= 0 && !offset->is_in_doubt)
         table_put_i64(&w, OFFSET, first_wanted(offset));
-    else if (offset->since_s != 0)
+    else if (offset->since_s != 0 && !offset->is_in_doubt)
         put_age(offset, &w);
     if (bridge->mover.source->is_local)
         table_put_i64(&w, STR(STREAM_MARK), offset->next >= 0 ? offset->mark.offset : -1);
@@ -675,6 +677,13 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         mark.fingerprint = fingerprint_of(bridge, parcel->message.body, &props);
     } else if (offset->is_presumed) {
         forget(offset, bridge);
+        return true;
+    }
+    if (offset->is_in_doubt) {
+        log_warn_rarely(
+            "the source of a shovel delivers messages with offsets, but could not be resumed at "
+            "one; if it is a stream, restart the shovel to move the messages that it has missed",
+            "shovel='%.*s' offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
         return true;
     }
     offset->polls_left = 0;
@@ -748,6 +757,7 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
                    !is_owned_by_move(bridge);
 
     advance(offset, bridge);
+    offset->is_in_doubt = false;
     if (bridge->stop == BRIDGE_SWITCHES ||
         (bridge->plan.vhost && catalog_view(bridge->plan.vhost)->deleted) ||
         !(knows_position(offset) || (is_over && find_stored(bridge))))

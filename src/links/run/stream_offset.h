@@ -43,8 +43,9 @@ struct stream_offset {
     bool is_proven;        /* The server has refused a probe. */
     bool is_refuted;       /* The server has refused an offset. */
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
-    uint32_t
-        lost_attaches; /* So many consumers in a row have failed while `may_crash_server` was set. */
+    /* An attach of AMQP 1.0 has failed while `may_crash_server` was set, so the source may be a queue (stream_recheck.h). Until
+     * the bridge restarts, its consumers have no offset, and their deliveries leave the position as it is. */
+    bool is_in_doubt;
     int64_t
         detected_at; /* This number stands for the stream's cluster. It is 0 if the definition has an offset. */
     struct str
