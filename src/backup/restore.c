@@ -13,6 +13,7 @@
 #include "backup/view.h"
 #include "base/err.h"
 #include "base/file_replace.h"
+#include "broker/state/claim_name.h"
 #include "core/catalog/stage_catalog.h"
 #include "storage/log/erase.h"
 
@@ -176,6 +177,41 @@ static bool is_of_cluster(const struct restoring *restoring)
     return manifest_text(restoring->part->manifest, "set")[0] != '\0';
 }
 
+/* Returns the next claim of a federated exchange, or NULL. A restored node that kept the original's claims would take its
+ * upstream queues when it gets another cluster name. */
+static const struct setting *next_claim(struct hamt_iter *global_parameters)
+{
+    const struct setting *parameter;
+
+    do
+        parameter = setting_next(global_parameters);
+    while (parameter && !is_claim_name(parameter->name));
+    return parameter;
+}
+
+static bool has_claims(const struct catalog *catalog)
+{
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, catalog_working_settings(catalog), SETTING_GLOBAL_PARAMETER);
+    return next_claim(&iter) != NULL;
+}
+
+static void remove_claims(struct renewal *renewal, const struct catalog *catalog)
+{
+    struct catalog_command removal = {.version = CATALOG_COMMAND_VERSION,
+                                      .kind = CATALOG_SETTING_DELETE,
+                                      .setting.kind = SETTING_GLOBAL_PARAMETER};
+    const struct setting *claim;
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, catalog_working_settings(catalog), SETTING_GLOBAL_PARAMETER);
+    while ((claim = next_claim(&iter))) {
+        removal.setting.name = claim->name;
+        (void)stage_catalog(&renewal->stage, &removal);
+    }
+}
+
 static void stage_renewal(const struct restoring *restoring, const struct recovery *recovery,
                           struct log *log)
 {
@@ -192,6 +228,7 @@ static void stage_renewal(const struct restoring *restoring, const struct recove
         (void)stage_catalog(&renewal.stage, &name.put);
     if (owner_is_in(recovery->catalog))
         (void)stage_catalog(&renewal.stage, &removal);
+    remove_claims(&renewal, recovery->catalog);
     if (is_of_cluster(restoring))
         catalog_emit(recovery->catalog, renew, &renewal);
     log_submit(renewal.stage.stream);
@@ -202,7 +239,7 @@ static bool needs_renewal(const struct restoring *restoring, const struct conten
     const struct catalog *catalog = contents->recovery.catalog;
     struct kept_cluster_name name;
 
-    return is_of_cluster(restoring) || owner_is_in(catalog) ||
+    return is_of_cluster(restoring) || owner_is_in(catalog) || has_claims(catalog) ||
            cluster_name_must_be_kept(catalog, restoring->part->manifest, &name);
 }
 

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/state/claim_name.h"
 #include "core/recovery/state.h"
 #include "storage/stream/sweep.h"
 
@@ -177,6 +178,14 @@ static void declare_if_held(void *context, const struct catalog_command *command
         apply_growing(late->catalog, &kept);
 }
 
+/* The original may still run after a promotion, so its upstream queues are not the standby's to take over or delete. */
+static void apply_unless_claim(void *catalog, const struct catalog_command *command)
+{
+    if (command->kind != CATALOG_SETTING_PUT || command->setting.kind != SETTING_GLOBAL_PARAMETER ||
+        !is_claim_name(command->setting.name))
+        apply_growing(catalog, command);
+}
+
 static void write_catalog(struct merge_round *round)
 {
     struct log_gather *state = &round->merge->target.state;
@@ -184,7 +193,7 @@ static void write_catalog(struct merge_round *round)
     struct recovery scratch;
 
     recovery_init(&scratch);
-    catalog_emit(find_newest_catalog(round)->recovery.catalog, apply_growing, scratch.catalog);
+    catalog_emit(find_newest_catalog(round)->recovery.catalog, apply_unless_claim, scratch.catalog);
     owner_set(scratch.catalog, round->merge->owner);
     if (cluster_name_must_be_kept(scratch.catalog, round->download->backup.parts[0].manifest,
                                   &name))

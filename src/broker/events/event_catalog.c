@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/events/event.h"
 #include "broker/policy/argument_rules.h"
+#include "broker/state/claim_name.h"
 #include "broker/state/pid.h"
 
 #include <stdlib.h>
@@ -371,6 +372,12 @@ static bool has_not_fewer(const struct catalog_setting *setting, const struct se
     return !has_fewer(setting, before);
 }
 
+static bool is_no_claim(const struct catalog_setting *setting, const struct setting *before)
+{
+    (void)before;
+    return !is_claim_name(setting->name);
+}
+
 /* ---- the tables ---- */
 
 static const struct {
@@ -404,8 +411,9 @@ static const struct setting_event {
      write_no_user_limits},
     {SETTING_USER_LIMITS, CATALOG_SETTING_DELETE, NULL, "user.limits.cleared",
      write_no_user_limits},
-    {SETTING_GLOBAL_PARAMETER, CATALOG_SETTING_PUT, NULL, "parameter.set", write_parameter},
-    {SETTING_GLOBAL_PARAMETER, CATALOG_SETTING_DELETE, NULL, "parameter.set", write_parameter},
+    {SETTING_GLOBAL_PARAMETER, CATALOG_SETTING_PUT, is_no_claim, "parameter.set", write_parameter},
+    {SETTING_GLOBAL_PARAMETER, CATALOG_SETTING_DELETE, is_no_claim, "parameter.set",
+     write_parameter},
     {SETTING_VHOST, CATALOG_SETTING_PUT, has_other_vhost_tags, "vhost.tags.set", write_vhost_tags},
     {SETTING_VHOST_LIMITS, CATALOG_SETTING_PUT, NULL, "parameter.set", write_parameter},
     {SETTING_VHOST_LIMITS, CATALOG_SETTING_PUT, NULL, "vhost.limits.set", write_vhost_limits},

@@ -6,6 +6,7 @@
 #include "auth/user/user.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/state/claim_name.h"
 #include "broker/state/peer_versions.h"
 #include "core/catalog/catalog.h"
 #include "core/table.h"
@@ -438,11 +439,13 @@ static json_t *describe_global(struct str vhost, const struct setting *setting)
     return json_pack("{s:o, s:o}", "name", json_of_text(setting->name), "value", value_of(setting));
 }
 
-/* The record of a move decides which users and permissions are imported, and has topics of all vhosts. */
+/* The record of a move decides which users and permissions are imported, and has topics of all vhosts. A claim decides which
+ * queue a federated exchange empties and deletes at its upstream. */
 static bool may_use_global(struct request *request)
 {
     if (is_by_administrator(request) ||
-        !str_starts_with(request->names[0], STR(MOVE_RECORD_PREFIX)))
+        (!str_starts_with(request->names[0], STR(MOVE_RECORD_PREFIX)) &&
+         !is_claim_name(request->names[0])))
         return true;
     request_refuse(request, REQUEST_NOT_AUTHORISED, "Not administrator user");
     return false;
@@ -456,7 +459,7 @@ static void get_global_parameters(struct request *request)
 
     for (size_t i = json_array_size(rows); i-- > 0;) {
         struct str name = json_text(json_object_get(json_array_get(rows, i), "name"));
-        if (str_starts_with(name, STR(MOVE_RECORD_PREFIX)) != wants_record)
+        if (str_starts_with(name, STR(MOVE_RECORD_PREFIX)) != wants_record || is_claim_name(name))
             json_array_remove(rows, i);
     }
     request_answer(request, rows);
