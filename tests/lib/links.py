@@ -2,6 +2,7 @@
 """Two brokers with shovels and federation between them. `ours` is always TokkiMQ; `other` is the runner's target."""
 import atexit
 import contextlib
+import json
 import os
 import socket
 import subprocess
@@ -47,6 +48,10 @@ def ctl(broker, *words, code=0):
 
 def keys(values):
     return {key.replace("_", "-"): value for key, value in values.items()}
+
+
+def claim_path(link):
+    return f"/global-parameters/internal_upstream_claim%20{link['id']}"
 
 
 class Site:
@@ -151,6 +156,17 @@ class Site:
 
         until(found, rows)
         return rows
+
+    def claim(self, link):
+        """What the catalog remembers of the upstream queue of this row of `links`, or None."""
+        status, _, body = self.api.send("GET", claim_path(link))
+        return json.loads(body)["value"] if status == 200 else None
+
+    def await_claims(self, count=1):
+        """Until so many links run and have stored their claims. Returns the links."""
+        links = self.links(count)
+        until(lambda: all(self.claim(link) for link in links), "the claims")
+        return links
 
     def await_bindings(self, exchange, wanted):
         """Until links have bound these routing keys to it."""

@@ -2,13 +2,14 @@
 # A node that replaces another from its backup gets the backlog of its federated exchanges, whatever its own name is.
 # timeout: 120
 import os
+import shutil
 import tempfile
 import time
 
 import links
 from backups import back_up, ctl
 from cluster import Node
-from harness import TOKKI, check, eq, main, skip
+from harness import TOKKI, check, eq, main, skip, until
 from management import Api
 from standby import Site, Standby
 
@@ -64,6 +65,27 @@ def a_restore_under_another_node_name():
         new.configure("cluster_name = chosen")
         new.start()
         eq(cluster_name(new), "chosen")
+
+
+@check
+def a_renamed_copy_leaves_the_backlog_to_its_original():
+    with Node("old") as old, Node("old", starts=False) as restored, Node("clone", starts=False) as clone:
+        up, down = federate(old)
+        down.await_claims()
+        back_up(old, path := os.path.join(old.directory, "backup"))
+        old.halt()
+        up.fill("", ["first", "second"], "x")
+        ctl(restored.data, "restore", path)
+        restored.configure("cluster_name = restored")
+        shutil.copytree(old.data, clone.data, dirs_exist_ok=True)
+        for copy in restored, clone:
+            copy.start()
+            site = links.Site(copy, down.vhost)
+            (link,) = site.links(1)
+            until(lambda: (site.claim(link) or {}).get("cluster") == cluster_name(copy), "the copy's own claim")
+            copy.halt()
+        old.start()
+        eq(links.Site(old, down.vhost).bodies("out", 2), ["first", "second"])
 
 
 @check

@@ -46,6 +46,39 @@ def bridges_move_when_their_node_goes():
 
 
 @check
+def a_link_that_moves_goes_on_with_the_queue_of_a_former_cluster_name():
+    there, here, cable = Site(other), Site(first), Cable(other.port)
+    here.ch.exchange("x", "fanout", durable=True)
+    here.set("federation-upstream", "up", uri=there.uri_at(cable.port), reconnect_delay=1)
+    here.federate("^x$")
+    runner = nodes[here.await_claims()[0]["node"]]
+    here = Site(next(node for node in nodes.values() if node is not runner), here.vhost)
+    here.ch.bind(here.queue("out"), "x")
+    there.await_bindings("x", [""])
+    with cable.unplugged():
+        there.fill("", numbers(20), "x")
+        here.broker.ctl("set_cluster_name", "renamed")
+        runner.kill()
+    here.expect_with_duplicates("out", numbers(20))
+    until(lambda: there.names("queues") == [f"federation: x -> renamed:{here.vhost}:x"], "only the new queue")
+    runner.start()
+
+
+@check
+def an_upstream_keeps_its_queue_from_a_link_on_another_node():
+    there, here = Site(other), Site(first)
+    here.set("federation-upstream", "up", uri=there.uri)
+    exchanges = [here.ch.exchange(f"kept{i}", durable=True) for i in range(6)]
+    here.set("federation-upstream", "keeper", uri=there.uri, resource_cleanup_mode="never")
+    here.federate("^kept", 2 * len(exchanges))
+    here.await_claims(2 * len(exchanges))
+    here.api.delete(f"/policies/{here.vhost}/federate")
+    vetoes = lambda: sum(node.log().count(b"resource-cleanup-mode never may use it") for node in nodes.values())
+    until(lambda: vetoes() >= len(exchanges) or len(there.names("queues")) < len(exchanges), "the cleanups")
+    eq(len(there.names("queues")), len(exchanges))
+
+
+@check
 def bridges_follow_the_leaders_of_replicated_queues():
     leader, there = rest[0], Site(other)
     home = Site(leader)

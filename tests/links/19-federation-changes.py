@@ -7,7 +7,8 @@ import threading
 
 from broker import SLOW
 from harness import check, eq, main, until
-from links import Cable, Site, ctl, numbers, start_other, start_ours
+from links import Cable, Site, claim_path, ctl, numbers, start_other, start_ours
+from stomp_client import Server
 
 FOLLOWS_UP = {"pattern": "^x$", "definition": {"federation-upstream": "up"}}
 ours, other = start_ours(), start_other()
@@ -238,6 +239,40 @@ def also_if_its_upstream_is_redefined_at_the_same_time():
 
 
 @check
+def also_if_it_is_renamed_before_its_link_has_run_since_a_crash():
+    (up, down, cable), (half_up, half_down, half_cable) = linked(), halfway()
+    down.await_claims()
+    half_down.await_claims()
+    with cable.unplugged(), half_cable.unplugged():
+        up.fill("k", numbers(20), "x")
+        ours.kill()
+        ours.start()
+        ctl(ours, "set_cluster_name", "renamed")
+        rival = up.channel()
+        rival.consume(name_for(down))
+    until(lambda: "has another consumer" in down.links(1, "error")[0]["error"], "the link to wait")
+    eq((list(upstream_queues(up)), up.consumers(name_for(down))), ([name_for(down)], 1))
+    rival.c.end()
+    resume(half_down)
+    down.expect_with_duplicates("out", numbers(20))
+    half_down.expect_with_duplicates("out", numbers(100))
+    settles(up, down, "renamed")
+    settles(half_up, half_down, "renamed", x_message_ttl=600_000)
+    ctl(ours, "set_cluster_name", "ours")
+    settles(up, down)
+
+
+@check
+def also_after_a_name_that_was_too_long():
+    up, down, _ = linked()
+    ctl(ours, "set_cluster_name", "n" * 250)
+    down.links(1, "error")
+    up.fill("k", numbers(20), "x")
+    ctl(ours, "set_cluster_name", "ours")
+    eq(down.bodies("out", 20), numbers(20))
+
+
+@check
 def a_copy_with_the_same_cluster_name_spares_the_queue_of_its_original():
     up, down, original_cable = linked()
     with start_ours() as broker:
@@ -298,6 +333,89 @@ def nor_does_that_of_a_deleted_vhost_or_of_a_link_that_was_down():
         down.api.delete(f"/policies/{down.vhost}/federate")
         down.links(0)
     leaves_nothing(up)
+
+
+@check
+def nor_does_any_broker_that_one_of_several_uris_has_led_to():
+    ups, down = [Site(other), Site(other)], listen(Site(ours))
+    cables = [Cable(other.port) for _ in ups]
+    with cables[1].unplugged():
+        down.set("federation-upstream", "up", uri=[up.uri_at(cable.port) for up, cable in zip(ups, cables)])
+        down.federate("^x$")
+        (link,) = down.await_claims()
+    with cables[0].unplugged():
+        until(lambda: upstream_queues(ups[1]), "the second queue")
+        until(lambda: len(down.claim(link)["places"]) == 2, "both places")
+    down.api.delete(f"/policies/{down.vhost}/federate")
+    for up in ups:
+        leaves_nothing(up)
+
+
+@check
+def nor_does_an_upstream_that_is_away_until_after_a_crash():
+    links = (up, down, _), (lost_up, lost_down, _), (back_up, back_down, _) = linked(), linked(), linked()
+    claimed = [site.await_claims()[0] for _, site, _ in links]
+    with contextlib.ExitStack() as outage:
+        for _, site, cable in links:
+            outage.enter_context(cable.unplugged())
+            site.api.delete(f"/policies/{site.vhost}/federate")
+        lost_down.api.delete(f"/parameters/federation-upstream/{lost_down.vhost}/up")
+        back_up.fill("k", numbers(20), "x")
+        ours.kill()
+        ours.start()
+        back_down.api.put(f"/policies/{back_down.vhost}/federate", FOLLOWS_UP)
+    leaves_nothing(up)
+    eq(back_down.bodies("out", 20), numbers(20))
+    eq(ours.log().count(f"vhost '{lost_down.vhost}' may have left a queue".encode()), 1)
+    until(lambda: [bool(down.claim(link)) for link in claimed] == [False, False, True], "only the last claim")
+
+
+@check
+def an_upstream_that_keeps_its_queue_keeps_it_from_the_others_too():
+    def shared_link():
+        up, down, cable = linked()
+        down.set("federation-upstream", "keeper", uri=up.uri, resource_cleanup_mode="never")
+        down.federate("^x$", links=2)
+        down.await_claims(2)
+        stall(down)
+        up.fill("k", numbers(20), "x")
+        return up, down
+
+    (up, down), (orphaned_up, deleted), (later_up, later) = shared_link(), shared_link(), shared_link()
+    later.federate("^x$", federation_upstream="up")
+    eq(ours.halt(), [])
+    ours.start()
+    down.links(2)
+    later.links(1)
+    claimed = deleted.links(2)
+    down.api.delete(f"/policies/{down.vhost}/federate")
+    later.api.delete(f"/policies/{later.vhost}/federate")
+    deleted.api.delete(f"/vhosts/{deleted.vhost}")
+    for site, its_down in (up, down), (later_up, later), (orphaned_up, deleted):
+        name = name_for(its_down)
+        until(lambda: f"'{name}' stays".encode() in ours.log() or not upstream_queues(site), "the cleanup", 3 * SLOW)
+        until(lambda: site.ch.rpc("queue.declare", queue=name, passive=True).message_count == 20, "the backlog")
+    until(lambda: not any(down.claim(link) for link in claimed), "the end of the deleted vhost's claims")
+
+
+@check
+def claims_are_hidden_from_listings_exports_events_and_policymakers():
+    with Server(plugins="rabbitmq_management,rabbitmq_event_exchange") as server:
+        watcher, down = server.amqp(), listen(Site(server.broker))
+        down.set("federation-upstream", "up", uri=Site(other).uri)
+        watcher.bind(events := watcher.queue("events"), "amq.rabbitmq.event", "parameter.set")
+        down.federate("^x$")
+        (link,) = down.await_claims()
+        down.api.put("/global-parameters/last", {"value": 1})
+        watcher.consume(events, no_ack=True)
+        eq(watcher.delivery().props["headers"]["name"], "last")
+        for path in "/global-parameters", "/definitions":
+            assert "claim" not in str(down.api.get(path)), path
+        down.api.put("/users/tenant", {"password": "secret", "tags": "policymaker"})
+        tenant = down.api.as_user("tenant", "secret")
+        tenant.get("/global-parameters/last")
+        tenant.get(claim_path(link), status=401)
+        tenant.put(claim_path(link), {"value": 1}, status=401)
 
 
 @check

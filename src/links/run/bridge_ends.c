@@ -51,15 +51,16 @@ static void act_for_author(const struct bridge_plan *plan, struct address *addre
     address->acts_for_author = true;
 }
 
-bool bridge_source_address(const struct bridge *bridge, struct address *out)
+bool plan_address(const struct bridge_host *host, const struct bridge_plan *plan, struct str uri,
+                  struct address *out)
 {
     char why[URI_ERROR_MAX];
 
-    if (address_parse(bridge_uri(bridge, true), out, why) != 0)
+    if (address_parse(uri, out, why) != 0)
         return false;
-    out->uri.query = STR(""); /* It lies in the bridge's definition. */
-    act_for_author(&bridge->plan, out);
-    address_add_defaults(out, &bridge->host->site.settings->amqp091_tls);
+    out->uri.query = STR(""); /* It lies in the plan's definition. */
+    act_for_author(plan, out);
+    address_add_defaults(out, &host->site.settings->amqp091_tls);
     return true;
 }
 

@@ -9,8 +9,9 @@
 struct str bridge_title(const struct bridge *bridge, char text[BRIDGE_TITLE_MAX]);
 /* Returns the URI whose turn it is. */
 struct str bridge_uri(const struct bridge *bridge, bool is_source);
-/* Reads the source's URI for an AMQP 0-9-1 end that outlives the bridge. Returns false if it is malformed. */
-MUST_CHECK bool bridge_source_address(const struct bridge *bridge, struct address *out);
+/* Reads one of the plan's URIs for an AMQP 0-9-1 end that needs no bridge. Returns false if it is malformed. */
+MUST_CHECK bool plan_address(const struct bridge_host *host, const struct bridge_plan *plan,
+                             struct str uri, struct address *out);
 /* The bridge is the context of the events. */
 struct end_owner bridge_end_owner(struct bridge *bridge, const struct end_events *events);
 /* Opens an end at a broker. If it returns NULL, `why` says what is wrong. */

@@ -65,6 +65,7 @@ static void on_consuming(void *bridge, const struct end_reply *reply)
 
     queue->started_ms = bridge_broker(bridge)->shard->now_ms;
     queue->was_used = true;
+    queue->is_recalled = false;
     bridge_activate(bridge, reply);
 }
 
@@ -208,6 +209,19 @@ static void ensure_exchange(struct exchange_link *self, const struct exchange *l
     end_ensure(self->link.bridge.mover.source, AMQP_EXCHANGE_DECLARE, &declare, NULL);
 }
 
+/* A predecessor on this node may have been followed by a link on another one, so the claim is preferred. */
+static void recall_queue(struct exchange_link *self)
+{
+    const struct bridge *bridge = &self->link.bridge;
+    struct upstream_claim claim;
+
+    if (upstream_claim_find(bridge_broker(bridge)->node, bridge->id, &claim))
+        upstream_claim_recall(&claim, &self->queue);
+    else
+        queue_cleanup_hand_over(self);
+    upstream_claim_store(self);
+}
+
 static void prepare(struct bridge *bridge)
 {
     struct exchange_link *self = exchange_link_of(bridge);
@@ -228,7 +242,7 @@ static void prepare(struct bridge *bridge)
     }
     self->next_check_ms = 0;
     if (self->queue.cluster_name[0] == '\0')
-        queue_cleanup_hand_over(self);
+        recall_queue(self);
     ensure_exchange(self, exchange);
     upstream_queue_name(bridge, take_lock);
 }
@@ -263,6 +277,7 @@ static void tick(struct bridge *bridge)
     mirror_bindings(bridge); /* those that came while it was starting */
     if (!is_changing || now_ms >= self->next_check_ms) {
         self->next_check_ms = now_ms + check_ms;
+        upstream_claim_store(self);
         check_upstream(bridge);
     }
     if (is_changing && bridge->state == BRIDGE_RUNNING)

@@ -29,9 +29,14 @@ bool federation_begin_hop(struct federation_link *link, const char *type,
     return true;
 }
 
-bool federation_keeps_resources(const struct bridge *bridge)
+bool federation_keeps_resources(const struct bridge_plan *plan)
 {
-    return definition_says(bridge->plan.definition, "resource-cleanup-mode", "never");
+    return definition_says(plan->definition, "resource-cleanup-mode", "never");
+}
+
+bool federation_may_be_same_cluster(struct str name, struct str other)
+{
+    return name.len == 0 || other.len == 0 || str_equals(name, other);
 }
 
 static struct str status_of(const struct bridge *bridge)

@@ -19,7 +19,9 @@ void federation_prepare(struct federation_link *link, const char *type);
 MUST_CHECK bool federation_begin_hop(struct federation_link *link, const char *type,
                                      const struct parcel *parcel, struct writer *hop);
 /* Returns whether the link must leave its queues at the upstream. */
-bool federation_keeps_resources(const struct bridge *bridge);
+bool federation_keeps_resources(const struct bridge_plan *plan);
+/* Returns false only if both names are known, and differ. */
+bool federation_may_be_same_cluster(struct str name, struct str other);
 void federation_describe(const struct bridge *bridge, const char *type, struct writer *row);
 
 #endif

@@ -136,14 +136,15 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     host->site.broker = broker;
     host->site.settings = settings;
     host->site.spools = (struct spool_site){.broker = broker, .space = spool_space};
-    list_init(&host->cleanups);
     list_init(&host->site.waiting_links);
     list_init(&host->site.turns);
     list_init(&host->site.local_connections);
     list_init(&host->site.remote_connections);
     list_init(&host->site.stream_connections);
-    for (uint32_t i = 0; i < HOST_BUCKETS; i++)
+    for (uint32_t i = 0; i < HOST_BUCKETS; i++) {
         list_init(&host->buckets[i]);
+        list_init(&host->cleanups[i]);
+    }
     for (size_t i = 0; i < ARRAY_LEN(host->seal_key); i++)
         host->seal_key[i] = token_generate();
     timer_init(&host->timer, on_scan);

@@ -13,8 +13,9 @@ struct bridge_host {
     struct end_site site;
     struct list buckets[HOST_BUCKETS]; /* struct bridge, by id */
     uint32_t count;
-    struct list cleanups; /* queue_cleanup.h */
-    uint32_t storing; /* stream offsets on their way to the catalog: a stop waits for them ... */
+    struct list cleanups[HOST_BUCKETS]; /* queue_cleanup.h, by exchange */
+    uint32_t
+        storing; /* offsets and claims on their way to the catalog: a stop waits for them ... */
     uint32_t storing_last; /* ... and a scan for those of shovels that have stopped */
     uint32_t amqp10_moves; /* migrating queues that have an AMQP 1.0 connection */
     uint64_t probed_ms;    /* The last probe of queue_doubt.h began at this time. */
@@ -52,6 +53,12 @@ typedef void plan_visitor(void *context, const struct bridge_plan *plan, uint64_
 /* Calls `visit` for each link that this exchange should have, on any node. */
 void plans_visit_exchange(struct bridge_host *host, struct vhost *vhost, struct str name,
                           plan_visitor *visit, void *context);
+/* Calls `visit` for the link that the exchange would have if its policy named this upstream, unless there is no such upstream. */
+void plans_visit_upstream(struct bridge_host *host, struct vhost *vhost, struct str name,
+                          struct str upstream, plan_visitor *visit, void *context);
+/* `name` is the exchange or queue here, and `upstream_name` the one at the upstream. Claims are stored under this id. */
+uint64_t federation_link_id(const struct bridge_kind *kind, struct str vhost, struct str name,
+                            struct str upstream, struct str upstream_name);
 /* The same on all nodes. The vhost of a static shovel is "". */
 uint64_t shovel_id(struct str vhost, struct str name);
 

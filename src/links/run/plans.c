@@ -8,6 +8,7 @@
 #include "links/run/component.h"
 #include "links/run/forwarding.h"
 #include "links/run/host.h"
+#include "links/run/queue_cleanup.h"
 #include "links/run/queue_move.h"
 
 /* ---- where ---- */
@@ -20,6 +21,12 @@ static uint64_t id_of(const struct bridge_kind *kind, struct str vhost, struct s
 uint64_t shovel_id(struct str vhost, struct str name)
 {
     return id_of(&shovel_kind, vhost, name);
+}
+
+uint64_t federation_link_id(const struct bridge_kind *kind, struct str vhost, struct str name,
+                            struct str upstream, struct str upstream_name)
+{
+    return str_hash(upstream_name, str_hash(upstream, id_of(kind, vhost, name)));
 }
 
 static bool is_of_this_shard(const struct bridge_host *host, uint64_t id)
@@ -147,7 +154,6 @@ static void want_link(const struct federated *object, struct str upstream, struc
 {
     struct bridge_plan plan = object->plan;
     bool is_queue = plan.kind == &queue_link_kind;
-    uint64_t id = str_hash(upstream, id_of(plan.kind, plan.vhost->name, plan.name));
     const struct setting *parameter = upstream.len > UINT8_MAX
                                           ? NULL
                                           : settings_find(object->view->settings, SETTING_PARAMETER,
@@ -169,8 +175,9 @@ static void want_link(const struct federated *object, struct str upstream, struc
     if (!has_own_uri && misuses_login(&member, parameter, key))
         plan.objection = "A policymaker's upstream set needs its own 'uri' to override the queue "
                          "or exchange of another user's upstream";
-    id = str_hash(definition_text(plan.definition, key, plan.name), id);
-    object->visit(object->context, &plan, id);
+    object->visit(object->context, &plan,
+                  federation_link_id(plan.kind, plan.vhost->name, plan.name, upstream,
+                                     definition_text(plan.definition, key, plan.name)));
     mem_free(w.start);
 }
 
@@ -243,17 +250,32 @@ static void walk_exchanges(struct federated object)
     }
 }
 
+static struct federated exchange_of(struct bridge_host *host, struct vhost *vhost, struct str name,
+                                    plan_visitor *visit, void *context)
+{
+    return (struct federated){host,
+                              catalog_view(vhost),
+                              {.kind = &exchange_link_kind, .vhost = vhost, .name = name},
+                              visit,
+                              context};
+}
+
 void plans_visit_exchange(struct bridge_host *host, struct vhost *vhost, struct str name,
                           plan_visitor *visit, void *context)
 {
-    const struct federated object = {host,
-                                     catalog_view(vhost),
-                                     {.kind = &exchange_link_kind, .vhost = vhost, .name = name},
-                                     visit,
-                                     context};
+    const struct federated object = exchange_of(host, vhost, name, visit, context);
 
     if (!object.view->deleted && view_find_exchange(object.view, name))
         follow_policy(&object, TYPE_EXCHANGE);
+}
+
+void plans_visit_upstream(struct bridge_host *host, struct vhost *vhost, struct str name,
+                          struct str upstream, plan_visitor *visit, void *context)
+{
+    const struct federated object = exchange_of(host, vhost, name, visit, context);
+
+    if (!object.view->deleted)
+        want_link(&object, upstream, NO_MEMBER);
 }
 
 /* A queue's link runs on the queue's shard, where it sees the consumers. The queue of an exchange's link has none. */
@@ -397,6 +419,30 @@ static void walk_vhost(struct bridge_host *host, struct vhost *vhost)
         walk_queues(object);
 }
 
+/* A claim without a link goes to the shard and the node that would run that link. The claim of a deleted vhost is only dropped,
+ * because the logins of its upstreams are gone. */
+static void walk_claims(struct bridge_host *host)
+{
+    const struct node *node = host->site.broker->node;
+    const struct setting *parameter;
+    struct upstream_claim claim;
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER);
+    while ((parameter = setting_next(&iter))) {
+        struct vhost *vhost;
+
+        if (!upstream_claim_read(node, parameter, &claim) || host_find(host, claim.link_id) ||
+            !is_of_this_node(node, claim.link_id, 0))
+            continue;
+        vhost = catalog_find_vhost(node->catalog, claim.vhost);
+        if (!vhost && is_of_this_shard(host, claim.link_id))
+            upstream_claim_drop(host, claim.link_id);
+        else if (vhost && is_of_this_shard(host, view_hash(catalog_view(vhost), claim.exchange)))
+            queue_cleanup_resume(host, vhost, &claim);
+    }
+}
+
 void plans_walk(struct bridge_host *host)
 {
     struct table_value definition;
@@ -413,4 +459,5 @@ void plans_walk(struct bridge_host *host)
     hamt_iter_init(&vhosts, catalog_vhosts(host->site.broker->node->catalog));
     while ((vhost = catalog_next_vhost(&vhosts)))
         walk_vhost(host, vhost);
+    walk_claims(host);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A substitute is found at the upstream, so its replacement survives a restart. A former cluster name is only in memory. */
+/* A substitute is found at the upstream, so its replacement survives a restart. A former cluster name is in the link's claim. */
 #include "links/run/upstream_queue.h"
 
 #include "links/run/exchange_link.h"
@@ -17,6 +17,8 @@
 #define ATTEMPTS_TO_RENAME 8U
 /* After 30 minutes, the link no longer reconnects for a replacement. */
 #define ATTEMPTS_MAX 14U
+/* A recalled link waits this long for the last connection of its predecessor to end. */
+#define RIVAL_MS 30000U
 
 static struct upstream_queue *queue_of(struct bridge *bridge)
 {
@@ -59,76 +61,124 @@ void upstream_queue_inherit(struct upstream_queue *queue, const struct upstream_
     set_former(queue, predecessor->former);
     queue->is_renamed = predecessor->is_renamed;
     queue->was_used = predecessor->was_used;
+    queue->is_recalled = predecessor->is_recalled;
 }
 
 /* ---- the name ---- */
 
-/* "federation: there -> cluster:vhost:exchange", without what is equal on both sides. False: it is too long. */
+/* The name is "federation: there -> cluster:vhost:exchange", without what is equal on both sides. */
+bool upstream_queue_set_name(struct upstream_queue *queue, const struct bridge_plan *plan,
+                             struct str upstream_exchange, const char *upstream_vhost,
+                             const char *cluster_name)
+{
+    bool has_vhost = !str_equals(plan->vhost->name, str_from_c(upstream_vhost));
+    bool has_name = has_vhost || !str_equals(plan->name, upstream_exchange);
+    struct str vhost = has_vhost ? plan->vhost->name : STR("");
+    struct str name = has_name ? plan->name : STR("");
+
+    if (snprintf(queue->name, sizeof queue->name, "federation: %.*s -> %s%s%.*s%s%.*s",
+                 STR_ARG(upstream_exchange), cluster_name, has_vhost ? ":" : "", STR_ARG(vhost),
+                 has_name ? ":" : "", STR_ARG(name)) <= UPSTREAM_QUEUE_NAME_MAX)
+        return true;
+    queue->name[0] = '\0';
+    return false;
+}
+
+/* Returns false, and fails the link, if the name is too long. */
 static bool make_name(struct bridge *bridge, const char *cluster_name)
 {
     struct exchange_link *link = exchange_link_of(bridge);
-    bool has_vhost = !str_equals(link->here.vhost, str_from_c(bridge->mover.source->vhost));
-    bool has_name = has_vhost || !str_equals(bridge->plan.name, link->link.upstream_name);
-    struct str vhost = has_vhost ? link->here.vhost : STR("");
-    struct str name = has_name ? bridge->plan.name : STR("");
 
-    if (snprintf(link->queue.name, sizeof link->queue.name, "federation: %.*s -> %s%s%.*s%s%.*s",
-                 STR_ARG(link->link.upstream_name), cluster_name, has_vhost ? ":" : "",
-                 STR_ARG(vhost), has_name ? ":" : "", STR_ARG(name)) <= UPSTREAM_QUEUE_NAME_MAX)
+    if (upstream_queue_set_name(&link->queue, &bridge->plan, link->link.upstream_name,
+                                bridge->mover.source->vhost, cluster_name))
         return true;
-    link->queue.name[0] = '\0';
     end_fail(bridge->mover.destination, "the name of the upstream's queue would be too long");
     return false;
 }
 
-static void adopt_cluster_name(struct bridge *bridge)
+/* If the cluster's name is too long, the link keeps its present queue until the next rename. */
+static void adopt_cluster_name(struct bridge *bridge, bool empties_present_queue)
 {
     struct exchange_link *link = exchange_link_of(bridge);
+    struct upstream_queue *queue = &link->queue;
 
-    memcpy(link->queue.cluster_name, link->cluster_name, sizeof link->cluster_name);
-    if (!make_name(bridge, link->cluster_name))
+    if (empties_present_queue) {
+        set_former(queue, queue->name);
+        queue->is_renamed = true;
+    }
+    if (!make_name(bridge, link->cluster_name)) {
+        set_former(queue, "");
         return;
-    /* The cluster may have its former name again, because the new one was too long. */
-    if (strcmp(link->queue.former, link->queue.name) == 0)
-        set_former(&link->queue, "");
-    link->queue.attempts = 0;
+    }
+    memcpy(queue->cluster_name, link->cluster_name, sizeof link->cluster_name);
+    queue->attempts = 0;
     finish(bridge);
+}
+
+static void leave_to_other_consumer(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    log_to(LOG_FEDERATION, LOG_WARN,
+           "The upstream's queue '%s' is left to its other consumer, although it has this "
+           "cluster's former name",
+           queue->name);
+    set_former(queue, "");
+    adopt_cluster_name(bridge, false);
 }
 
 static void on_counted_before_rename(void *bridge, const struct end_reply *reply)
 {
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    if (reply->consumer_count == 0)
+        adopt_cluster_name(bridge, reply->code == 0);
+    else if (queue_of(bridge)->attempts < ATTEMPTS_TO_RENAME)
+        finish(bridge);
+    else
+        leave_to_other_consumer(bridge);
+}
+
+/* The link goes on under the former name, as if it had never stopped, and then follows the rename. But its node may be a copy
+ * of a data directory whose original consumes from the queue, so the link never joins another consumer. */
+static void on_counted_after_recall(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
     struct upstream_queue *queue = queue_of(bridge);
+    uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
     if (has_failed(bridge, reply, AMQP_NOT_FOUND))
         return;
-    if (reply->consumer_count > 0 && queue->attempts < ATTEMPTS_TO_RENAME) {
+    if (queue->awaits_rival_ms == 0)
+        queue->awaits_rival_ms = now_ms + RIVAL_MS;
+    if (reply->code != 0 && queue->former[0] == '\0')
+        adopt_cluster_name(bridge, false);
+    else if (reply->consumer_count == 0)
         finish(bridge);
-        return;
-    }
-    if (reply->consumer_count > 0) {
-        log_to(LOG_FEDERATION, LOG_WARN,
-               "The upstream's queue '%s' is left to its other consumer, although it has this "
-               "cluster's former name",
-               queue->name);
-    } else if (reply->code == 0) {
-        set_former(queue, queue->name);
-        queue->is_renamed = true;
-    }
-    adopt_cluster_name(bridge);
+    else if (now_ms < queue->awaits_rival_ms)
+        end_fail(bridge->mover.source,
+                 "the queue with this cluster's former name has another consumer; the link waits "
+                 "%u s for that consumer to go",
+                 RIVAL_MS / 1000);
+    else
+        leave_to_other_consumer(bridge);
 }
 
 void upstream_queue_name(struct bridge *bridge, end_replied *then)
 {
     struct exchange_link *link = exchange_link_of(bridge);
     struct upstream_queue *queue = &link->queue;
+    bool has_former_name = strcmp(queue->cluster_name, link->cluster_name) != 0;
 
     queue->then = then;
     /* A queue that this link has never used is another cluster's, such as the original of a restored copy. */
     if (!queue->was_used)
-        adopt_cluster_name(bridge);
+        adopt_cluster_name(bridge, false);
     else if (!make_name(bridge, queue->cluster_name))
         return;
-    else if (queue->former[0] == '\0' && strcmp(queue->cluster_name, link->cluster_name) != 0)
+    else if (has_former_name && queue->is_recalled)
+        try_counting(bridge, queue->name, on_counted_after_recall);
+    else if (has_former_name && queue->former[0] == '\0')
         try_counting(bridge, queue->name, on_counted_before_rename);
     else
         finish(bridge);
@@ -238,7 +288,7 @@ static void on_substitute_counted_after_refusal(void *context, const struct end_
         bind_substitute(bridge, queue->lacks_room ? "" : queue->name);
     } else if (queue->lacks_room) {
         end_fail(bridge->mover.source, "%s", queue->refusal);
-    } else if (federation_keeps_resources(bridge)) {
+    } else if (federation_keeps_resources(&bridge->plan)) {
         keep_arguments(bridge, STR("resource-cleanup-mode is never"));
     } else {
         begin_replacement(bridge);
@@ -319,7 +369,7 @@ static void on_former_counted(void *context, const struct end_reply *reply)
 
     if (has_failed(bridge, reply, AMQP_NOT_FOUND))
         return;
-    if (is_done && !(queue->is_renamed && federation_keeps_resources(bridge)))
+    if (is_done && !(queue->is_renamed && federation_keeps_resources(&bridge->plan)))
         end_ask(bridge->mover.source, AMQP_QUEUE_DELETE,
                 &(struct amqp_queue_delete){.queue = str_from_c(queue->former)}, NULL);
     if (reply->consumer_count == 0)

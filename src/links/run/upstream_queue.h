@@ -16,6 +16,7 @@
 #define UPSTREAM_QUEUE_NAME_MAX 253
 
 struct bridge;
+struct bridge_plan;
 
 /* All 0 is a link that has never connected. Owner: a struct exchange_link. */
 struct upstream_queue {
@@ -31,17 +32,26 @@ struct upstream_queue {
     bool has_warned;
     bool was_used; /* This link or its predecessor has consumed under `cluster_name`. */
     bool
+        is_recalled; /* Only its claim says so (upstream_claim.h), and the link has not consumed since. */
+    bool
         lacks_room; /* `name` could not be made, perhaps because the lock took the last free queue. */
     char refusal[END_ERROR_MAX]; /* The upstream has refused to declare `name` with this text. */
     struct end_reply outdated;   /* It has the counts of `name` after that refusal. */
     uint32_t attempts;           /* counts the reconnections since the last step */
     uint64_t started_ms;         /* The link began to consume then. */
     uint64_t delivered_ms;
+    uint64_t
+        awaits_rival_ms; /* Until then, a recalled link waits for its queue's consumer to go. */
     end_replied *then;
 };
 
 /* A link with a new definition goes on with the replacement that its predecessor has begun or owes. */
 void upstream_queue_inherit(struct upstream_queue *queue, const struct upstream_queue *predecessor);
+/* Sets `name` for this exchange and vhost at the upstream. Returns false, and clears `name`, if that would be too long. */
+MUST_CHECK bool upstream_queue_set_name(struct upstream_queue *queue,
+                                        const struct bridge_plan *plan,
+                                        struct str upstream_exchange, const char *upstream_vhost,
+                                        const char *cluster_name);
 /* Returns the name of the substitute, which lies in `text`. */
 const char *upstream_queue_substitute(const struct upstream_queue *queue, char text[256]);
 
