@@ -44,6 +44,12 @@ def check_backlog_arrives(up, down, successor):
     eq(len(up.names("queues")), 1)
 
 
+def await_own_claim(copy, vhost):
+    site = links.Site(copy, vhost)
+    (link,) = site.links(1)
+    until(lambda: (site.claim(link) or {}).get("cluster") == cluster_name(copy), "the copy's own claim")
+
+
 @check
 def a_restore_under_another_node_name():
     with Node("old") as old, Node("new", starts=False) as new, Node("plain", starts=False) as plain:
@@ -80,9 +86,7 @@ def a_renamed_copy_leaves_the_backlog_to_its_original():
         shutil.copytree(old.data, clone.data, dirs_exist_ok=True)
         for copy in restored, clone:
             copy.start()
-            site = links.Site(copy, down.vhost)
-            (link,) = site.links(1)
-            until(lambda: (site.claim(link) or {}).get("cluster") == cluster_name(copy), "the copy's own claim")
+            await_own_claim(copy, down.vhost)
             copy.halt()
         old.start()
         eq(links.Site(old, down.vhost).bodies("out", 2), ["first", "second"])
@@ -103,6 +107,29 @@ def a_promoted_standby():
             standby.await_newer(moment)
             standby.ctl("promote")
             check_backlog_arrives(up, down, standby)
+
+
+@check
+def a_renamed_standby_leaves_the_backlog_to_its_original():
+    with tempfile.TemporaryDirectory() as place:
+        old = enable_federation(Site("a", place=place, starts=False))
+        old.start()
+        with old, enable_federation(Standby(place, "a", starts=False)) as standby:
+            up, down = federate(old)
+            down.await_claims()
+            (queue,) = up.names("queues")
+            moment = time.time()
+            back_up(old, place)
+            old.halt()
+            up.fill("", ["first", "second"], "x")
+            with open(f"{standby.directory}/rabbitmq.conf", "a") as file:
+                print("cluster_name = promoted", file=file)
+            standby.start()
+            standby.await_newer(moment)
+            standby.ctl("promote")
+            await_own_claim(standby, down.vhost)
+            eq(cluster_name(standby), "promoted")
+            eq(up.ch.rpc("queue.declare", queue=queue, passive=True).message_count, 2)
 
 
 main()

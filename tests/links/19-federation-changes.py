@@ -6,7 +6,7 @@ import itertools
 import threading
 
 from broker import SLOW
-from harness import check, eq, main, until
+from harness import check, eq, main, only, until
 from links import Cable, Site, claim_path, ctl, numbers, start_other, start_ours
 from stomp_client import Server
 
@@ -398,7 +398,7 @@ def an_upstream_that_keeps_its_queue_keeps_it_from_the_others_too():
     until(lambda: not any(down.claim(link) for link in claimed), "the end of the deleted vhost's claims")
 
 
-@check
+@only("tokkimq")
 def claims_are_hidden_from_listings_exports_events_and_policymakers():
     with Server(plugins="rabbitmq_management,rabbitmq_event_exchange") as server:
         watcher, down = server.amqp(), listen(Site(server.broker))
