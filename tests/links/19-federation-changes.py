@@ -371,6 +371,21 @@ def nor_does_an_upstream_that_is_away_until_after_a_crash():
 
 
 @check
+def the_backlog_of_a_transient_exchange_waits_for_its_application_after_a_restart():
+    up, down = Site(other), Site(ours)
+    down.ch.bind(down.queue("out"), down.ch.exchange("x", "topic"), "k")
+    down.set("federation-upstream", "up", uri=up.uri)
+    down.federate("^x$")
+    up.await_bindings("x", ["k"])
+    (link,) = down.await_claims()
+    eq(ours.halt(), [])
+    up.fill("k", numbers(20), "x")
+    ours.start()
+    until(lambda: not down.claim(link), "the end of the claim", 3 * SLOW)
+    eq(up.ch.rpc("queue.declare", queue=name_for(down), passive=True).message_count, 20)
+
+
+@check
 def an_upstream_that_keeps_its_queue_keeps_it_from_the_others_too():
     def shared_link():
         up, down, cable = linked()

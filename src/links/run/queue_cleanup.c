@@ -568,6 +568,8 @@ void queue_cleanup_start(struct exchange_link *link)
 struct resumption {
     struct ended_link ended;
     bool is_link_wanted;
+    /* A restart ends a transient exchange, and its application may declare it again. So the backlog of a missing one stays. */
+    bool has_exchange;
     bool is_mode_never; /* The upstream has that mode now. */
     bool has_started;
 };
@@ -587,7 +589,8 @@ static void resume_with_upstream(void *context, const struct bridge_plan *plan, 
 
     (void)id;
     self->is_mode_never = federation_keeps_resources(plan);
-    if (!self->is_mode_never && !claim->keeps_queue && !claim->is_of_original && !plan->objection)
+    if (self->has_exchange && !self->is_mode_never && !claim->keeps_queue &&
+        !claim->is_of_original && !plan->objection)
         self->has_started = start_at_claimed_places(&self->ended, plan);
 }
 
@@ -597,6 +600,14 @@ static bool has_cleanup(struct bridge_host *host, const struct upstream_claim *c
         if (CONTAINER_OF(link, struct queue_cleanup, link)->link_id == claim->link_id)
             return true;
     return false;
+}
+
+static const char *reason_to_give_up(const struct resumption *self)
+{
+    if (self->ended.claim->is_of_original)
+        return "this node had another name then";
+    return self->has_exchange ? "the upstream no longer has the link's URI"
+                              : "the exchange is gone, but may be declared again";
 }
 
 /* A cleanup that has ended from its start keeps the next scans from repeating the warning. */
@@ -610,8 +621,7 @@ static void give_up_claim(const struct resumption *resumption)
                "The exchange '%.*s' in vhost '%.*s' may have left a queue at its former upstream "
                "'%.*s'; delete that queue there unless a link uses it: %s",
                STR_ARG(claim->exchange), STR_ARG(claim->vhost), STR_ARG(claim->upstream),
-               claim->is_of_original ? "this node had another name then"
-                                     : "the upstream no longer has the link's URI");
+               reason_to_give_up(resumption));
     finish(self, NULL);
 }
 
@@ -634,11 +644,11 @@ void queue_cleanup_resume(struct bridge_host *host, struct vhost *vhost,
     plans_visit_exchange(host, vhost, claim->exchange, note_wanted_link, &self);
     if (self.is_link_wanted)
         return;
+    self.has_exchange = view_find_exchange(catalog_view(vhost), claim->exchange) != NULL;
     upstream_claim_recall(claim, &queue);
     plans_visit_upstream(host, vhost, claim->exchange, claim->upstream, resume_with_upstream,
                          &self);
-    is_veto = claim->keeps_queue && self.is_mode_never &&
-              view_find_exchange(catalog_view(vhost), claim->exchange);
+    is_veto = claim->keeps_queue && self.is_mode_never && self.has_exchange;
     if (!self.has_started && !is_veto)
         give_up_claim(&self);
 }
