@@ -100,12 +100,14 @@ static const struct peer_client *informed_link(const struct machine *machine,
     return client && client->ephemeral.has_applied_any ? client : NULL;
 }
 
-/* The home may still take a node for stopped that has never reached it. Nobody tells a forgotten node anything. */
+/* The home may still take a node for stopped that has never reached it. Nobody tells a forgotten node anything, and
+ * the others delete its queues before it hears of that. */
 static bool must_know(const struct machine *machine, const struct machine *home)
 {
     const struct peer_client *client = informed_link(machine, home);
 
-    return client && client->version != 0 && !machine_is_forgotten(machine);
+    return client && client->version != 0 && !machine_is_forgotten(machine) &&
+           !machine_is_forgotten(home);
 }
 
 void subscribers_check_starts(const struct machine *machine)
@@ -140,7 +142,8 @@ static void check_known_everywhere(struct subscriber *self)
     for (uint32_t i = 0; i < MACHINES; i++)
         BUG_ON(must_know(&world->machines[i], self->machine) &&
                    !find_binding(&world->machines[i], self, self->binding),
-               "%s was bound, and %s does not know it", self->name, world->machines[i].name);
+               "%s was bound on %s, and %s does not know it", self->name, self->machine->name,
+               world->machines[i].name);
 }
 
 static void on_bound(struct operation *operation, struct broker_shard *here)
