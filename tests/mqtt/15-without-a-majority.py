@@ -17,7 +17,8 @@ a.lasting("keeper").subscribe("kept").disconnect()
 listener = a.lasting("listener").subscribe("other")
 clients = {name: a.client(name) for name in ("stayer", "mover", "double")}
 a.api.put("/users/strict", {"password": "secret", "tags": ""})
-a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|qos[01]$"))
+a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|-strictqos[01]$"))
+a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-subscription-.*qos[01]$", "definition": {"max-length": 500}})
 a.client().publish("state", "on", retain=True)
 earlier = {version: b.client(version=version).subscribe("old") for version in (4, 5)}
 subscribers = []
@@ -80,6 +81,7 @@ def new_clients_subscribe():
             node.client().publish(topic, topic)
         for client in subscribers:
             eq({client.receive().payload for _ in range(2)}, {b"flash", b"news/1"})
+    eq([queue.get("operator_policy") for queue in a.queues_with(subscribers[0].id).values()], ["limit"] * 2)
 
 
 @check
@@ -88,7 +90,7 @@ def a_client_whose_subscription_cannot_change_is_told_to_connect_again():
     b.client(earlier[5].id).subscribe("old").subscribe("new").disconnect()
     earlier[4].write(packet(UNSUBSCRIBE, u16(9) + binary("old"), 2))
     eq(earlier[4].file.read(), b"", "an UNSUBACK, which MQTT 3 takes for a success")
-    strict = a.client(login=("strict", "secret")).subscribe("new", granted=FAILED)
+    strict = a.client("strict", login=("strict", "secret")).subscribe("new", granted=FAILED)
     assert "no majority" in strict.suback.props["text"]
     strict.ends(FAILED)
 
@@ -156,7 +158,7 @@ def the_subscriptions_of_the_outage_last_and_end_like_any_other():
         client.disconnect()
     for node in nodes:
         until(lambda: node.client().publish("news/3", "unheard") == NO_SUBSCRIBERS, "the end of the queues")
-    a.client(login=("strict", "secret")).subscribe("new")
+    a.client("strict", login=("strict", "secret")).subscribe("new")
 
 
 @check

@@ -31,6 +31,8 @@ struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_q
 
     if (variant == 0)
         snprintf(suffix, sizeof suffix, "qos%u", kind);
+    else if (variant & VARIANT_RANDOM) /* Policies often match the end of the name. */
+        snprintf(suffix, sizeof suffix, "-%uqos%u", variant, kind);
     else
         snprintf(suffix, sizeof suffix, "qos%u-%u", kind, variant);
     if (variant & VARIANT_RANDOM) /* The variant alone makes the name unique. */

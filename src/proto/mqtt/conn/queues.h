@@ -18,7 +18,7 @@ static inline enum mqtt_queue mqtt_queue_for(uint8_t qos)
     return qos > 0 ? MQTT_QUEUE_QOS1 : MQTT_QUEUE_QOS0;
 }
 
-/* "mqtt-subscription-IDqos1", in `out`. A variant above 0 is appended. */
+/* "mqtt-subscription-IDqos1", in `out`. A variant above 0 is appended, and a random one follows the ID. */
 struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_queue kind,
                            struct mqtt_name *out);
 /* For a new session: avoid the names of exclusive queues that a node which is down still has. */
