@@ -465,7 +465,8 @@ def a_question_that_hangs_hides_no_denial():
             until(is_refused, "the denial", patience=60)
         finally:
             released.set()
-        assert b"free.denied" in own.log() and b"topic 'free.hangs'" not in own.log()
+        until(lambda: b"free.denied" in own.log() or b"topic 'free.hangs'" in own.log(), "the refusal in the log")
+        assert b"topic 'free.hangs'" not in own.log(), own.log()
 
 
 @check
