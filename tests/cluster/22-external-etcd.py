@@ -321,12 +321,39 @@ def etcd_loses_its_data():
     eq((b.queues(), b.take("first")), (["first", "second"], b"without etcd"))
 
 
+def last_stamped():
+    with open(f"{a.data}/cluster.stamp") as file:
+        return json.load(file)["last"]
+
+
+@check
+def a_crashed_node_is_not_forced_to_the_older_metadata_of_another():
+    b.ctl("stop_app")
+    for queue in "recent", "next":  # The first stamp may have begun before b stopped.
+        before = last_stamped()
+        a.declare(queue)
+        until(lambda: last_stamped() > before, "the next stamp")
+    a.publish("recent", b"confirmed")
+    a.kill()
+    snapshot = etcd.snapshot()
+    etcd.begin()
+    a.ctl("--data-dir", a.data, "force_boot")
+    assert f"that of node {b.name} is older" in a.refused()
+    eq(b.halt(), [])
+    assert "etcd has no data of this cluster" in a.refused(), "the order has outlived its failure"
+    a.ctl("--data-dir", a.data, "force_boot")
+    assert "force_boot is cancelled" in a.refused()
+    assert "etcd has no data of this cluster" in a.refused(), "the order has outlived its failure"
+    etcd.restore(snapshot)
+    a.start()
+    b.start()
+    eq(b.take("recent"), b"confirmed")
+    for queue in "recent", "next":
+        a.ctl("delete_queue", queue)
+
+
 @check
 def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
-    def last_stamped():
-        with open(f"{a.data}/cluster.stamp") as file:
-            return json.load(file)["last"]
-
     a.declare("expiring", {"x-message-ttl": 3_600_000, "x-queue-leader-locator": "client-local"})
     a.publish("expiring", b"kept")
     a.declare("log", {**STREAM, "x-initial-cluster-size": 1, "x-queue-leader-locator": "client-local"})

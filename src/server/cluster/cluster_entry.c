@@ -187,13 +187,18 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
         life_agreement_settings(life, cluster_new_number());
     int rc = cluster_state_restore(life_directory(life), &settings);
 
-    if (rc == ERR_NOT_FOUND)
-        snprintf(reason, MEMBER_ERROR_MAX,
-                 "the cluster metadata snapshot cannot be restored: not found, as after a crash. "
-                 "Force a node that has stopped cleanly, or restore etcd's data");
-    else if (rc != 0)
+    if (rc == ERR_NOT_FOUND) {
+        /* The order would otherwise act at a later start, with whatever metadata another node has then. */
+        (void)life_take_force(life);
+        snprintf(
+            reason, MEMBER_ERROR_MAX,
+            "the cluster metadata snapshot cannot be restored: not found, as after a crash, so "
+            "force_boot is cancelled. Force a node that has stopped cleanly, or restore etcd's "
+            "data");
+    } else if (rc != 0) {
         snprintf(reason, MEMBER_ERROR_MAX, "the cluster metadata snapshot cannot be restored: %s",
                  err_text(rc));
+    }
     return rc;
 }
 
@@ -246,6 +251,9 @@ void cluster_life_refuse_past(const struct cluster_life *life, struct lines *err
                   "only if this node was not restored: to go on with its metadata, stop all nodes, "
                   "and start this node first, after 'rabbitmqctl force_boot'. That drops the "
                   "queues that it does not know, with their messages");
+    else
+        lines_add(errors,
+                  "force_boot cannot bring back this node's metadata, because it has crashed");
     lines_add(errors,
               "to read this node's messages outside the cluster, move %s/cluster.json away. To "
               "accept the cluster's queues and limits instead, and lose what they do not keep, "

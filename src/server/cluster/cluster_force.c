@@ -160,14 +160,29 @@ static int pass_order_on(struct cluster_life *life, const struct neighbour *newe
     return ERR_AGAIN;
 }
 
+/* Whoever forces this node expects its queues to survive. */
+static int refuse_older(const struct cluster_life *life, const char *other, struct lines *errors)
+{
+    (void)life_take_force(life);
+    lines_add(errors,
+              "force_boot is cancelled: this node has no copy of its metadata, as after a crash, "
+              "and that of node %s is older. Restore etcd's data, or force that node, which drops "
+              "the queues that it does not know, with their messages",
+              other);
+    return ERR_REFUSED;
+}
+
 int force_take_newest(struct cluster_life *life, struct roll *roll, const struct hearing *heard,
                       struct lines *errors)
 {
     const struct roll_node *found = roll_find(roll, heard->newest);
-    json_t *forgotten = read_forgotten(life);
     struct neighbour_reply reply = {0};
+    json_t *forgotten;
     int rc = 0;
 
+    if (heard->knew_more)
+        return refuse_older(life, heard->newest, errors);
+    forgotten = read_forgotten(life);
     if (heard->unranked[0] != '\0')
         log_warn("forced start: a node of an older release cannot say whether its metadata is "
                  "newer; if it stopped later, its newer queues are given up",

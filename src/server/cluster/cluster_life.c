@@ -115,6 +115,7 @@ static int save_roll(struct cluster_life *life, const struct roll *roll)
     pthread_mutex_lock(&life->mutex);
     roll_fini(&life->roll);
     roll_copy(roll, &life->roll);
+    life->outsiders[0] = '\0'; /* One of them may have joined. */
     pthread_mutex_unlock(&life->mutex);
     if (life->membership)
         membership_set_others(life->membership, life_doors(life, roll, &texts));

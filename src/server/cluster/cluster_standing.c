@@ -87,9 +87,10 @@ json_t *standing_describe(const struct cluster_life *life, const struct roll *ro
     if (!has_snapshot)
         cluster_stamp_read(directory, roll->cluster, &last, &place);
     json_object_update_new(
-        standing, json_pack("{s:b, s:b, s:b, s:I, s:I}", "snapshot", has_snapshot, "etcd_data",
-                            member_has_data(directory), "starting", (int)life->takes_part, "last",
-                            (json_int_t)last, "place", (json_int_t)place));
+        standing,
+        json_pack("{s:b, s:b, s:b, s:I, s:I}", "snapshot", has_snapshot, "etcd_data",
+                  member_has_data(directory) || member_has_kept(directory), "starting",
+                  (int)life->takes_part, "last", (json_int_t)last, "place", (json_int_t)place));
     return standing;
 }
 
@@ -148,6 +149,10 @@ static void find_newest(const struct ranked *all, uint32_t count, const struct r
         return;
     (void)snprintf(heard->newest, sizeof heard->newest, "%s", newest->node->name);
     heard->has_snapshot = is_set(newest->standing, "snapshot");
+    heard->knew_more =
+        heard->has_snapshot &&
+        number_in(own->standing, "generation") == number_in(newest->standing, "generation") &&
+        number_in(own->standing, "last") > number_in(newest->standing, "last");
 }
 
 /* The latest stop that is known in this history, or NULL. */
