@@ -301,7 +301,8 @@ def a_stream_is_told_from_a_queue_over_amqp10_in_a_vhost_whose_name_is_not_ascii
 def lose_attaches(cable, losses):
     """For each attach to the source in turn, `losses` says whether its connection ends. The list shrinks meanwhile."""
     def hold(data):
-        if b"\x00S\x12" in data and b"/amq/queue/in" in data and b"amqp:accepted" not in data and losses and losses.pop(0):
+        is_attach = b"\x00S\x12" in data and b"/amq/queue/in" in data and b"amqp:accepted" not in data
+        if is_attach and losses and losses.pop(0):
             raise ConnectionResetError
 
     cable.hold = hold

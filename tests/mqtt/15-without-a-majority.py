@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
-# Clients with clean sessions connect, publish and subscribe while etcd is down, and their ids are unique again when it is back.
+# Clients with clean sessions connect, publish and subscribe while etcd is down.
+# Their ids are unique again when it is back.
 import signal
 import time
 
@@ -8,7 +9,7 @@ from harness import PATIENCE, check, eq, main, until
 from mqtt_brokers import MqttNode
 from mqtt_wire import UNSUBSCRIBE, Client, binary, packet, u16
 
-NO_SUBSCRIBERS, FAILED, UNAVAILABLE, TAKEN_OVER = 0x10, 0x83, 0x88, 0x8E
+NO_SUBSCRIBERS, FAILED, NOT_AUTHORIZED, UNAVAILABLE, TAKEN_OVER = 0x10, 0x83, 0x87, 0x88, 0x8E
 nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
 b.join(a)
 c.join(a)
@@ -18,10 +19,10 @@ listener = a.lasting("listener").subscribe("other")
 clients = {name: a.client(name) for name in ("stayer", "mover", "double")}
 a.api.put("/users/strict", {"password": "secret", "tags": ""})
 a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|-strictqos[01]$"))
-a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-subscription-.*qos[01]$", "definition": {"max-length": 500}})
+a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "definition": {"max-length": 500}})
 a.client().publish("state", "on", retain=True)
 earlier = {version: b.client(version=version).subscribe("old") for version in (4, 5)}
-subscribers = []
+subscribers, idle = [], b.client("idle")
 
 
 def is_open(client):
@@ -96,6 +97,12 @@ def a_client_whose_subscription_cannot_change_is_told_to_connect_again():
 
 
 @check
+def only_a_user_who_may_delete_its_queue_takes_a_session_over():
+    idle.subscribe("private")
+    b.client("idle", login=("strict", "secret"), reason=NOT_AUTHORIZED)
+
+
+@check
 def clients_come_back_to_any_node():
     for name, node in ("stayer", a), ("mover", b):
         clients[name].disconnect()
@@ -159,6 +166,7 @@ def the_subscriptions_of_the_outage_last_and_end_like_any_other():
     for node in nodes:
         until(lambda: node.client().publish("news/3", "unheard") == NO_SUBSCRIBERS, "the end of the queues")
     a.client("strict", login=("strict", "secret")).subscribe("new")
+    a.client("idle", login=("strict", "secret"), reason=NOT_AUTHORIZED)
 
 
 @check

@@ -59,7 +59,7 @@ struct cluster_life {
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
     json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
     struct awaited_nodes awaited; /* The mutex guards this, too. */
-    char outsiders[AWAITED_MAX];  /* So it does these names, which are separated by commas. */
+    char outsiders[AWAITED_MAX];  /* The mutex guards this result of cluster_outsiders.h. */
 };
 
 /* Learns from the data directory whether it is in a cluster. Errors are told. */

@@ -126,7 +126,8 @@ static int check_queues(struct mqtt_conn *conn, const struct mqtt_connect *conne
 
     session_record_read(view, conn->session_key, &record);
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1 && rc == 0; kind++) {
-        struct str name = mqtt_queue_name(conn->session_key, record.variant, kind, &text);
+        struct str name =
+            mqtt_queue_name(conn->session_key, mqtt_session_variant(conn, &record), kind, &text);
         if (view_find_queue(view, name))
             rc = mqtt_check_queue(
                 conn, connect->clean_start ? PERMISSION_CONFIGURE : PERMISSION_READ, name);

@@ -146,8 +146,7 @@ bool mqtt_avoid_foreign_queues(struct mqtt_session *session)
 }
 
 /* The nodes need no etcd for exclusive queues whose names nobody can guess (broker/metadata/ephemeral.h). So a clean session
- * gets such names if it declares its first queue during an outage. Its record can do without them, because they end with
- * the connection. */
+ * gets such names if it declares its first queue during an outage. */
 static void adapt_queue_names(struct mqtt_session *session)
 {
     const struct agreed *agreed = session->shard->broker->node->agreed;
@@ -160,6 +159,7 @@ static void adapt_queue_names(struct mqtt_session *session)
         session->record.variant = (uint32_t)token_generate() | VARIANT_RANDOM;
     else
         mqtt_choose_queue_names(session);
+    mqtt_session_note_change(session);
 }
 
 /* ---- queues ---- */

@@ -347,14 +347,26 @@ void mqtt_session_save(struct mqtt_session *session)
     wake(session);
 }
 
+void mqtt_session_note_change(struct mqtt_session *session)
+{
+    session->is_dirty = true;
+    wake(session);
+}
+
+uint32_t mqtt_session_variant(const struct mqtt_conn *conn, const struct session_record *stored)
+{
+    const struct mqtt_session *session = find(conn->shard, conn->channel.vhost, conn->session_key);
+
+    return session && session->conn && session->is_ours ? session->record.variant : stored->variant;
+}
+
 void mqtt_session_set_queues(struct mqtt_session *session, uint32_t queues)
 {
     if (session->record.queues == queues)
         return;
     session->record.queues = queues;
     session->record.is_unused &= queues == 0;
-    session->is_dirty = true;
-    wake(session);
+    mqtt_session_note_change(session);
 }
 
 void mqtt_session_note_use(struct mqtt_session *session)

@@ -78,6 +78,10 @@ void mqtt_session_claim(struct mqtt_conn *conn);
 void mqtt_session_release(struct mqtt_session *session);
 /* Its connection waits until the changed record is stored. */
 void mqtt_session_save(struct mqtt_session *session);
+/* The record has changed, and is stored without the connection waiting for that. */
+void mqtt_session_note_change(struct mqtt_session *session);
+/* Returns the variant of the queue names that this client id has now. Without a majority, `stored` may lack it. */
+uint32_t mqtt_session_variant(const struct mqtt_conn *conn, const struct session_record *stored);
 /* Changes record.queues. Nobody waits until that is stored. */
 void mqtt_session_set_queues(struct mqtt_session *session, uint32_t queues);
 /* Clears record.is_unused in the same way. `session` may be NULL. */

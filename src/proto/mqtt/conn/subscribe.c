@@ -336,7 +336,7 @@ static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct 
     return 0;
 }
 
-/* A queue that is down is refused like a missing exchange, which only an operator can mend. */
+/* A queue that is down has the same code as a missing exchange, which is no outage. */
 static bool is_outage(const struct mqtt_conn *conn, const struct refusal *refusal)
 {
     const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
