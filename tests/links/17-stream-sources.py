@@ -269,6 +269,7 @@ def a_queue_whose_messages_have_offsets_loses_none():
             queue = source.get("src_queue", "in")
             there.fill(queue, ["same"], headers={"x-stream-offset": 7})
             eq(here.bodies("out", 1), ["same"])
+            here.status(pending=0)  # A cut before the acknowledgement would repeat the message.
             if TOKKI:  # RabbitMQ does not count the acks of AMQP 1.0.
                 until(lambda: there.api.get(f"/queues/{there.vhost}")[0].get("message_stats", {}).get("ack"))
             with cable.unplugged():
