@@ -79,16 +79,16 @@ bool member_has_data(const char *directory);
 MUST_CHECK int member_erase(const char *directory);
 /* The same, but the files are kept in etcd/data.old, where they replace earlier ones. */
 MUST_CHECK int member_quarantine(const char *directory);
-/* Erase the data, and the quarantined and kept files. */
+/* Erases etcd/data, and its former versions etcd/data.old and etcd/data.kept. */
 MUST_CHECK int member_erase_all(const char *directory);
 
 /* Quarantined files may turn out to be the only copy of newer metadata. They then move to etcd/data.kept, where no later
  * quarantine replaces them. Errors: -errno. */
 MUST_CHECK int member_keep_quarantined(const char *directory);
 bool member_has_kept(const char *directory);
-/* The kept files become the member's data again, and its present data is quarantined. */
+/* Moves etcd/data to etcd/data.old, and etcd/data.kept to etcd/data. */
 MUST_CHECK int member_take_kept(const char *directory);
-/* The kept files, if any, return to the quarantine. */
+/* Moves etcd/data.kept, if it exists, back to etcd/data.old. */
 MUST_CHECK int member_release_kept(const char *directory);
 
 #endif

@@ -200,7 +200,7 @@ static int walk_file(struct wal_walk *walk, FILE *file)
 
 /* ---- the file ---- */
 
-/* A power cut may have left later sectors of an unfinished write. A new frame must not join them to the log. */
+/* A torn write can leave bytes behind the log's end. etcd would read them as a record if our frame filled the gap before them. */
 static bool ends_in_zeros(FILE *file, uint64_t offset)
 {
     int byte = fseeko(file, (off_t)offset, SEEK_SET) == 0 ? 0 : 1;

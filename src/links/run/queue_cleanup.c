@@ -187,7 +187,7 @@ static bool is_vetoed_by_cleanup(const struct queue_cleanup *self)
     return false;
 }
 
-/* Sets `keeps_queues` for good once another link is known to need them. */
+/* Once another link is known to need the upstream queues, this cleanup never deletes them, even if that link ends. */
 static void look_at_other_links(struct queue_cleanup *self)
 {
     self->keeps_queues |= find_successor(self) == SUCCESSOR_IS_CERTAIN;

@@ -17,7 +17,7 @@
 #define ATTEMPTS_TO_RENAME 8U
 /* After 30 minutes, the link no longer reconnects for a replacement. */
 #define ATTEMPTS_MAX 14U
-/* A recalled link waits this long for the last connection of its predecessor to end. */
+/* After a restart or a move, the link's former connection may still consume from its queue. The link waits this long for that to end. */
 #define RIVAL_MS 30000U
 
 static struct upstream_queue *queue_of(struct bridge *bridge)

@@ -188,7 +188,7 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
     int rc = cluster_state_restore(life_directory(life), &settings);
 
     if (rc == ERR_NOT_FOUND) {
-        /* The order would otherwise act at a later start, with whatever metadata another node has then. */
+        /* The force_boot would otherwise act at a later start, with whatever metadata another node has then. */
         (void)life_take_force(life);
         snprintf(
             reason, MEMBER_ERROR_MAX,

@@ -98,7 +98,7 @@ struct hearing {
     char newest[NODE_NAME_MAX];
     bool has_snapshot; /* else that node has crashed, and only its etcd has them */
     bool
-        knew_more; /* This node has no metadata left, but has seen declarations that that one lacks. */
+        knew_more; /* This node has no metadata left, but has seen declarations that `newest` lacks. */
     char unranked[NODE_NAME_MAX]; /* a node of an older release, which does not tell; "": none */
 };
 void history_ask(struct cluster_life *life, const struct roll *roll, struct hearing *out);

@@ -17,7 +17,7 @@
 #include <stdio.h>
 
 #define VARIANT_MAX 99U
-/* A random variant has this bit, so it is never one of those that are counted. */
+/* A variant is the number in a queue's name. This bit marks a random one (adapt_queue_names); the others are at most VARIANT_MAX. */
 #define VARIANT_RANDOM 0x80000000U
 #define ARGUMENTS_ROOM 64U
 #define BINDING_KEY_ROOM (32U + UINT8_MAX)
