@@ -2,6 +2,8 @@
 /* The content is synced before the rename, because a file system may store the new name first. */
 #include "base/file_replace.h"
 
+#include "base/mem.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -9,6 +11,43 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+static int read_all(int fd, struct str *out)
+{
+    struct stat file;
+    size_t len = 0;
+    ssize_t n = 1;
+    char *bytes;
+
+    if (fstat(fd, &file) != 0)
+        return -errno;
+    bytes = mem_alloc((size_t)file.st_size + 1);
+    while (len < (size_t)file.st_size && n != 0) {
+        n = read(fd, bytes + len, (size_t)file.st_size - len);
+        if (n < 0 && errno != EINTR) {
+            int rc = -errno;
+
+            mem_free(bytes);
+            return rc;
+        }
+        if (n > 0)
+            len += (size_t)n;
+    }
+    *out = str_of(bytes, len);
+    return 0;
+}
+
+int file_read(const char *path, struct str *out)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rc;
+
+    if (fd < 0)
+        return -errno;
+    rc = read_all(fd, out);
+    close(fd);
+    return rc;
+}
 
 static int write_all(int fd, struct str content)
 {
@@ -47,6 +86,20 @@ int file_replace(const char *path, struct str content, mode_t mode)
         return rc;
     }
     return file_sync_parent(path);
+}
+
+int file_append(const char *path, struct str content)
+{
+    int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW);
+    int rc;
+
+    if (fd < 0)
+        return -errno;
+    rc = write_all(fd, content);
+    if (rc == 0 && fdatasync(fd) != 0)
+        rc = -errno;
+    close(fd);
+    return rc;
 }
 
 static int overwrite(int fd, struct str content)

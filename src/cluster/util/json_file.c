@@ -5,54 +5,33 @@
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "storage/format/summed_json.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* A file of a program before 0.12.0, or one that somebody has edited, has no right checksum, and is read as it is. */
-static int read_file(int fd, const char *path, json_t **out)
-{
-    struct stat status;
-    ssize_t len;
-    char *text;
-    int rc;
-
-    if (fstat(fd, &status) != 0)
-        return -errno;
-    text = mem_alloc((size_t)status.st_size + 1);
-    len = read(fd, text, (size_t)status.st_size);
-    rc = len < 0 ? -errno : ERR_CORRUPT;
-    if (len >= 0 && summed_json_repair(text, (size_t)len))
-        log_warn("a flipped bit in a file of the data directory was corrected. Check the disk",
-                 "file='%s'", path);
-    if (len >= 0)
-        *out = json_loadb(text, (size_t)len, 0, NULL);
-    mem_free(text);
-    return *out ? 0 : rc;
-}
-
 int json_file_load(const char *directory, const char *name, json_t **out)
 {
     char path[PATH_MAX];
-    int fd;
+    struct str text;
     int rc;
 
     *out = NULL;
     if (snprintf(path, sizeof path, "%s/%s", directory, name) >= PATH_MAX)
         return -ENAMETOOLONG;
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return errno == ENOENT ? 0 : -errno;
-    rc = read_file(fd, path, out);
-    close(fd);
-    return rc;
+    rc = file_read(path, &text);
+    if (rc != 0)
+        return rc == -ENOENT ? 0 : rc;
+    if (summed_json_repair((char *)(uintptr_t)text.data, text.len))
+        log_warn("a flipped bit in a file of the data directory was corrected. Check the disk",
+                 "file='%s'", path);
+    *out = json_loadb(text.data, text.len, 0, NULL);
+    str_free(text);
+    return *out ? 0 : ERR_CORRUPT;
 }
 
 /* It has no secrets, and the node must be able to read what root's tools have written. */

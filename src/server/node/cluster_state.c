@@ -95,29 +95,12 @@ bool cluster_state_exists(const char *directory)
 
 int cluster_state_read(const char *directory, struct str *out)
 {
-    struct stat status;
     char path[PATH_MAX];
-    char *bytes = NULL;
-    FILE *file;
-    int rc = 0;
+    int rc;
 
     path_of(directory, path);
-    file = fopen(path, "re");
-    if (!file)
-        return errno == ENOENT ? ERR_NOT_FOUND : -errno;
-    if (fstat(fileno(file), &status) != 0)
-        rc = -errno;
-    if (rc == 0) {
-        bytes = mem_alloc((size_t)status.st_size + 1);
-        if (fread(bytes, 1, (size_t)status.st_size, file) != (size_t)status.st_size)
-            rc = -EIO;
-    }
-    fclose(file);
-    if (rc == 0)
-        *out = str_of(bytes, (size_t)status.st_size);
-    else
-        mem_free(bytes);
-    return rc;
+    rc = file_read(path, out);
+    return rc == -ENOENT ? ERR_NOT_FOUND : rc;
 }
 
 uint64_t cluster_state_last_incarnation(const char *directory)
