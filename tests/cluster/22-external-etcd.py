@@ -207,6 +207,16 @@ def a_reset_that_fails_without_etcd_removes_nothing_later():
 
 
 @check
+def a_reset_leaves_no_copy_of_the_metadata():
+    assert journal_has(b, "guest")
+    b.ctl("stop_app")
+    b.ctl("reset")
+    assert not os.path.exists(f"{b.data}/cluster.journal")
+    b.ctl("start_app")
+    await_cluster([a, b])
+
+
+@check
 def one_of_two_crashes_and_loses_its_disk():
     b.wipe()
     a.declare("second")
@@ -326,15 +336,69 @@ def last_stamped():
         return json.load(file)["last"]
 
 
+def journal_has(node, text):
+    with open(f"{node.data}/cluster.journal", "rb") as file:
+        return text.encode() in file.read()
+
+
 @check
-def a_crashed_node_is_not_forced_to_the_older_metadata_of_another():
+def all_nodes_crash_and_etcd_loses_its_data():
+    local = {"x-queue-leader-locator": "client-local"}
+    b.declare("of-b", local)
+    a.declare("replicated", {"x-queue-type": "quorum", **local})
+    a.ctl("set_policy", "tight", "^of-b$", '{"max-length": 1}')
+    a.ctl("set_policy", "tight", "^of-b$", '{"max-length": 5}')
+    b.declare("newest", local)
+    queues = "of-b", "replicated", "newest"
+    for queue in queues * 2:
+        b.publish(queue, queue.encode())
+    until(lambda: journal_has(a, "newest"), "the journal's last write")
+    for each in a, b, etcd:
+        each.kill()
+    with open(f"{a.data}/cluster.journal", "ab") as file:
+        file.write(bytes(100))  # A power cut may leave that behind.
+    etcd.begin()
+    assert "use force_boot" in a.refused()
+    a.ctl("--data-dir", a.data, "force_boot")
+    a.start()
+    b.start()
+    for queue in queues:
+        eq([b.take(queue), a.take(queue)], [queue.encode()] * 2)
+    until(lambda: in_sync(a, "replicated") == "ab", "both replicas")
+    eq(Api(a.http_port()).get("/queues/%2F/of-b")["node"], b.name)
+    for queue in queues:
+        a.ctl("delete_queue", queue)
+
+
+@check
+def a_crashed_node_is_forced_with_its_own_metadata_beside_an_older_node():
     b.ctl("stop_app")
+    a.declare("later")
+    a.publish("later", b"confirmed")
+    a.ctl("set_policy", "last-change", "^none$", '{"max-length": 1}')
+    until(lambda: journal_has(a, "last-change"), "the journal's last write")
+    a.kill()
+    etcd.kill()
+    etcd.begin()
+    a.ctl("--data-dir", a.data, "force_boot")
+    a.start()
+    b.ctl("start_app")
+    eq(b.take("later"), b"confirmed")
+    assert "last-change" in b.ctl("list_policies")
+    a.ctl("delete_queue", "later")
+
+
+@check
+def a_crashed_node_with_an_outdated_journal_is_not_forced_to_older_metadata():
+    b.ctl("stop_app")
+    shutil.copy(f"{a.data}/cluster.journal", outdated := authority.path("journal"))
     for queue in "recent", "next":  # The first stamp may have begun before b stopped.
         before = last_stamped()
         a.declare(queue)
         until(lambda: last_stamped() > before, "the next stamp")
     a.publish("recent", b"confirmed")
     a.kill()
+    shutil.copy(outdated, f"{a.data}/cluster.journal")  # A run of an older release leaves it so.
     snapshot = etcd.snapshot()
     etcd.begin()
     a.ctl("--data-dir", a.data, "force_boot")

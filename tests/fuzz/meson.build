@@ -16,6 +16,7 @@ fuzzers += {
   'local_files': files('local_files/fuzz_local_files.c'),
   'log_files': files('log_files/fuzz_log_files.c'),
   'manifests': files('manifests/fuzz_manifests.c'),
+  'metadata_journals': files('metadata_journals/fuzz_metadata_journals.c'),
   'methods': files('methods/fuzz_methods.c'),
   'migrations': files('migrations/fuzz_migrations.c', 'migrations/tool_clients.c'),
   'mqtt': files('mqtt/fuzz_mqtt.c'),

@@ -12,6 +12,7 @@
 #include "cluster/metadata/proposal.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <sys/random.h>
 
 /* ---- the beginning ---- */
@@ -68,18 +69,8 @@ static void on_restored(void *context, uint64_t place, struct str state)
 
 static void apply_first(struct agreed *agreed, const struct agreed_entry *entry)
 {
-    struct catalog_command_scratch scratch;
-    struct catalog_command command;
-    struct catalog_result result;
-
-    if (entry->bytes.len == 0)
-        return;
-    if (proposal_decode(entry->bytes, &command, &scratch) != 0) {
+    if (entry->bytes.len > 0 && proposal_apply(entry->bytes, agreed->first) != 0)
         give_up(agreed, "a change needs a newer version of TokkiMQ; upgrade this node");
-        return;
-    }
-    catalog_apply(agreed->first, &command, &result);
-    catalog_commit(agreed->first);
 }
 
 /* ---- entries for the catalog shard ---- */
@@ -162,6 +153,18 @@ static uint64_t new_author(void)
     return author;
 }
 
+static int open_journal(struct agreed *agreed, char error[AGREED_ERROR_MAX])
+{
+    const struct agreed_setup *setup = &agreed->setup;
+    int rc = setup->journal_directory
+                 ? metadata_journal_open(setup->journal_directory, setup->history, &agreed->journal)
+                 : 0;
+
+    if (rc != 0)
+        (void)snprintf(error, AGREED_ERROR_MAX, "cannot start a thread: %s", err_text(rc));
+    return rc;
+}
+
 int agreed_open(const struct agreed_setup *setup, struct agreed **out, char error[AGREED_ERROR_MAX])
 {
     struct agreed *agreed = mem_alloc_zero(sizeof *agreed);
@@ -176,7 +179,9 @@ int agreed_open(const struct agreed_setup *setup, struct agreed **out, char erro
     agreed->entries_end = &agreed->entries;
     pthread_mutex_init(&agreed->mutex, NULL);
     pthread_cond_init(&agreed->changed, NULL);
-    rc = setup->open(setup->context, agreed->author, &events, &agreed->agreement, error);
+    rc = open_journal(agreed, error);
+    if (rc == 0)
+        rc = setup->open(setup->context, agreed->author, &events, &agreed->agreement, error);
     if (rc != 0) {
         agreed_close(agreed);
         return rc;
@@ -216,6 +221,7 @@ void agreed_close(struct agreed *agreed)
     if (!agreed)
         return;
     agreement_close(agreed->agreement);
+    metadata_journal_close(agreed->journal);
     drop_first(agreed);
     free_entries(agreed->entries);
     free_entries(agreed->taken);

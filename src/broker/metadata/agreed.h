@@ -27,6 +27,9 @@ struct agreed_setup {
      * stop. Thread: the catalog shard. */
     void (*displaced)(void *context);
     void *context;
+    /* The running node keeps a copy of the metadata of `history` there (cluster/metadata/metadata_journal.h). NULL: it keeps none. */
+    const char *journal_directory;
+    uint64_t history;
 };
 
 MUST_CHECK int agreed_open(const struct agreed_setup *setup, struct agreed **out,

@@ -126,6 +126,14 @@ static void save_state(const struct broker_shard *here, struct agreed *agreed)
     mem_free((char *)(uintptr_t)state.data);
 }
 
+static void renew_journal(const struct broker_shard *here, const struct agreed *agreed)
+{
+    struct str state = catalog_state_write(here->node->catalog);
+
+    metadata_journal_begin(agreed->journal, agreed->place, state);
+    str_free(state);
+}
+
 /* Before a node notices that etcd went back, it may apply entries of the new history. The last of those must not vouch for
  * the lost ones at the next start, so it gets an author that etcd does not know. */
 bool agreed_applied_entry(const struct node *node, struct applied_entry *out)
@@ -202,6 +210,8 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
         agreed->setup.lost(agreed->setup.context);
         return;
     }
+    if (agreed->journal)
+        metadata_journal_add(agreed->journal, entry);
     if (may_store_messages(&command) && agreed_applied_entry(here->node, &applied))
         applied_entry_stage(&here->stage, &applied);
     ephemeral_note_agreed(here->node, &command);
@@ -228,6 +238,8 @@ void agreed_follow(struct broker_shard *here, const struct agreed_effects *effec
         agreed->effects = effects;
         effects->forget_lost(here, here->node->home);
     }
+    if (agreed->journal && metadata_journal_needs_state(agreed->journal))
+        renew_journal(here, agreed);
     if (!agreed->taken)
         agreed->taken = agreed_take_entries(agreed);
     if (agreed->taken)

@@ -5,6 +5,7 @@
 
 #include "base/ring.h"
 #include "broker/metadata/agreed.h"
+#include "cluster/metadata/metadata_journal.h"
 
 #include <pthread.h>
 
@@ -55,6 +56,7 @@ struct agreed {
     uint64_t place_author; /* the author of that entry */
 
     /* The catalog shard's. */
+    struct metadata_journal *journal; /* or NULL */
     struct waiting_entry *taken;
     uint64_t own_applied;                 /* the number of the newest own entry that was applied */
     uint64_t timed_out;                   /* nobody waits for proposals up to this number */

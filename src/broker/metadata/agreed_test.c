@@ -38,7 +38,8 @@ static void on_lost(void *context)
 
 static struct agreed *open_agreed(int wanted)
 {
-    const struct agreed_setup setup = {join_meeting, on_lost, on_lost, &meeting};
+    const struct agreed_setup setup = {
+        .open = join_meeting, .lost = on_lost, .displaced = on_lost, .context = &meeting};
     char error[AGREED_ERROR_MAX];
     struct agreed *agreed;
 

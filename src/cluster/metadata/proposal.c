@@ -133,6 +133,20 @@ int proposal_decode(struct str bytes, struct catalog_command *out,
     return rc;
 }
 
+int proposal_apply(struct str bytes, struct catalog *catalog)
+{
+    struct catalog_command_scratch scratch;
+    struct catalog_command command;
+    struct catalog_result result;
+    int rc = proposal_decode(bytes, &command, &scratch);
+
+    if (rc != 0)
+        return rc;
+    catalog_apply(catalog, &command, &result);
+    catalog_commit(catalog);
+    return 0;
+}
+
 /* ---- all of a catalog ---- */
 
 static void measure(void *context, const struct catalog_command *record)

@@ -16,6 +16,8 @@ void proposal_encode(const struct catalog_command *command, struct writer *w);
 /* As catalog_command_decode. */
 MUST_CHECK int proposal_decode(struct str bytes, struct catalog_command *out,
                                struct catalog_command_scratch *scratch);
+/* Decodes, applies and commits a proposal, in a catalog that no node runs on. ERR_CORRUPT: it is none. Thread: the writer. */
+MUST_CHECK int proposal_apply(struct str bytes, struct catalog *catalog);
 
 /* All that `catalog` has, durable or not; heap, the caller's. Thread: the catalog's writer. */
 struct str catalog_state_write(const struct catalog *catalog);

@@ -190,11 +190,9 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
     if (rc == ERR_NOT_FOUND) {
         /* The force_boot would otherwise act at a later start, with whatever metadata another node has then. */
         (void)life_take_force(life);
-        snprintf(
-            reason, MEMBER_ERROR_MAX,
-            "the cluster metadata snapshot cannot be restored: not found, as after a crash, so "
-            "force_boot is cancelled. Force a node that has stopped cleanly, or restore etcd's "
-            "data");
+        snprintf(reason, MEMBER_ERROR_MAX,
+                 "the cluster metadata snapshot cannot be restored: not found, so force_boot is "
+                 "cancelled. Force another node, or restore etcd's data");
     } else if (rc != 0) {
         snprintf(reason, MEMBER_ERROR_MAX, "the cluster metadata snapshot cannot be restored: %s",
                  err_text(rc));
@@ -218,16 +216,16 @@ static int check_listed(const struct cluster_life *life, const struct cluster_se
     return is_listed ? 0 : disagree(life, "any other", errors);
 }
 
-/* After a crash, only the files of this node's etcd had its metadata. They were replaced before it could be compared. */
+/* After a crash, only the journal or the files of this node's etcd had its metadata. Those files were replaced before it could
+ * be compared. */
 static void keep_own_metadata(const struct cluster_life *life)
 {
-    int rc;
+    int rc = standing_recover_snapshot(life);
 
-    if (!membership_was_rebuilt(life->membership) || cluster_state_exists(life_directory(life)))
-        return;
-    rc = member_keep_quarantined(life_directory(life));
+    if (membership_was_rebuilt(life->membership) && !cluster_state_exists(life_directory(life)))
+        rc = member_keep_quarantined(life_directory(life));
     if (rc != 0)
-        log_error("cannot keep this node's former etcd data for force_boot; check the disk and "
+        log_error("cannot keep this node's metadata for force_boot; check the disk and "
                   "the directory's permissions",
                   "error='%s'", err_text(rc));
 }
@@ -252,8 +250,9 @@ void cluster_life_refuse_past(const struct cluster_life *life, struct lines *err
                   "and start this node first, after 'rabbitmqctl force_boot'. That drops the "
                   "queues that it does not know, with their messages");
     else
-        lines_add(errors,
-                  "force_boot cannot bring back this node's metadata, because it has crashed");
+        lines_add(
+            errors,
+            "force_boot cannot bring back this node's metadata, because it has no copy of it");
     lines_add(errors,
               "to read this node's messages outside the cluster, move %s/cluster.json away. To "
               "accept the cluster's queues and limits instead, and lose what they do not keep, "
@@ -324,7 +323,7 @@ static int take_seat(struct cluster_life *life, const struct roll *roll, struct 
         (life->membership || life_probe_external(life, reason) == ERR_NOT_FOUND))
         rc = restore_state(life, reason);
     if (rc == 0)
-        rc = life_open_agreed(life, &seat->agreed, reason);
+        rc = life_open_agreed(life, roll, &seat->agreed, reason);
     if (rc == 0)
         rc = wait_for_catalog(seat->agreed, waiting, reason);
     if (rc != 0)
@@ -416,8 +415,10 @@ static int try_to_enter(struct cluster_life *life, struct roll *roll, struct wai
     struct hearing heard;
     int rc;
 
-    history_ask(life, roll, &heard);
     waiting->has_news = false;
+    if ((rc = force_prepare(life, errors)) != 0)
+        return rc;
+    history_ask(life, roll, &heard);
     if ((rc = check_name_is_free(waiting, &heard, errors)) != 0)
         return rc;
     waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;

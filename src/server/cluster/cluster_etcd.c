@@ -109,11 +109,17 @@ static bool may_join(void *context, bool has_successor)
     return !life->is_displaced;
 }
 
-int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
+int life_open_agreed(struct cluster_life *life, const struct roll *roll, struct agreed **agreed,
                      char error[MEMBER_ERROR_MAX])
 {
     const struct agreed_setup setup = {
-        .open = open_agreement, .lost = on_lost, .displaced = on_displaced, .context = life};
+        .open = open_agreement,
+        .lost = on_lost,
+        .displaced = on_displaced,
+        .context = life,
+        .journal_directory = roll->has_external_etcd ? life_directory(life) : NULL,
+        .history = roll->cluster,
+    };
     char why[AGREED_ERROR_MAX] = "";
     int rc = agreed_open(&setup, agreed, why);
 

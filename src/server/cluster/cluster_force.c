@@ -2,7 +2,8 @@
 /* The order to start without waiting (force_boot), and the metadata that such a start begins with.
  *
  * It takes the newest among the nodes that answer. A node that stopped in order has a snapshot, which is copied. A node that crashed
- * has only the files of its etcd. So the order is passed on to it, it starts first, and this node follows. */
+ * has only the files of its etcd. So the order is passed on to it, it starts first, and this node follows. With an external etcd,
+ * a crashed node that is forced makes a snapshot of its journal. */
 #include "server/cluster/cluster_tasks_internal.h"
 
 #include "base/err.h"
@@ -43,14 +44,19 @@ int force_clear(const struct cluster_life *life)
     return life_take_force(life) || errno == ENOENT ? 0 : -errno;
 }
 
-bool force_is_due(const struct cluster_life *life, const struct hearing *heard)
+static bool is_ordered(const struct cluster_life *life)
 {
     char path[PATH_MAX];
 
     force_path(life, path);
-    if (heard->does_any_run && unlink(path) == 0)
+    return access(path, F_OK) == 0;
+}
+
+bool force_is_due(const struct cluster_life *life, const struct hearing *heard)
+{
+    if (heard->does_any_run && life_take_force(life))
         log_warn("force_boot is ignored, because another node of the cluster runs", "%s", "");
-    return !heard->does_any_run && access(path, F_OK) == 0;
+    return !heard->does_any_run && is_ordered(life);
 }
 
 /* The homes of the nodes that were forgotten offline; the caller's. */
@@ -90,6 +96,20 @@ static int write_order(const struct cluster_life *life, const json_t *forgotten)
 }
 
 /* ---- the node that was forced ---- */
+
+int force_prepare(const struct cluster_life *life, struct lines *errors)
+{
+    int rc = is_ordered(life) ? standing_recover_snapshot(life) : 0;
+
+    if (rc != 0) {
+        (void)life_take_force(life);
+        lines_add(errors,
+                  "force_boot is cancelled: this node cannot make a snapshot of its metadata: %s. "
+                  "Check the disk of %s, and run force_boot again",
+                  err_text(rc), life_directory(life));
+    }
+    return rc;
+}
 
 /* Nodes that are missing from the roll are deleted after a forced start. So it gets those that have joined in the meantime. */
 static void add_newcomers(struct roll *roll, const json_t *answer)
@@ -165,7 +185,7 @@ static int refuse_older(const struct cluster_life *life, const char *other, stru
 {
     (void)life_take_force(life);
     lines_add(errors,
-              "force_boot is cancelled: this node has no copy of its metadata, as after a crash, "
+              "force_boot is cancelled: this node has no usable copy of its metadata, "
               "and that of node %s is older. Restore etcd's data, or force that node, which drops "
               "the queues that it does not know, with their messages",
               other);

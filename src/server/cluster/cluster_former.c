@@ -44,7 +44,7 @@ static void add_nodes(struct cluster_life *life, uint64_t cluster, json_t *names
     struct agreed *agreed = NULL;
 
     if (life_open_etcd(life, &roll, false, error) == 0 &&
-        life_open_agreed(life, &agreed, error) == 0 && agreed_wait(agreed, ASK_MS) == 0)
+        life_open_agreed(life, &roll, &agreed, error) == 0 && agreed_wait(agreed, ASK_MS) == 0)
         roll_from_catalog(agreed_first(agreed), &roll);
     agreed_close(agreed);
     life_close_etcd(life);

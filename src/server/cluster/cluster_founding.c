@@ -22,7 +22,7 @@ static int begin(struct cluster_life *life, const struct roll *roll, struct node
     if (rc == 0 && !life_await_etcd(life, ROUND_MS, error))
         rc = -ETIMEDOUT;
     if (rc == 0)
-        rc = life_open_agreed(life, &agreed, error);
+        rc = life_open_agreed(life, roll, &agreed, error);
     if (rc != 0)
         return rc;
     rc = agreed_wait(agreed, ROUND_MS);

@@ -111,6 +111,9 @@ MUST_CHECK int history_go_alone(struct cluster_life *life, struct node *node,
 
 /* ---- cluster_standing.c ---- */
 
+/* If a node with an external etcd has crashed, this makes the snapshot of an orderly stop from its journal. A journal that
+ * cannot be used is logged. Thread: the one that starts the node. Errors: -errno. */
+MUST_CHECK int standing_recover_snapshot(const struct cluster_life *life);
 /* What a node that does not run tells the others of its last stop and its metadata; the caller's. */
 json_t *standing_describe(const struct cluster_life *life, const struct roll *roll);
 /* Appends a name to one of the texts of struct awaited_nodes. */
@@ -125,6 +128,8 @@ void standings_compare(const struct cluster_life *life, const struct roll *roll,
 bool life_take_force(const struct cluster_life *life);
 /* Has it been called, and does it count? Nothing has to be forced while another node runs. */
 bool force_is_due(const struct cluster_life *life, const struct hearing *heard);
+/* Makes this node's metadata ready for a forced start, if one is ordered. Errors are told. */
+MUST_CHECK int force_prepare(const struct cluster_life *life, struct lines *errors);
 /* The node serves, so its next start is not forced. Errors: -errno. */
 MUST_CHECK int force_clear(const struct cluster_life *life);
 /* A forced start in an external etcd changes the metadata of all nodes there. ERR_REFUSED: one of `listed` runs, which
@@ -153,7 +158,7 @@ void life_add_warnings(struct cluster_life *life, const struct node *node, const
 
 struct agreement_etcd_settings life_agreement_settings(const struct cluster_life *life,
                                                        uint64_t author);
-int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
+int life_open_agreed(struct cluster_life *life, const struct roll *roll, struct agreed **agreed,
                      char error[MEMBER_ERROR_MAX]);
 /* `is_alone`: without the other nodes of `roll`. */
 int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_alone,

@@ -6,6 +6,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cluster/metadata/metadata_journal.h"
+#include "cluster/metadata/proposal.h"
 #include "cluster/util/json_file.h"
 #include "server/cluster/cluster_stamp.h"
 #include "server/node/cluster_state.h"
@@ -43,6 +45,16 @@ static json_t *list_survivors(const struct roll *roll, const struct stop_order *
     return homes;
 }
 
+static int save_stop(const struct cluster_life *life, const struct roll *roll, uint64_t place,
+                     const struct stop_order *order)
+{
+    return json_file_save(
+        life_directory(life), STOP_FILE,
+        json_pack("{s:I, s:I, s:I, s:I, s:o}", "cluster", (json_int_t)roll->cluster, "generation",
+                  (json_int_t)roll->generation, "place", (json_int_t)place, "index",
+                  (json_int_t)order->index, "outlived_by", list_survivors(roll, order)));
+}
+
 void cluster_life_stopped(struct cluster_life *life, uint64_t place)
 {
     struct stop_order order;
@@ -52,12 +64,7 @@ void cluster_life_stopped(struct cluster_life *life, uint64_t place)
     life_leave_etcd(life, &order);
     cluster_life_roll(life, &roll);
     if (roll.count > 0)
-        rc = json_file_save(life_directory(life), STOP_FILE,
-                            json_pack("{s:I, s:I, s:I, s:I, s:o}", "cluster",
-                                      (json_int_t)roll.cluster, "generation",
-                                      (json_int_t)roll.generation, "place", (json_int_t)place,
-                                      "index", (json_int_t)order.index, "outlived_by",
-                                      list_survivors(&roll, &order)));
+        rc = save_stop(life, &roll, place, &order);
     if (rc != 0)
         log_warn("cannot write " STOP_FILE ", so the next start may not know which node stopped "
                  "last; check the disk of the data directory",
@@ -69,6 +76,49 @@ void cluster_life_stopped(struct cluster_life *life, uint64_t place)
 int cluster_life_forget_stop(const struct cluster_life *life)
 {
     return json_file_save(life_directory(life), STOP_FILE, NULL);
+}
+
+/* The stamp shows whether the journal has missed declarations, as it has if an older release ran in between. */
+static int save_journaled(const struct cluster_life *life, const struct roll *roll,
+                          const struct journaled_metadata *found)
+{
+    uint64_t stamped;
+    uint64_t place;
+    int rc;
+
+    cluster_stamp_read(life_directory(life), roll->cluster, &stamped, &place);
+    if (catalog_state_last_incarnation(found->state) < stamped) {
+        log_warn("this node's copy of the cluster's metadata is not used, because it lacks "
+                 "declarations that the node has seen",
+                 "file='%s/" METADATA_JOURNAL_FILE "'", life_directory(life));
+        return 0;
+    }
+    if (found->ignored_bytes > 0)
+        log_warn("the end of this node's copy of the cluster's metadata is incomplete or damaged, "
+                 "so its last changes may be missing",
+                 "file='%s/" METADATA_JOURNAL_FILE "' bytes=%zu", life_directory(life),
+                 found->ignored_bytes);
+    rc = save_stop(life, roll, found->place, &(struct stop_order){0});
+    return rc == 0 ? cluster_state_write(life_directory(life), found->state) : rc;
+}
+
+int standing_recover_snapshot(const struct cluster_life *life)
+{
+    struct journaled_metadata found;
+    int rc;
+
+    if (!life->roll.has_external_etcd || cluster_state_exists(life_directory(life)))
+        return 0;
+    rc = metadata_journal_read(life_directory(life), life->roll.cluster, &found);
+    if (rc == ERR_CORRUPT)
+        log_warn("this node's copy of the cluster's metadata is not used, because it is damaged "
+                 "or needs a newer version",
+                 "file='%s/" METADATA_JOURNAL_FILE "'", life_directory(life));
+    if (rc != 0)
+        return rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
+    rc = save_journaled(life, &life->roll, &found);
+    str_free(found.state);
+    return rc;
 }
 
 /* Without a snapshot the metadata is in the node's etcd, which says nothing before it has a majority. The stamp is a lower bound. */

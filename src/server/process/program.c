@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/node/status.h"
+#include "cluster/metadata/metadata_journal.h"
 #include "cluster/net/authority.h"
 #include "proto/peer/peers.h"
 #include "server/cluster/cluster_cleanup.h"
@@ -301,6 +302,8 @@ static int reset(struct program *program)
     cluster_state_forget(program->configuration->settings.data_dir);
     if (rc == 0)
         rc = cluster_stamp_forget(program->configuration->settings.data_dir);
+    if (rc == 0)
+        rc = metadata_journal_erase(program->configuration->settings.data_dir);
     if (rc == 0)
         rc = cluster_life_forget_stop(&program->cluster);
     if (rc == 0)
