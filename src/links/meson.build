@@ -59,6 +59,8 @@ sources += files(
   'run/own_policies.c',
   'run/plans.c',
   'run/queue_cleanup.c',
+  'run/queue_cleanup_resume.c',
+  'run/queue_cleanup_users.c',
   'run/queue_doubt.c',
   'run/queue_lifetime.c',
   'run/queue_link.c',

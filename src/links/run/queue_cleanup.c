@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each attempt looks at the wanted links again, because a policy or an exchange may have come back. */
-#include "links/run/queue_cleanup.h"
+#include "links/run/queue_cleanup_internal.h"
 
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
 #include "broker/state/peers.h"
 #include "links/run/bridge_ends.h"
-#include "links/run/component.h"
-#include "links/run/host.h"
 
 #include <stdio.h>
 
@@ -28,176 +26,9 @@
 /* A cleanup that has ended keeps a scan from resuming it for this long, while its claim is being dropped. */
 #define LINGER_MS 30000U
 
-/* What is known of the links that may use the queue. Of two answers the later one counts. */
-enum successor {
-    SUCCESSOR_NONE,
-    SUCCESSOR_CONSUMES, /* So the queue's consumers tell whether it is needed. */
-    SUCCESSOR_IS_REMOTE,
-    SUCCESSOR_IS_DOWN,
-    SUCCESSOR_IS_CERTAIN,
-};
-
-/* These are the queues that a link may leave. */
-enum { NAME_OWN, NAME_SUBSTITUTE, NAME_BEFORE_RENAME, NAME_KINDS };
-
-/* Owner: bridge_host.cleanups. Thread: that shard. Freed by: itself. */
-struct queue_cleanup {
-    struct list link;
-    struct bridge_host *host;
-    struct vhost *vhost;
-    uint64_t link_id;
-    struct address address;
-    struct end *end; /* It is NULL between attempts. */
-    struct timer timer;
-    uint64_t started_ms;
-    uint32_t attempts;
-    uint32_t failures;        /* So many attempts have not reached the upstream. */
-    enum successor successor; /* as the last search has found it */
-    bool is_link_wanted;      /* Likewise: its link should run, perhaps with another definition. */
-    struct str exchange;      /* This and the next are on the heap. */
-    struct str upstream_exchange;
-    char upstream_cluster[CLUSTER_NAME_MAX + 1];
-    char shown_uri[ADDRESS_SHOWN_MAX];
-    bool keeps_queues;  /* It only waits to hand over. */
-    bool is_mode_never; /* Its own link has resource-cleanup-mode never. */
-    bool is_vetoed;     /* The link of another upstream has that mode. */
-    bool is_late;       /* It was resumed, or has waited a minute for the upstream. */
-    bool counts_again;  /* One count without a consumer is not enough. */
-    bool has_ended;
-    struct upstream_queue queue;
-    char names[NAME_KINDS][256];
-    uint32_t name_count;
-    uint32_t next; /* The attempt counts or deletes this one. */
-};
-
 static struct shard *shard_of(const struct queue_cleanup *self)
 {
     return self->host->site.broker->shard;
-}
-
-static const struct node *node_of(const struct queue_cleanup *self)
-{
-    return self->host->site.broker->node;
-}
-
-/* The newest cleanup is the first of its list. */
-static struct list *cleanups_of(struct bridge_host *host, struct str exchange)
-{
-    return &host->cleanups[str_hash(exchange, 0) % HOST_BUCKETS];
-}
-
-static bool is_for_queue(const struct queue_cleanup *self, const struct vhost *vhost,
-                         struct str exchange, struct str upstream_exchange,
-                         const char *upstream_vhost)
-{
-    return !self->has_ended && self->vhost == vhost && str_equals(self->exchange, exchange) &&
-           str_equals(self->upstream_exchange, upstream_exchange) &&
-           strcmp(self->address.uri.vhost, upstream_vhost) == 0;
-}
-
-/* ---- who else needs the queue ---- */
-
-static bool may_be_at(const struct queue_cleanup *self, const char *cluster)
-{
-    return federation_may_be_same_cluster(str_from_c(self->upstream_cluster), str_from_c(cluster));
-}
-
-/* Different hosts may be the same broker, and different brokers may have the same cluster name. */
-static enum successor judge_bridge(const struct queue_cleanup *self, struct bridge *bridge)
-{
-    const char *cluster = bridge ? exchange_link_of(bridge)->upstream_cluster : "";
-
-    if (!bridge)
-        return SUCCESSOR_IS_REMOTE;
-    if (bridge->stop >= BRIDGE_LEAVES)
-        return SUCCESSOR_IS_DOWN;
-    if (!may_be_at(self, cluster))
-        return SUCCESSOR_NONE;
-    if (bridge->state != BRIDGE_RUNNING || bridge->mover.is_source_idle ||
-        upstream_queue_is_changing(bridge))
-        return SUCCESSOR_IS_DOWN;
-    return SUCCESSOR_CONSUMES;
-}
-
-static void judge_plan(void *context, const struct bridge_plan *plan, uint64_t id)
-{
-    struct queue_cleanup *self = context;
-    const struct uri *own = &self->address.uri;
-
-    self->is_link_wanted |= id == self->link_id;
-    if (!str_equals(definition_text(plan->definition, "exchange", plan->name),
-                    self->upstream_exchange))
-        return;
-    for (size_t i = 0; i < definition_uri_count(plan->definition, "uri"); i++) {
-        char why[URI_ERROR_MAX];
-        struct uri uri;
-
-        if (uri_parse(definition_uri(plan->definition, "uri", i), &uri, why) != 0 ||
-            strcmp(uri.vhost, own->vhost) != 0)
-            continue;
-        if (strcmp(uri.host, own->host) == 0 && uri.port == own->port &&
-            uri.has_address == own->has_address)
-            self->successor = SUCCESSOR_IS_CERTAIN;
-        else
-            self->successor = MAX(self->successor, judge_bridge(self, host_find(self->host, id)));
-    }
-}
-
-static enum successor find_successor(struct queue_cleanup *self)
-{
-    self->successor = SUCCESSOR_NONE;
-    self->is_link_wanted = false;
-    plans_visit_exchange(self->host, self->vhost, self->exchange, judge_plan, self);
-    return self->successor;
-}
-
-/* This finds the links of any node, also those that have ended, as long as their upstream is defined. */
-static bool is_vetoed_by_claim(const struct queue_cleanup *self)
-{
-    const struct setting *parameter;
-    struct upstream_claim claim;
-    struct hamt_iter iter;
-
-    settings_iter_init(&iter, catalog_view(self->vhost)->settings, SETTING_PARAMETER);
-    while ((parameter = setting_next(&iter))) {
-        uint64_t id = federation_link_id(&exchange_link_kind, self->vhost->name, self->exchange,
-                                         parameter->second, self->upstream_exchange);
-
-        if (str_equals(parameter->name, STR(COMPONENT_UPSTREAM)) && id != self->link_id &&
-            upstream_claim_find(node_of(self), id, &claim) && claim.keeps_queue &&
-            upstream_claim_may_be_at(&claim, str_from_c(self->upstream_cluster),
-                                     str_from_c(self->address.uri.vhost)))
-            return true;
-    }
-    return false;
-}
-
-/* This finds the links of this node that have just ended, even if their vhost is deleted or they have no claim. */
-static bool is_vetoed_by_cleanup(const struct queue_cleanup *self)
-{
-    LIST_FOR_EACH (link, cleanups_of(self->host, self->exchange)) {
-        const struct queue_cleanup *other = CONTAINER_OF(link, struct queue_cleanup, link);
-
-        if (other->is_mode_never && other->link_id != self->link_id &&
-            is_for_queue(other, self->vhost, self->exchange, self->upstream_exchange,
-                         self->address.uri.vhost) &&
-            may_be_at(self, other->upstream_cluster))
-            return true;
-    }
-    return false;
-}
-
-/* Once another link is known to need the upstream queues, this cleanup never deletes them, even if that link ends. */
-static void look_at_other_links(struct queue_cleanup *self)
-{
-    self->keeps_queues |= find_successor(self) == SUCCESSOR_IS_CERTAIN;
-    if (self->keeps_queues || !(is_vetoed_by_cleanup(self) || is_vetoed_by_claim(self)))
-        return;
-    self->keeps_queues = self->is_vetoed = true;
-    log_to(LOG_FEDERATION, LOG_INFO,
-           "The queue '%s' stays at the former upstream %s, because another upstream with "
-           "resource-cleanup-mode never may use it",
-           self->queue.name, self->shown_uri);
 }
 
 /* ---- the claim ---- */
@@ -217,8 +48,8 @@ static bool is_last_of_link(const struct queue_cleanup *self)
  * cleanup on another node, which still needs the claim. */
 static void release_claim(struct queue_cleanup *self)
 {
-    bool has_lost_successor =
-        find_successor(self) != SUCCESSOR_IS_CERTAIN && self->keeps_queues && !self->is_vetoed;
+    bool has_lost_successor = cleanup_find_successor(self) != SUCCESSOR_IS_CERTAIN &&
+                              self->keeps_queues && !self->is_vetoed;
 
     if (!self->is_link_wanted && !self->is_mode_never && !has_lost_successor &&
         is_last_of_link(self))
@@ -354,7 +185,7 @@ static void begin_deleting(struct queue_cleanup *self)
 
     self->next = 0;
     self->counts_again = false;
-    look_at_other_links(self);
+    cleanup_look_at_other_links(self);
     if (self->keeps_queues || self->successor > before || counts_again)
         retry(self, "another link may need it");
     else
@@ -423,7 +254,7 @@ static void go_on(struct queue_cleanup *self)
 {
     uint64_t age_ms = shard_of(self)->now_ms - self->started_ms;
 
-    look_at_other_links(self);
+    cleanup_look_at_other_links(self);
     if (self->keeps_queues && !self->end && age_ms < REMOTE_START_MS)
         wake_in(self, REMOTE_START_MS);
     else if (self->keeps_queues)
@@ -437,7 +268,7 @@ static void go_on(struct queue_cleanup *self)
     else if (self->successor == SUCCESSOR_IS_DOWN ||
              (self->successor == SUCCESSOR_IS_REMOTE && age_ms < REMOTE_START_MS))
         wake_in(self, MAX((uint64_t)POLL_MS, age_ms / 8));
-    else if (self->is_late && may_lag(node_of(self)))
+    else if (self->is_late && may_lag(cleanup_node(self)))
         wake_in(self, POLL_MS);
     else
         attempt(self);
@@ -458,18 +289,6 @@ static void on_timer(struct timer *timer)
 
 /* ---- starting ---- */
 
-/* This is what the cleanups of one link have in common. */
-struct ended_link {
-    struct bridge_host *host;
-    struct vhost *vhost;
-    uint64_t id;
-    struct str exchange;
-    struct str upstream_exchange;
-    const struct upstream_queue *queue;
-    const struct upstream_claim *claim; /* It is NULL if the link has none. */
-    bool is_resumed;
-};
-
 static struct queue_cleanup *cleanup_new(const struct ended_link *ended)
 {
     struct queue_cleanup *self = mem_alloc_zero(sizeof *self);
@@ -484,6 +303,11 @@ static struct queue_cleanup *cleanup_new(const struct ended_link *ended)
     list_push_front(cleanups_of(self->host, self->exchange), &self->link);
     timer_init(&self->timer, on_timer);
     return self;
+}
+
+void cleanup_add_ended(const struct ended_link *ended)
+{
+    finish(cleanup_new(ended), NULL);
 }
 
 /* A link that ends has inherited what its earlier cleanups knew, so one cleanup for each URI is enough. */
@@ -524,8 +348,7 @@ static void start_at(const struct ended_link *ended, const struct bridge_plan *p
     wake_in(self, POLL_MS);
 }
 
-/* Returns whether the claim has a place among the plan's URIs. */
-static bool start_at_claimed_places(const struct ended_link *ended, const struct bridge_plan *plan)
+bool cleanup_start_at_claimed_places(const struct ended_link *ended, const struct bridge_plan *plan)
 {
     bool has_place = false;
 
@@ -557,100 +380,10 @@ void queue_cleanup_start(struct exchange_link *link)
 
     if (link->queue.cluster_name[0] == '\0')
         return;
-    if (!has_claim || !start_at_claimed_places(&ended, &bridge->plan) ||
+    if (!has_claim || !cleanup_start_at_claimed_places(&ended, &bridge->plan) ||
         bridge->state >= BRIDGE_RUNNING)
         start_at(&ended, &bridge->plan, bridge_uri(bridge, true),
                  str_from_c(link->upstream_cluster));
-}
-
-/* ---- resuming ---- */
-
-struct resumption {
-    struct ended_link ended;
-    bool is_link_wanted;
-    /* A restart ends a transient exchange, and its application may declare it again. So the backlog of a missing one stays. */
-    bool has_exchange;
-    bool is_mode_never; /* The upstream has that mode now. */
-    bool has_started;
-};
-
-static void note_wanted_link(void *context, const struct bridge_plan *plan, uint64_t id)
-{
-    struct resumption *self = context;
-
-    (void)plan;
-    self->is_link_wanted |= id == self->ended.id;
-}
-
-static void resume_with_upstream(void *context, const struct bridge_plan *plan, uint64_t id)
-{
-    struct resumption *self = context;
-    const struct upstream_claim *claim = self->ended.claim;
-
-    (void)id;
-    self->is_mode_never = federation_keeps_resources(plan);
-    if (self->has_exchange && !self->is_mode_never && !claim->keeps_queue &&
-        !claim->is_of_original && !plan->objection)
-        self->has_started = start_at_claimed_places(&self->ended, plan);
-}
-
-static bool has_cleanup(struct bridge_host *host, const struct upstream_claim *claim)
-{
-    LIST_FOR_EACH (link, cleanups_of(host, claim->exchange))
-        if (CONTAINER_OF(link, struct queue_cleanup, link)->link_id == claim->link_id)
-            return true;
-    return false;
-}
-
-static const char *reason_to_give_up(const struct resumption *self)
-{
-    if (self->ended.claim->is_of_original)
-        return "this node had another name then";
-    return self->has_exchange ? "the upstream no longer has the link's URI"
-                              : "the exchange is gone, but may be declared again";
-}
-
-/* A cleanup that has ended from its start keeps the next scans from repeating the warning. */
-static void give_up_claim(const struct resumption *resumption)
-{
-    const struct upstream_claim *claim = resumption->ended.claim;
-    struct queue_cleanup *self = cleanup_new(&resumption->ended);
-
-    if (!claim->keeps_queue && !resumption->is_mode_never)
-        log_to(LOG_FEDERATION, LOG_WARN,
-               "The exchange '%.*s' in vhost '%.*s' may have left a queue at its former upstream "
-               "'%.*s'; delete that queue there unless a link uses it: %s",
-               STR_ARG(claim->exchange), STR_ARG(claim->vhost), STR_ARG(claim->upstream),
-               reason_to_give_up(resumption));
-    finish(self, NULL);
-}
-
-void queue_cleanup_resume(struct bridge_host *host, struct vhost *vhost,
-                          const struct upstream_claim *claim)
-{
-    struct upstream_queue queue = {0};
-    struct resumption self = {.ended = {.host = host,
-                                        .vhost = vhost,
-                                        .id = claim->link_id,
-                                        .exchange = claim->exchange,
-                                        .upstream_exchange = claim->upstream_exchange,
-                                        .queue = &queue,
-                                        .claim = claim,
-                                        .is_resumed = true}};
-    bool is_veto;
-
-    if (has_cleanup(host, claim))
-        return;
-    plans_visit_exchange(host, vhost, claim->exchange, note_wanted_link, &self);
-    if (self.is_link_wanted)
-        return;
-    self.has_exchange = view_find_exchange(catalog_view(vhost), claim->exchange) != NULL;
-    upstream_claim_recall(claim, &queue);
-    plans_visit_upstream(host, vhost, claim->exchange, claim->upstream, resume_with_upstream,
-                         &self);
-    is_veto = claim->keeps_queue && self.is_mode_never && self.has_exchange;
-    if (!self.has_started && !is_veto)
-        give_up_claim(&self);
 }
 
 /* ---- for links and hosts ---- */
@@ -662,8 +395,8 @@ void queue_cleanup_hand_over(struct exchange_link *successor)
     LIST_FOR_EACH (link, cleanups_of(bridge->host, bridge->plan.name)) {
         const struct queue_cleanup *self = CONTAINER_OF(link, struct queue_cleanup, link);
 
-        if (is_for_queue(self, bridge->plan.vhost, bridge->plan.name, successor->link.upstream_name,
-                         bridge->mover.source->vhost)) {
+        if (cleanup_is_for_queue(self, bridge->plan.vhost, bridge->plan.name,
+                                 successor->link.upstream_name, bridge->mover.source->vhost)) {
             upstream_queue_inherit(&successor->queue, &self->queue);
             return;
         }
@@ -675,8 +408,9 @@ static bool is_abandoned_by_stop(struct queue_cleanup *self)
 {
     struct upstream_claim claim;
 
-    return !self->has_ended && find_successor(self) != SUCCESSOR_IS_CERTAIN &&
-           (self->is_link_wanted || !upstream_claim_find(node_of(self), self->link_id, &claim));
+    return !self->has_ended && cleanup_find_successor(self) != SUCCESSOR_IS_CERTAIN &&
+           (self->is_link_wanted ||
+            !upstream_claim_find(cleanup_node(self), self->link_id, &claim));
 }
 
 void queue_cleanups_stop(struct bridge_host *host)
