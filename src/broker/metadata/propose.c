@@ -34,7 +34,7 @@ static bool propose(struct operation *operation, struct broker_shard *here,
 {
     BUG_ON(here->shard->id != CATALOG_SHARD, "catalog command on shard %u", here->shard->id);
     command->version = CATALOG_COMMAND_VERSION;
-    if (LIKELY(!here->node->agreed)) {
+    if (LIKELY(!here->node->agreed) || catalog_command_is_local(command)) {
         catalog_decide(operation, here, command, applied);
         return false;
     }

@@ -160,6 +160,19 @@ static void apply_emitted(void *context, const struct catalog_command *command)
         catalog_apply(recover->node->catalog, command, &result);
 }
 
+/* The cluster may have deleted the setting's vhost, and given its name to another one. */
+static void apply_if_local(void *context, const struct catalog_command *command)
+{
+    struct recover *recover = context;
+    struct catalog_command copy = *command;
+
+    if (!catalog_command_is_local(command))
+        return;
+    copy.vhost_incarnation =
+        catalog_find_working_vhost(recover->recovery.catalog, command->vhost)->incarnation;
+    apply_emitted(recover, &copy);
+}
+
 /* ---- all of it ---- */
 
 /* Record `id` was refused: 0 when that is reported and the rest can be taken. */
@@ -222,8 +235,7 @@ static void restore_catalog(struct recover *recover)
     catalog_store_all_exchanges(node->catalog, !agreed);
     if (agreed)
         catalog_emit_all(agreed, apply_emitted, recover);
-    else
-        catalog_emit(recovery->catalog, apply_emitted, recover);
+    catalog_emit(recovery->catalog, agreed ? apply_if_local : apply_emitted, recover);
     catalog_set_replaying(node->catalog, false);
     catalog_store_all_exchanges(node->catalog,
                                 !agreed && node_compatibility(node)->keeps_transient_exchanges);

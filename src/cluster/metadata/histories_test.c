@@ -52,7 +52,7 @@ static void propose(struct history *h, struct catalog_command *command)
     command->version = CATALOG_COMMAND_VERSION;
     if (command->kind == CATALOG_QUEUE_DECLARE)
         command->queue_declare.home = pick(h, NODES);
-    if (node->unsent_count == UNSENT_MAX)
+    if (node->unsent_count == UNSENT_MAX || catalog_command_is_local(command))
         return;
     size = proposal_size(command);
     w = writer_of(mem_alloc(size), size);

@@ -260,6 +260,13 @@ struct catalog_command {
     };
 };
 
+/* Such a command is never proposed to a cluster. */
+static inline bool catalog_command_is_local(const struct catalog_command *command)
+{
+    return (command->kind == CATALOG_SETTING_PUT || command->kind == CATALOG_SETTING_DELETE) &&
+           setting_kind_is_local(command->setting.kind);
+}
+
 enum catalog_status {
     CATALOG_DONE,             /* created, deleted, bound, unbound, put */
     CATALOG_EXISTED,          /* declare, bind, put: it is there already; nothing changed */

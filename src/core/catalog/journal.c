@@ -405,7 +405,7 @@ static void emit_settings(const struct vhost *vhost, const struct setting_set *s
     struct hamt_iter iter;
     const struct setting *setting;
     for (unsigned kind = 0; kind < SETTING_KINDS; kind++) {
-        if (!is_logged(kind) && !sink->takes_all)
+        if (sink->takes_all ? setting_kind_is_local(kind) : !is_logged(kind))
             continue;
         settings_iter_init(&iter, settings, kind);
         while ((setting = setting_next(&iter)))

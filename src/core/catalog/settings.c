@@ -156,16 +156,30 @@ static void count_definition(struct catalog *catalog, struct vhost *vhost, enum 
     view->definition_bytes -= old ? DEFINITION_BYTES + old->item.key.len + old->value.len : 0;
 }
 
+static bool read_guard_number(const struct catalog_setting *command, struct str prefix,
+                              uint64_t *out)
+{
+    return text_to_number(
+        str_of(command->second.data + prefix.len, command->second.len - prefix.len), INT64_MAX,
+        out);
+}
+
 static bool still_expires(const struct setting_set *settings, const struct catalog_setting *command)
 {
-    const size_t prefix = sizeof EXPIRY_GUARD_PREFIX - 1;
     const struct setting *message = settings_find(settings, command->kind, command->name, STR(""));
     uint64_t expires_ms;
 
-    return message &&
-           text_to_number(str_of(command->second.data + prefix, command->second.len - prefix),
-                          INT64_MAX, &expires_ms) &&
+    return message && read_guard_number(command, STR(EXPIRY_GUARD_PREFIX), &expires_ms) &&
            table_number(message->value, STR("expires")) == expires_ms;
+}
+
+static bool is_latest(const struct setting_set *settings, const struct catalog_setting *command)
+{
+    const struct setting *message = settings_find(settings, command->kind, command->name, STR(""));
+    uint64_t time_ms;
+
+    return read_guard_number(command, STR(TIME_GUARD_PREFIX), &time_ms) &&
+           (!message || table_number(message->value, TIME_GUARD_FIELD) <= time_ms);
 }
 
 /* Returns the command without its guard, for which it may use `plain`; or NULL if the guard does not hold. */
@@ -178,12 +192,14 @@ static const struct catalog_setting *pass_guard(const struct setting_set *settin
     struct str rest;
     uint64_t home;
 
-    if (!setting_has_session_guard(command) && !setting_has_expiry_guard(command))
+    if (!setting_has_guard(command))
         return command;
     *plain = *command;
     plain->second = STR("");
     if (setting_has_expiry_guard(command))
         return still_expires(settings, command) ? plain : NULL;
+    if (setting_has_time_guard(command))
+        return is_latest(settings, command) ? plain : NULL;
     rest = str_of(command->second.data + prefix, command->second.len - prefix);
     if (!text_to_number(text_cut(&rest, ' '), UINT32_MAX, &home))
         return NULL;

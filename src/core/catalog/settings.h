@@ -36,8 +36,10 @@ enum setting_kind {
     /* name: queue_setting_name, second: a node (broker/ops/letter_duties.h). It is not in the log. It can be put only
      * while the queue of its entry "name" exists, and outlasts that queue. */
     SETTING_LAST_LETTERS = 18,
+    /* name: a routing key. It is a change of a retained message that waits for the majority (proto/mqtt/store/retained_pending.c). */
+    SETTING_MQTT_PENDING_RETAINED = 19,
 };
-#define SETTING_KINDS 19U /* numbers are below */
+#define SETTING_KINDS 20U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
@@ -45,7 +47,13 @@ enum setting_kind {
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
     return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
-           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_LAST_LETTERS);
+           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_MQTT_PENDING_RETAINED);
+}
+
+/* A node changes such settings by itself, and only its own log has them. Nothing that is agreed may depend on them. */
+static inline bool setting_kind_is_local(enum setting_kind kind)
+{
+    return kind == SETTING_MQTT_PENDING_RETAINED;
 }
 
 static inline bool setting_kind_has_second(enum setting_kind kind)

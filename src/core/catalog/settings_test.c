@@ -116,6 +116,21 @@ static void an_expired_message_is_deleted_only_if_it_was_not_replaced(void **sta
     fixture_stop(&f);
 }
 
+static void a_change_with_a_time_spares_a_later_message(void **state)
+{
+    const struct str at_seven = STR("\4timeI\0\0\0\7");
+    struct fixture f;
+
+    fixture_start(&f, 1);
+    put(&f, SETTING_MQTT_RETAINED, "t", "", ONE);
+    assert_int_equal(put(&f, SETTING_MQTT_RETAINED, "t", "as of 7", at_seven), CATALOG_DONE);
+    assert_int_equal(put(&f, SETTING_MQTT_RETAINED, "t", "as of 6", ONE), CATALOG_MISSING);
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_RETAINED, "t", "as of 6"), CATALOG_MISSING);
+    assert_int_equal(delete_setting(&f, SETTING_MQTT_RETAINED, "t", "as of 7"), CATALOG_DONE);
+    assert_int_equal(put(&f, SETTING_MQTT_RETAINED, "t", "as of 6", ONE), CATALOG_DONE);
+    fixture_stop(&f);
+}
+
 /* Caches keep a generation to see whether what they hold is still right. */
 static void each_change_of_a_kind_raises_its_generation(void **state)
 {
@@ -224,6 +239,7 @@ int main(void)
         cmocka_unit_test(conditions_are_kept),
         cmocka_unit_test(a_guarded_change_needs_the_home_that_it_names),
         cmocka_unit_test(an_expired_message_is_deleted_only_if_it_was_not_replaced),
+        cmocka_unit_test(a_change_with_a_time_spares_a_later_message),
         cmocka_unit_test(each_change_of_a_kind_raises_its_generation),
         cmocka_unit_test(readers_see_a_change_after_the_commit),
         cmocka_unit_test(a_deleted_user_leaves_nothing),

@@ -40,6 +40,7 @@ sources += files(
   'store/tokens.c',
   'store/retained.c',
   'store/retained_index.c',
+  'store/retained_pending.c',
   'store/retained_sweep.c',
   'store/session_key.c',
   'store/session_record.c',

@@ -151,9 +151,9 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
     struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, change->vhost);
     const struct catalog_setting *setting = &change->setting;
 
-    if (setting->kind == SETTING_MQTT_RETAINED &&
-        (setting->second.len == 0 || setting_has_session_guard(setting) ||
-         setting_has_expiry_guard(setting)))
+    if ((setting->kind == SETTING_MQTT_RETAINED ||
+         setting->kind == SETTING_MQTT_PENDING_RETAINED) &&
+        (setting->second.len == 0 || setting_has_guard(setting)))
         retained_follow(&service->retained, here, vhost, setting->name);
     else if (setting->kind == SETTING_USER && change->is_deletion)
         send_user_notice(here, service, setting->name);
@@ -257,7 +257,7 @@ void mqtt_service_fini(struct node *node)
 
     if (!service)
         return;
-    retained_stop_sweeps(&service->retained, service->shards[CATALOG_SHARD]->broker);
+    retained_stop_timers(&service->retained, service->shards[CATALOG_SHARD]->broker);
     for (uint16_t i = 0; i < service->shard_count; i++) {
         mqtt_sessions_free(service->shards[i]);
         reclaim_free(service->shards[i]->edit.reclaim);

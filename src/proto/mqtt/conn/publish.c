@@ -55,6 +55,8 @@ static void on_retained(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_conn *conn = mqtt_conn_of(operation->context);
 
+    if (retained_retry_as_pending(here, operation))
+        return;
     if (--conn->retains_pending == 0)
         conn->retains_until_ms = here->shard->now_ms + NEXT_PACKET_MS;
     if (operation->refusal.code != 0)
@@ -80,8 +82,8 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
     conn->retains_until_ms = UINT64_MAX;
     conn->retains_pending++;
     operation = client_operation(&conn->client, on_retained);
-    retained_put(conn->client.broker, vhost, key, message, mqtt_session_stored_key(conn->session),
-                 &operation);
+    retained_put(conn->client.broker, vhost, key, message, RETAINED_BY_PUBLISH,
+                 mqtt_session_stored_key(conn->session), &operation);
     return ERR_AGAIN;
 }
 

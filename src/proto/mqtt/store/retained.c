@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "broker/limits/share.h"
+#include "broker/metadata/agreed.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/catalog/session_guard.h"
@@ -18,7 +19,6 @@
 /* A setting is small, so a packed message is cut into pieces; most have one. The name of each is the routing key.
  * The first piece, the head, has no second name; the others have "VERSION-NUMBER". The head is written last and the
  * old pieces are deleted after it, so a crash leaves the old message or the new one. */
-#define PIECE_BYTES (120U * 1024U)
 #define FIELDS_BYTES 192U
 #define PIECE_NAME_MAX 48U
 /* Levels of the index that a search visits in one turn. */
@@ -33,6 +33,8 @@ struct piece {
     uint64_t run;    /* that node's run then ... */
     uint64_t due_ms; /* ... and when the message expires by its monotonic clock */
     uint64_t put_ms; /* when it was written, by that clock */
+    uint64_t
+        time_ms; /* It orders the changes of a topic in a cluster (retained_pending.c); 0: it has none. */
     struct str data;
 };
 
@@ -40,7 +42,7 @@ struct piece {
 
 static uint64_t piece_count(const struct retained_facts *facts)
 {
-    return (facts->size_bytes + PIECE_BYTES - 1) / PIECE_BYTES;
+    return (facts->size_bytes + RETAINED_PIECE_BYTES - 1) / RETAINED_PIECE_BYTES;
 }
 
 static struct str piece_name(uint64_t version, uint64_t number, char text[PIECE_NAME_MAX])
@@ -53,9 +55,8 @@ static struct str piece_name(uint64_t version, uint64_t number, char text[PIECE_
 }
 
 /* All 0 when there is none. */
-static struct piece read_piece(const struct vhost_view *view, struct str key, struct str name)
+static struct piece piece_of(const struct setting *setting)
 {
-    const struct setting *setting = settings_find(view->settings, SETTING_MQTT_RETAINED, key, name);
     struct piece piece = {0};
 
     if (!setting)
@@ -69,8 +70,28 @@ static struct piece read_piece(const struct vhost_view *view, struct str key, st
         piece.due_ms = table_number(setting->value, STR("due"));
         piece.put_ms = table_number(setting->value, STR("put"));
     }
+    piece.time_ms = table_number(setting->value, TIME_GUARD_FIELD);
     table_find_longstr(setting->value, STR("data"), &piece.data);
     return piece;
+}
+
+static struct piece read_piece(const struct vhost_view *view, struct str key, struct str name)
+{
+    return piece_of(settings_find(view->settings, SETTING_MQTT_RETAINED, key, name));
+}
+
+static const struct setting *find_pending(const struct vhost_view *view, struct str key)
+{
+    return settings_find(view->settings, SETTING_MQTT_PENDING_RETAINED, key, STR(""));
+}
+
+/* Returns the head that counts on this node: the agreed one or the pending one, whichever is later. */
+static struct piece read_head(const struct vhost_view *view, struct str key)
+{
+    const struct piece agreed = read_piece(view, key, STR(""));
+    const struct piece pending = piece_of(find_pending(view, key));
+
+    return pending.time_ms != 0 && pending.time_ms >= agreed.time_ms ? pending : agreed;
 }
 
 static struct setting_change deletion_of(const struct vhost *vhost, struct str key, struct str name)
@@ -100,8 +121,9 @@ static uint64_t run_of(const struct node *node)
     return stored_run(node->run);
 }
 
-static void put_piece(struct broker_shard *here, struct setting_change *change,
-                      const struct retained_facts *facts, struct str data)
+/* The caller frees the result. */
+static struct str write_piece(struct broker_shard *here, const struct retained_facts *facts,
+                              uint64_t time_ms, struct str data)
 {
     struct writer w = writer_of(mem_alloc(data.len + FIELDS_BYTES), data.len + FIELDS_BYTES);
 
@@ -116,11 +138,10 @@ static void put_piece(struct broker_shard *here, struct setting_change *change,
         table_put_i64(&w, STR("version"), (int64_t)facts->version);
     if (piece_count(facts) > 1 || facts->expires_ms != 0)
         table_put_i64(&w, STR("home"), here->node->home);
+    if (time_ms != 0)
+        table_put_i64(&w, TIME_GUARD_FIELD, (int64_t)time_ms);
     table_put_longstr(&w, STR("data"), data);
-    change->is_deletion = false;
-    change->setting.value = str_of(w.start, writer_len(&w));
-    setting_change_start(here, change);
-    mem_free(w.start);
+    return str_of(w.start, writer_len(&w));
 }
 
 /* ---- steps of the clock ---- */
@@ -182,47 +203,79 @@ static bool is_step_needed(const struct vhost_view *view, const struct setting *
 
 /* ---- messages ---- */
 
-static void put_pieces(struct broker_shard *here, const struct setting_change *head,
-                       struct str packed, uint64_t expires_ms)
+static struct str data_of_piece(struct str packed, uint64_t number)
 {
-    const struct retained_facts facts = {
-        packed.len, packed.len > PIECE_BYTES ? token_generate() : 0, expires_ms};
+    size_t from = number * RETAINED_PIECE_BYTES;
+
+    return str_of(packed.data + from, MIN(packed.len - from, (size_t)RETAINED_PIECE_BYTES));
+}
+
+static void put_later_pieces(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                             const struct retained_facts *facts, struct str packed)
+{
     char text[PIECE_NAME_MAX];
 
-    for (uint64_t i = piece_count(&facts); i-- > 0;) {
-        struct setting_change change = *head;
-        size_t from = i * PIECE_BYTES;
-        if (i > 0) {
-            change.operation = (struct operation){0};
-            change.setting.second = piece_name(facts.version, i, text);
-        }
-        put_piece(here, &change, &facts,
-                  str_of(packed.data + from, MIN(packed.len - from, (size_t)PIECE_BYTES)));
+    for (uint64_t i = piece_count(facts); i-- > 1;) {
+        struct setting_change change = deletion_of(vhost, key, piece_name(facts->version, i, text));
+
+        change.is_deletion = false;
+        change.skips_disk = true;
+        change.setting.value = write_piece(here, facts, 0, data_of_piece(packed, i));
+        setting_change_start(here, &change);
+        str_free(change.setting.value);
     }
 }
 
+static struct retained_facts facts_of(struct broker_shard *here, const struct mqtt_message *message,
+                                      struct str packed)
+{
+    struct retained_facts facts = {.size_bytes = packed.len};
+    struct mqtt_property expiry;
+
+    if (packed.len > RETAINED_PIECE_BYTES)
+        facts.version = token_generate();
+    if (packed.len > 0 && mqtt_property_find(message->properties, MQTT_MESSAGE_EXPIRY, &expiry))
+        facts.expires_ms = stage_wall_ms(&here->stage, clock_mono_ms()) + expiry.number * 1000ULL;
+    return facts;
+}
+
+/* A pending will replaces only what this node has seen, because its client may have retained more through another one. */
+static uint64_t time_of_change(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                               bool is_pending_will)
+{
+    const struct vhost_view *view = broker_view(here, vhost);
+
+    if (!here->node->agreed && !find_pending(view, key))
+        return 0;
+    return MAX(read_head(view, key).time_ms + 1, is_pending_will ? 0 : clock_wall_ms());
+}
+
+/* An agreed deletion leaves no time behind, so a pending change would undo it. It therefore replaces that change. */
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
-                  const struct mqtt_message *message, struct str session_key,
-                  const struct operation *operation)
+                  const struct mqtt_message *message, enum retained_origin origin,
+                  struct str session_key, const struct operation *operation)
 {
     char guard[SESSION_GUARD_BYTES];
     struct setting_change head = deletion_of(vhost, key, STR(""));
-    struct mqtt_property expiry;
-    bool expires = mqtt_property_find(message->properties, MQTT_MESSAGE_EXPIRY, &expiry);
-    struct str packed;
+    struct str packed = message->payload.len > 0 ? mqtt_message_pack(message) : str_dup(STR(""));
+    const struct retained_facts facts = facts_of(here, message, packed);
+    bool is_pending = (agreed_lacks_majority(here->node) ||
+                       (packed.len == 0 && find_pending(broker_view(here, vhost), key))) &&
+                      retained_may_be_pending(here, vhost, key, packed.len);
+    uint64_t time_ms = time_of_change(here, vhost, key, is_pending && origin == RETAINED_BY_WILL);
 
     head.operation = *operation;
     head.skips_disk = true;
+    head.is_deletion = packed.len == 0;
+    head.setting.value = write_piece(here, &facts, time_ms, data_of_piece(packed, 0));
     if (session_key.len > 0)
         head.setting.second = session_record_guard(here->node, session_key, guard);
-    if (message->payload.len == 0) {
+    put_later_pieces(here, vhost, key, &facts, packed);
+    if (is_pending)
+        retained_keep_pending(here, vhost, &head);
+    else
         setting_change_start(here, &head);
-        return;
-    }
-    packed = mqtt_message_pack(message);
-    put_pieces(here, &head, packed,
-               expires ? stage_wall_ms(&here->stage, clock_mono_ms()) + expiry.number * 1000ULL
-                       : 0);
+    str_free(head.setting.value);
     str_free(packed);
 }
 
@@ -231,7 +284,7 @@ bool retained_was_overtaken(const struct operation *operation)
     const struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
 
     return operation->refusal.code == 0 && change->status == CATALOG_MISSING &&
-           !change->is_deletion;
+           !change->is_deletion && change->setting.kind == SETTING_MQTT_RETAINED;
 }
 
 /* For a message that has an expiry. Whoever knows the monotonic clock of the run that wrote it needs no date. A date would be
@@ -253,14 +306,14 @@ static uint64_t time_left_ms(const struct node *node, const struct vhost_view *v
 
 uint64_t retained_size(struct broker_shard *here, const struct vhost *vhost, struct str key)
 {
-    return read_piece(broker_view(here, vhost), key, STR("")).facts.size_bytes;
+    return read_head(broker_view(here, vhost), key).facts.size_bytes;
 }
 
 struct str retained_get(struct broker_shard *here, const struct vhost *vhost, struct str key,
                         uint64_t *ttl_ms)
 {
     const struct vhost_view *view = broker_view(here, vhost);
-    const struct piece head = read_piece(view, key, STR(""));
+    const struct piece head = read_head(view, key);
     const struct retained_facts facts = head.facts;
     char text[PIECE_NAME_MAX];
     struct writer w;
@@ -269,7 +322,8 @@ struct str retained_get(struct broker_shard *here, const struct vhost *vhost, st
     if (facts.size_bytes == 0 || (facts.expires_ms != 0 && *ttl_ms == 0))
         return str_of(NULL, 0);
     w = writer_of(mem_alloc(facts.size_bytes), facts.size_bytes);
-    for (uint64_t i = 0; i < piece_count(&facts); i++)
+    writer_str(&w, head.data);
+    for (uint64_t i = 1; i < piece_count(&facts); i++)
         writer_str(&w, read_piece(view, key, piece_name(facts.version, i, text)).data);
     if (writer_len(&w) == facts.size_bytes)
         return str_of(w.start, facts.size_bytes);
@@ -302,7 +356,7 @@ static struct str long_key_of(const struct piece *head, struct str key)
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key)
 {
-    const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
+    const struct piece head = read_head(broker_view(here, vhost), key);
     uint64_t bytes_before = index->bytes;
     uint64_t count_before = index->count;
     struct str long_key = long_key_of(&head, key);
@@ -315,6 +369,8 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
     if (index->count != count_before)
         mqtt_usage_of(CONTAINER_OF(index, struct mqtt_service, retained), vhost)->retained_count +=
             index->count - count_before;
+    if (find_pending(broker_view(here, vhost), key))
+        retained_plan_pending(CONTAINER_OF(index, struct mqtt_service, retained), here);
     if (head.facts.expires_ms != 0)
         retained_sweep_in(index, here, time_left_ms(here->node, broker_view(here, vhost), &head));
     if (here->follows_others || old.version == head.facts.version)
@@ -350,6 +406,9 @@ void retained_load(struct retained_index *index, struct broker_shard *here,
         else if (is_orphan(here->node, view, setting))
             delete_piece(here, vhost, setting->name, setting->second);
     }
+    settings_iter_init(&iter, view->settings, SETTING_MQTT_PENDING_RETAINED);
+    while ((setting = setting_next(&iter)))
+        retained_follow(index, here, vhost, setting->name);
 }
 
 /* ---- searching ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Retained messages are settings of their vhost: durable, and the same on all nodes of a cluster. */
+/* Retained messages are settings of their vhost: durable, and the same on all nodes of a cluster that have a majority. */
 #ifndef TOKKI_MQTT_RETAINED_H
 #define TOKKI_MQTT_RETAINED_H
 
@@ -9,12 +9,19 @@
 /* May `message` replace what `key` has, within mqtt.max_retained_bytes? If not, expired messages are swept. */
 bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, struct str key,
                        const struct mqtt_message *message);
+/* A will may be noticed long after its client has gone, and come back through another node. */
+enum retained_origin { RETAINED_BY_PUBLISH, RETAINED_BY_WILL };
+
 /* Store `message` (borrowed); an empty payload deletes. `operation` ends before the change is durable.
  * A change can wait in a partition, and must not replace what its client has retained through another node meanwhile.
- * So it depends on the stored session `session_key`, unless that is empty. */
+ * So it depends on the stored session `session_key`, unless that is empty. Without a majority, the change is kept as
+ * pending where that is possible. */
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
-                  const struct mqtt_message *message, struct str session_key,
-                  const struct operation *operation);
+                  const struct mqtt_message *message, enum retained_origin origin,
+                  struct str session_key, const struct operation *operation);
+/* If the majority was lost while that operation waited, this keeps its change as pending and returns true. Its `done` is then
+ * called once more. */
+MUST_CHECK bool retained_retry_as_pending(struct broker_shard *here, const struct operation *ended);
 /* Returns whether that operation has stored no message because another node had taken the session. */
 bool retained_was_overtaken(const struct operation *operation);
 /* Returns 0 if the key has no message. */
@@ -48,8 +55,8 @@ void retained_load(struct retained_index *index, struct broker_shard *here,
 /* The clock has stepped: a restart and other nodes must find the new dates of what this node has written. */
 void retained_step_clock(struct broker_shard *here);
 /* No thread runs any more. */
-void retained_stop_sweeps(struct retained_index *index, struct broker_shard *here);
-/* The message of `key` has changed. */
+void retained_stop_timers(struct retained_index *index, struct broker_shard *here);
+/* The message of `key`, or its pending change, has changed. */
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key);
 

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* This is what retained.c and retained_sweep.c share. Thread: the catalog shard. */
+/* This is what the files behind retained.h share. Thread: the catalog shard, unless another is named. */
 #ifndef TOKKI_MQTT_RETAINED_INTERNAL_H
 #define TOKKI_MQTT_RETAINED_INTERNAL_H
 
 #include "proto/mqtt/store/retained.h"
+
+/* A message of up to this size is one setting. */
+#define RETAINED_PIECE_BYTES (120U * 1024U)
 
 /* ---- retained.c ---- */
 
@@ -15,6 +18,17 @@ void retained_count_change(struct retained_index *index, struct node *node,
                            const struct vhost *vhost, uint64_t bytes_before);
 /* Deletes the message if it has expired. Returns the time that it had left, or UINT64_MAX if it never expires. */
 uint64_t retained_expire(struct broker_shard *here, const struct vhost *vhost, struct str key);
+
+/* ---- retained_pending.c ---- */
+
+/* Can a packed message of this size replace that of `key` without a majority? Thread: any shard. */
+bool retained_may_be_pending(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                             uint64_t size_bytes);
+/* Starts the change `head` on this node alone. A deletion needs a value with its time, too. Thread: any shard. */
+void retained_keep_pending(struct broker_shard *here, const struct vhost *vhost,
+                           const struct setting_change *head);
+/* There are pending changes, which are to be proposed when that is possible. */
+void retained_plan_pending(struct mqtt_service *service, struct broker_shard *here);
 
 /* ---- retained_sweep.c ---- */
 

@@ -121,8 +121,9 @@ void retained_sweep_in(struct retained_index *index, struct broker_shard *here, 
     service->sweep_due_ms = due_ms;
 }
 
-void retained_stop_sweeps(struct retained_index *index, struct broker_shard *here)
+void retained_stop_timers(struct retained_index *index, struct broker_shard *here)
 {
+    timer_stop(&here->shard->timers, &service_of(index)->pending_timer);
     timer_stop(&here->shard->timers, &service_of(index)->sweep_timer);
 }
 

@@ -30,6 +30,9 @@ struct mqtt_service {
     struct node *node;
     struct timer sweep_timer; /* It runs on the catalog shard, for expired retained messages. */
     uint64_t sweep_due_ms;
+    struct timer
+        pending_timer; /* This and the next are the catalog shard's, too (retained_pending.c). */
+    uint32_t pending_proposals;
     struct retained_index retained;
     _Atomic(struct mqtt_usage *) usages; /* quota.h */
     _Atomic uint64_t session_bytes;      /* of all usages */

@@ -230,6 +230,8 @@ static void on_retained(struct operation *operation, struct broker_shard *here)
 {
     struct will *will = operation->context;
 
+    if (retained_retry_as_pending(here, operation))
+        return;
     will->rest.must_retain = operation->refusal.code != 0 && agreed_lacks_majority(here->node);
     if (retained_was_overtaken(operation))
         finish_soon(will, NULL);
@@ -288,7 +290,8 @@ void mqtt_will_publish(struct mqtt_shard *shard, const struct will_attempt *atte
     }
     mqtt_topic_to_key(message->topic, shard->settings->sparkplug, &will->key);
     if (must_retain(will))
-        retained_put(shard->broker, vhost, mqtt_name_str(&will->key), message, attempt->session_key,
+        retained_put(shard->broker, vhost, mqtt_name_str(&will->key), message, RETAINED_BY_WILL,
+                     attempt->session_key,
                      &(struct operation){.done = on_retained, .context = will});
     else
         route_will(will);
