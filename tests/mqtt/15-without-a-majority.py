@@ -49,8 +49,7 @@ def connects_before_the_loss_is_noticed_leave_no_trace():
     """The last checks look for the traces: a will, a closed listener, and the end of the kept session."""
     for node in nodes:
         node.freeze_etcd()
-    refused = [begin_connect(node, "listener", clean=False, session_expiry=600) for node in (a, b)]
-    refused.append(begin_connect(a, "keeper"))
+    refused = [begin_connect(b, "listener", clean=False, session_expiry=600), begin_connect(a, "keeper")]
     early = begin_connect(c, "early", will=will_of("never connected"))
     for client in refused:
         eq(client.read().reason, UNAVAILABLE)
@@ -118,10 +117,11 @@ def a_will_is_published():
 
 
 @check
-def a_persistent_session_is_neither_begun_nor_resumed_nor_ended():
-    for node in a, b:
-        for options in {"clean": False, "session_expiry": 600}, {"clean": False}, {}:
-            for name in "keeper", "listener":
+def a_persistent_session_is_neither_begun_nor_moved_nor_ended():
+    for name in "keeper", "listener":
+        Client(b.mqtt_port).connect(name, UNAVAILABLE, clean=False, session_expiry=600)
+        for node in a, b:
+            for options in {"clean": False}, {"session_expiry": 600}, {}:
                 Client(node.mqtt_port).connect(name, UNAVAILABLE, **options)
     assert is_open(listener)
     Client(c.mqtt_port).connect("newcomer", UNAVAILABLE, clean=False, session_expiry=600)

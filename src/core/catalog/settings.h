@@ -38,8 +38,10 @@ enum setting_kind {
     SETTING_LAST_LETTERS = 18,
     /* name: a routing key. It is a change of a retained message that waits for the majority (proto/mqtt/store/retained_pending.c). */
     SETTING_MQTT_PENDING_RETAINED = 19,
+    /* name: the client id. It is a session's record that waits for the majority (proto/mqtt/store/session_record.h). */
+    SETTING_MQTT_PENDING_SESSION = 20,
 };
-#define SETTING_KINDS 20U /* numbers are below */
+#define SETTING_KINDS 21U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
@@ -47,13 +49,13 @@ enum setting_kind {
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
     return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
-           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_MQTT_PENDING_RETAINED);
+           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_MQTT_PENDING_SESSION);
 }
 
 /* A node changes such settings by itself, and only its own log has them. Nothing that is agreed may depend on them. */
 static inline bool setting_kind_is_local(enum setting_kind kind)
 {
-    return kind == SETTING_MQTT_PENDING_RETAINED;
+    return kind == SETTING_MQTT_PENDING_RETAINED || kind == SETTING_MQTT_PENDING_SESSION;
 }
 
 static inline bool setting_kind_has_second(enum setting_kind kind)

@@ -50,6 +50,7 @@ struct mqtt_session {
     bool has_late_write;  /* A write of the record has failed, but may still take effect. */
     bool is_stored;       /* the catalog has a record with this node as home */
     bool is_dirty;        /* `record` has changed since then */
+    bool is_pending;      /* The stored record is only on this node's disk (session_record.h). */
     bool is_working;      /* a step is due or under way */
     bool is_end_restored; /* record.ended_ms was read from the catalog */
     bool has_own_end;     /* This node has stored that end before its start. */

@@ -46,6 +46,36 @@ bool mqtt_majority_lets_pass(const struct mqtt_session *session,
            may_go_without_majority(session);
 }
 
+static bool is_persistent_at_home(const struct mqtt_session *session)
+{
+    return session->is_ours && session->exists && session->is_stored && !session->is_ending &&
+           session->record.expiry_s > 0 && session_record_has_guards(node_of(session));
+}
+
+/* A session that has lost a queue would need changes of the metadata. */
+static bool may_resume_without_majority(const struct mqtt_session *session)
+{
+    const struct node *node = node_of(session);
+    struct session_record stored;
+
+    return is_persistent_at_home(session) && agreed_lacks_majority(node) &&
+           !session->next->clean_start && session->next->request->expiry_s > 0 &&
+           session_record_read(broker_view(session->shard->broker, session->vhost),
+                               session->item.key, &stored) &&
+           stored.home == node->home && !mqtt_has_lost_subscriptions(session);
+}
+
+bool mqtt_majority_keeps_record_pending(struct mqtt_session *session)
+{
+    uint64_t poll_ms = session->shard->broker->shard->now_ms + MAJORITY_POLL_MS;
+
+    if (!agreed_lacks_majority(node_of(session)) || !is_persistent_at_home(session))
+        return false;
+    if (!timer_is_running(&session->timer) || session->timer.due_ms > poll_ms)
+        mqtt_session_wake_in(session, MAJORITY_POLL_MS);
+    return true;
+}
+
 /* A record that was passed over may have changed in the meantime, which this node must see before it replaces it. */
 bool mqtt_majority_holds_record(struct mqtt_session *session)
 {
@@ -81,7 +111,7 @@ bool mqtt_majority_check_next(struct mqtt_session *session)
     bool has_shares = session->is_ours && session->record.shares.len > 0;
     struct refusal refusal;
 
-    if (!node->agreed)
+    if (!node->agreed || may_resume_without_majority(session))
         return false;
     if (agreed_check(node, &refusal) != 0) {
         if (session->next->request->expiry_s > 0 || has_shares || !may_go_without_majority(session))

@@ -76,13 +76,36 @@ static bool write_record(struct mqtt_session *session, const struct session_reco
     return true;
 }
 
+static void on_pending_written(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_session *session = operation->context;
+
+    (void)here;
+    session->is_dirty |= !mqtt_session_go_on(operation);
+}
+
+/* Returns false if the pending record is up to date. */
+static bool store_pending(struct mqtt_session *session)
+{
+    const struct operation operation = operation_of(session, on_pending_written);
+
+    if (!session->is_dirty)
+        return false;
+    session->is_dirty = false;
+    session_record_write_pending(session->shard->broker, session->vhost, session->item.key,
+                                 &session->record, &operation);
+    return true;
+}
+
 /* On a single node most clean sessions never touch the catalog. */
 static bool store(struct mqtt_session *session)
 {
     bool needs_record = session->is_stored || mqtt_is_in_cluster(session->shard) ||
                         session->record.expiry_s > 0 || session->record.shares.len > 0;
-    bool was_dirty = session->is_dirty;
+    bool was_dirty = session->is_dirty || session->is_pending;
 
+    if (was_dirty && mqtt_majority_keeps_record_pending(session))
+        return store_pending(session);
     if (was_dirty && mqtt_majority_holds_record(session))
         return false;
     session->is_dirty = false;
@@ -222,6 +245,8 @@ static bool follow_catalog(struct mqtt_session *session)
     bool has_record =
         session_record_read(broker_view(here, session->vhost), session->item.key, &stored);
 
+    session->is_pending = stored.is_pending;
+    session_record_drop_outdated(here, session->vhost, session->item.key);
     session->has_passed_record &=
         has_record && stored.home == session->passed_home && session_record_is_clean(&stored);
     if (session->has_passed_record)

@@ -2,6 +2,7 @@
 /* A session's record as a table. Most fields are left out when they are 0 or empty. */
 #include "proto/mqtt/store/session_record.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "broker/ops/operation_setting.h"
 #include "broker/state/peers.h"
@@ -11,22 +12,47 @@
 #include <stdio.h>
 
 #define GUARD_BYTES 16U
-#define FIELDS_BYTES 224U
+#define FIELDS_BYTES 240U
 static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_WILL_REST_MAX +
                       SESSION_SHARES_MAX <=
                   SETTING_VALUE_MAX,
               "a record is one setting");
 
+/* ---- reading ---- */
+
+static const struct setting *find_agreed(const struct vhost_view *view, struct str session_key)
+{
+    return settings_find(view->settings, SETTING_MQTT_SESSION, session_key, STR(""));
+}
+
+static const struct setting *find_pending(const struct vhost_view *view, struct str session_key)
+{
+    return settings_find(view->settings, SETTING_MQTT_PENDING_SESSION, session_key, STR(""));
+}
+
+static uint64_t time_of(const struct setting *record)
+{
+    return record ? table_number(record->value, STR("time")) : 0;
+}
+
+static bool supersedes(const struct setting *pending, const struct setting *agreed)
+{
+    return pending && agreed && time_of(pending) > time_of(agreed) &&
+           table_number(pending->value, STR("home")) == table_number(agreed->value, STR("home"));
+}
+
 bool session_record_read(const struct vhost_view *view, struct str session_key,
                          struct session_record *out)
 {
-    const struct setting *setting =
-        settings_find(view->settings, SETTING_MQTT_SESSION, session_key, STR(""));
+    const struct setting *setting = find_agreed(view, session_key);
+    const struct setting *pending = find_pending(view, session_key);
     int64_t queues = SESSION_QUEUES_UNKNOWN;
 
-    *out = (struct session_record){0};
+    *out = (struct session_record){.is_pending = supersedes(pending, setting)};
     if (!setting)
         return false;
+    if (out->is_pending)
+        setting = pending;
     out->home = (uint32_t)table_number(setting->value, STR("home"));
     out->expiry_s = (uint32_t)table_number(setting->value, STR("expiry"));
     out->variant = (uint32_t)table_number(setting->value, STR("variant"));
@@ -44,13 +70,26 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     return true;
 }
 
+/* ---- writing ---- */
+
+/* Returns a time after those of both records, whatever the clock says. A single node needs none. */
+static uint64_t next_time(struct broker_shard *here, const struct vhost *vhost,
+                          struct str session_key)
+{
+    const struct vhost_view *view = broker_view(here, vhost);
+    uint64_t pending_ms = time_of(find_pending(view, session_key));
+    uint64_t last_ms = MAX(pending_ms, time_of(find_agreed(view, session_key)));
+
+    return here->node->agreed || pending_ms != 0 ? MAX(last_ms + 1, clock_wall_ms()) : 0;
+}
+
 static void put_number(struct writer *w, struct str name, uint64_t number)
 {
     if (number != 0)
         table_put_i64(w, name, (int64_t)number);
 }
 
-static struct str encode(const struct session_record *record)
+static struct str encode(const struct session_record *record, uint64_t time_ms)
 {
     size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->will_id.len +
                   record->will_rest.len + record->shares.len;
@@ -63,6 +102,7 @@ static struct str encode(const struct session_record *record)
     put_number(&w, STR("unused"), record->is_unused);
     put_number(&w, STR("slashes"), record->has_only_slashes);
     put_number(&w, STR("ended"), record->ended_ms);
+    put_number(&w, STR("time"), time_ms);
     put_number(&w, STR("internal"), record->has_internal_user);
     if (record->user.len > 0)
         table_put_longstr(&w, STR("user"), record->user);
@@ -118,7 +158,8 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         .vhost = vhost->name,
         .setting = {.kind = SETTING_MQTT_SESSION,
                     .name = session_key,
-                    .value = record ? encode(record) : str_of(NULL, 0)},
+                    .value = record ? encode(record, next_time(here, vhost, session_key))
+                                    : str_of(NULL, 0)},
         .is_deletion = !record,
     };
 
@@ -126,6 +167,36 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         add_guard(here, vhost, is_own, &change.setting, guard);
     setting_change_start(here, &change);
     str_free(change.setting.value);
+}
+
+void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
+                                  struct str session_key, const struct session_record *record,
+                                  const struct operation *operation)
+{
+    const struct setting_change change = {
+        .operation = *operation,
+        .vhost = vhost->name,
+        .setting = {.kind = SETTING_MQTT_PENDING_SESSION,
+                    .name = session_key,
+                    .value = encode(record, next_time(here, vhost, session_key))},
+    };
+
+    setting_change_start(here, &change);
+    str_free(change.setting.value);
+}
+
+void session_record_drop_outdated(struct broker_shard *here, const struct vhost *vhost,
+                                  struct str session_key)
+{
+    const struct vhost_view *view = broker_view(here, vhost);
+    const struct setting *pending = find_pending(view, session_key);
+    const struct setting_change change = {
+        .vhost = vhost->name,
+        .setting = {.kind = SETTING_MQTT_PENDING_SESSION, .name = session_key},
+        .is_deletion = true};
+
+    if (pending && !supersedes(pending, find_agreed(view, session_key)))
+        setting_change_start(here, &change);
 }
 
 void session_record_ask(struct broker_shard *here, const struct vhost *vhost,

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the catalog stores of a session (SETTING_MQTT_SESSION, named by its key). */
+/* What the catalog stores of a session (SETTING_MQTT_SESSION, named by its key).
+ *
+ * Without a majority, the home of a persistent session keeps its changed record as pending, on its own disk. On that node
+ * it counts until the cluster has a later record, or one of another home. */
 #ifndef TOKKI_MQTT_SESSION_RECORD_H
 #define TOKKI_MQTT_SESSION_RECORD_H
 
@@ -17,6 +20,7 @@ struct session_record {
     bool is_unused;
     /* None of its filters has had a dot, so its bindings tell their spelling. */
     bool has_only_slashes;
+    bool is_pending; /* session_record_read sets this: the cluster has only an earlier record. */
 
     uint64_t ended_ms; /* when its connection ended, since 1970; 0: it has one */
     struct str user;   /* of the last connection */
@@ -47,6 +51,13 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
                           struct str session_key, const struct session_record *record, bool is_own,
                           const struct operation *operation);
+/* Writes the record on this node alone, which must be its home. */
+void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
+                                  struct str session_key, const struct session_record *record,
+                                  const struct operation *operation);
+/* Deletes the pending record if it no longer counts. Thread: the session's shard, so that no newer one is hit. */
+void session_record_drop_outdated(struct broker_shard *here, const struct vhost *vhost,
+                                  struct str session_key);
 /* Is the node in a cluster whose nodes all know guards (session_guard.h)? */
 bool session_record_has_guards(const struct node *node);
 /* Returns the second name that lets a retained message pass only while this node has the session (session_guard.h). It is

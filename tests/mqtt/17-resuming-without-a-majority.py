@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# Persistent sessions are resumed at their last node while etcd is down, and that node remembers what they did.
+import signal
+import time
+
+from harness import PATIENCE, check, eq, until
+from mqtt_brokers import MqttNode, run
+from mqtt_wire import Client
+
+UNAVAILABLE, TAKEN_OVER = 0x88, 0x8E
+SHORT_EXPIRY_S = 25
+nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
+b.join(a)
+c.join(a)
+reader, clients = a.client().subscribe("will/#"), {}
+
+
+def will_of(name):
+    return f"will/{name}", name, 1, False, {}
+
+
+for name, version, filter, qos in ("v3", 4, "v3", 1), ("v5", 5, "v5", 2), ("member", 5, "$share/g/jobs", 1):
+    b.lasting(name, version).subscribe(filter, qos).disconnect()
+exact, receiver = b.lasting("exact"), b.lasting("v5")
+eq(exact.publish("v5", "first", 2), 0)  # The first use of QoS 2 declares a queue for each side.
+receiver.gets("first")
+receiver.ping()
+receiver.disconnect()
+eq(exact.publish("v5", "before", 2), 0)
+exact.disconnect()
+c.lasting("crashed").subscribe("crashed").disconnect()
+leaver, dropped = (c.lasting(name, will=will_of(name)).subscribe(name) for name in ("leaver", "dropped"))
+c.lasting("brief", session_expiry=SHORT_EXPIRY_S).subscribe("brief").disconnect()
+brief_would_end = time.monotonic() + SHORT_EXPIRY_S
+
+
+def resume(node, name, version=5, **options):
+    clients[name] = node.lasting(name, version, **options)
+    assert clients[name].connack.present, name
+    return clients[name]
+
+
+@check
+def a_session_resumes_at_its_last_node_with_its_messages():
+    for node in nodes:
+        node.freeze_etcd()
+    for node in nodes:
+        until(lambda: node.tool("add_vhost", "refused")[0] != 0, "the loss of the majority", 3 * PATIENCE)
+    resume(c, "brief", session_expiry=600)
+    for topic in "v3", "jobs":
+        eq(a.client().publish(topic, "waiting"), 0)
+    eq(resume(b, "exact").publish("v5", "waiting", 2), 0)
+    resume(b, "v5").gets("before")
+    for name, version, filter, qos in ("v3", 4, "v3", 1), ("v5", 5, "v5", 2), ("member", 5, "$share/g/jobs", 1):
+        client = clients.get(name) or resume(b, name, version)
+        client.gets("waiting")
+        client.subscribe(filter, qos)  # Most clients do that after each CONNECT.
+        eq(c.client().publish(filter.removeprefix("$share/g/"), "live"), 0)
+        client.gets("live")
+
+
+@check
+def another_node_refuses_it_and_its_own_node_takes_it_over():
+    old = clients["v5"]
+    Client(a.mqtt_port).connect("v5", UNAVAILABLE, clean=False, session_expiry=600)
+    resume(b, "v5", will=will_of("v5"))
+    old.ends(TAKEN_OVER)
+
+
+@check
+def a_crash_keeps_the_wills_and_sessions_of_the_outage():
+    leaver.disconnect()
+    dropped.drop()
+    reader.gets("dropped")
+    time.sleep(max(0, brief_would_end - time.monotonic()) + 1)
+    eq(a.client().publish("brief", "kept"), 0)
+    resume(c, "leaver").disconnect()  # Each of these waits until the record before it is on the disk.
+    resume(c, "dropped").disconnect()
+    resume(c, "crashed", will=will_of("crashed"))
+    c.power_off()
+    for node in a, b:
+        node.signal_etcd(signal.SIGCONT)
+    c.start()
+    reader.gets("crashed")
+    resume(c, "brief").gets("kept")
+    reader.quiet()
+
+
+@check
+def the_other_nodes_learn_of_the_connections_and_wills():
+    time.sleep(3)  # A session looks for the majority once a second, and nothing shows when it has found it.
+    old = clients["v3"]
+    resume(a, "v3", 4)
+    eq(old.file.read(), b"")
+    b.power_off()
+    until(lambda: a.tool("add_vhost", "without-b")[0] == 0, "the majority", 3 * PATIENCE)
+    a.ctl("forget_cluster_node", b.name)
+    reader.gets("v5")
+
+
+run(c, a)
