@@ -57,12 +57,19 @@ def a_node_whose_etcd_lags_asks_before_it_answers_404():
 
 @check
 def changes_wait_and_fail_while_messages_flow():
+    global doomed_subscriber
+    doomed_subscriber = channel(c)
     set_up(channel(a))
     Traffic(["kept"], publishers=hosts, consumers=hosts).finish()  # all links are back after the freeze
     traffic = Traffic([declare(a, "busy")], publishers=hosts, consumers=[b])
+    a.api.put("/vhosts/limited")
+    a.api.put("/vhost-limits/limited/max-queues", {"value": 2})
     owner = channel(a)
     owner.consume(owner.queue("owned-auto-delete", auto_delete=True))
     owner.queue("owned")
+    doomed_subscriber.bind(doomed_subscriber.queue("named-on-c"), "x", "on-c")
+    local = {"x-queue-leader-locator": "client-local"}
+    doomed_subscriber.bind(doomed_subscriber.queue("shared-on-c", exclusive=False, arguments=local), "x", "shared")
     changes = [
         (channel(a), "queue.declare", {"queue": "late", "durable": True}),
         (channel(a), "queue.declare", {"queue": "late-exclusive", "exclusive": True}),
@@ -109,9 +116,36 @@ def subscribers_and_reply_queues_need_no_etcd():
 
 
 @check
+def a_tenant_gets_reply_queues_up_to_its_limit():
+    tenants = [host.connect(vhost="limited").channel() for host in hosts]
+    for tenant in tenants[:2]:
+        tenant.queue()
+    tenants[2].refused(406, re.compile("queue limit"), "queue.declare", queue="", exclusive=True)
+
+
+@check
+def the_exclusive_queues_of_a_dead_node_stop_failing_publishes():
+    def answer(key):
+        publisher.publish("x", key, b"news")
+        return publisher.wait("basic.ack", "basic.nack").name
+
+    subscriber, publisher = channel(a), channel(b)
+    publisher.rpc("confirm.select")
+    subscriber.bind(queue := subscriber.queue(), "x", "on-c")
+    doomed_subscriber.bind(doomed_subscriber.queue(), "x", "on-c")
+    c.power_off()
+    until(lambda: answer("on-c") == "basic.nack", "a refusal while the node may only be cut off")
+    until(lambda: answer("on-c") == "basic.ack", "a confirm", 6 * PATIENCE)
+    assert subscriber.count(queue) > 0
+    eq(answer("shared"), "basic.nack")
+    subscriber.c.close()
+
+
+@check
 def all_nodes_agree_when_etcd_is_back():
-    for host in hosts:
+    for host in a, b:
         host.signal_etcd(signal.SIGCONT)
+    c.start()
     declare(a, "after")
     for host in hosts:
         until(lambda: [q for q in queues(host) if q != "late"] == ["after", "busy", "kept"], "the queues")

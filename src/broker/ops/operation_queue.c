@@ -240,13 +240,19 @@ static void declare_await_nodes(struct operation *operation, struct broker_shard
     ephemeral_await(operation, here, declare_promote);
 }
 
-/* Under a limit of queues, the nodes have to agree on who gets the last places. */
+static bool has_queue_limit(const struct queue_declare *declare, const struct node *node)
+{
+    return node_limits(node)->queues_max != NO_LIMIT ||
+           vhost_limit(catalog_working_view(declare->vhost), STR("max-queues")) != NO_LIMIT;
+}
+
+/* Under a limit of queues, the nodes agree on who gets the last places. Without etcd each goes by the queues that it knows, so
+ * simultaneous declarations on several nodes can exceed the limit. */
 static bool can_be_ephemeral(const struct queue_declare *declare, const struct node *node)
 {
     return declare->exclusive && declare->is_server_named && ephemeral_is_possible(node) &&
            declare->arguments.len <= EPHEMERAL_ARGUMENTS_MAX &&
-           node_limits(node)->queues_max == NO_LIMIT &&
-           vhost_limit(catalog_working_view(declare->vhost), STR("max-queues")) == NO_LIMIT;
+           (!has_queue_limit(declare, node) || agreed_is_alone(node->agreed));
 }
 
 static void declare_propose(struct operation *operation, struct broker_shard *here)
@@ -263,7 +269,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
         return;
     }
-    if (room_for_queue_is_unsure(here->node, declare->vhost)) {
+    if (!is_ephemeral && room_for_queue_is_unsure(here->node, declare->vhost)) {
         agreed_retry(here->node->agreed, operation, declare_propose);
         return;
     }

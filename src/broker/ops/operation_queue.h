@@ -107,7 +107,7 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
  * for good. Likewise. */
 void queues_forget_lost(struct broker_shard *here, uint32_t home);
 
-/* Which of an absent node's queues end, of those that are neither durable nor replicated. */
+/* Which of an absent node's queues end, of those that are neither durable nor replicated. Each scope includes those before it. */
 enum absent_scope {
     ABSENT_MQTT,       /* Those of clean MQTT sessions end. */
     ABSENT_OF_CLIENTS, /* Exclusive and auto-delete queues end. */
@@ -115,6 +115,9 @@ enum absent_scope {
     ABSENT_STOPPED, /* All transient queues end, and the log says that the node was stopped. */
 };
 
+/* Is this queue of an absent node in that scope? Thread: any reader. */
+bool queue_ends_with_node(const struct vhost_view *view, const struct queue_record *queue,
+                          enum absent_scope scope);
 /* A majority has lost the node with this home, so some of its queues are deleted. Nothing happens while etcd has no
  * majority. Thread: any shard. */
 void queues_end_of_absent_start(struct broker_shard *here, uint32_t home, enum absent_scope scope);

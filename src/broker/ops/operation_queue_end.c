@@ -700,14 +700,14 @@ struct absent_end {
 };
 
 /* A node that is only silent may come back with the messages of its other transient queues. */
-static bool ends_with_node(const struct absent_end *end, const struct vhost_view *view,
-                           const struct queue_record *queue)
+bool queue_ends_with_node(const struct vhost_view *view, const struct queue_record *queue,
+                          enum absent_scope scope)
 {
-    if (end->scope == ABSENT_MQTT &&
+    if (scope == ABSENT_MQTT &&
         !(queue->exclusive && str_starts_with(queue->name, STR(MQTT_QUEUE_PREFIX))))
         return false;
-    return queue_home(queue) == end->home && !queue->durable &&
-           (end->scope != ABSENT_OF_CLIENTS || queue->exclusive || queue->auto_delete) &&
+    return !queue->durable &&
+           (scope != ABSENT_OF_CLIENTS || queue->exclusive || queue->auto_delete) &&
            !view_find_replicated(view, queue->ref.incarnation);
 }
 
@@ -723,7 +723,7 @@ static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost,
 
     hamt_iter_init(&iter, &view->queues);
     while ((queue = view_next_queue(&iter))) {
-        if (!ends_with_node(end, view, queue))
+        if (queue_home(queue) != end->home || !queue_ends_with_node(view, queue, end->scope))
             continue;
         add_lost(here, &lost, queue);
         count++;

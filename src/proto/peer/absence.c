@@ -3,7 +3,6 @@
 #include "proto/peer/absence.h"
 
 #include "base/mem.h"
-#include "broker/ops/operation_queue.h"
 #include "proto/peer/client.h"
 #include "proto/peer/server.h"
 
@@ -121,6 +120,19 @@ enum far_absence absence_of(struct broker_shard *here, uint32_t peer)
     return does_majority_agree(client, true) ? FAR_LOST : FAR_UNDECIDED;
 }
 
+/* An early report must not take back what a later one has settled. */
+static void end_queues(struct peer_client *client, enum absent_scope scope)
+{
+    struct absence *absence = &client->absence;
+
+    if (absence->is_refusing && (!absence->is_dead || scope > absence->dead_scope)) {
+        absence->is_dead = true;
+        absence->dead_scope = scope;
+        skipped_queues_clear(&client->skipped_queues);
+    }
+    queues_end_of_absent_start(client->links->here, client->home, scope);
+}
+
 /* This node finds it absent. */
 static void end_queues_if_agreed(struct peer_client *client)
 {
@@ -131,8 +143,7 @@ static void end_queues_if_agreed(struct peer_client *client)
         links->is_stopping)
         return;
     absence->next_end_ms = now_of(links) + END_AGAIN_MS;
-    queues_end_of_absent_start(links->here, client->home,
-                               client->absence.is_refusing ? ABSENT_ALL : ABSENT_OF_CLIENTS);
+    end_queues(client, client->absence.is_refusing ? ABSENT_ALL : ABSENT_OF_CLIENTS);
 }
 
 static void on_early_refusal(struct peer_client *client)
@@ -144,8 +155,7 @@ static void on_early_refusal(struct peer_client *client)
         links->is_stopping)
         return;
     client->absence.next_early_ms = now_of(links) + REPORT_COUNTS_MS;
-    queues_end_of_absent_start(links->here, client->home,
-                               client->absence.has_stopped ? ABSENT_STOPPED : ABSENT_MQTT);
+    end_queues(client, client->absence.has_stopped ? ABSENT_STOPPED : ABSENT_MQTT);
 }
 
 /* The shorter time applies only right after a refusal. Between two dials the node may have started and declared new queues. */

@@ -11,11 +11,14 @@
  * 4. Nodes also report each refused connection at once. Such an early report counts only for a client that declares a
  *    queue's name again (broker/ops/absent_queue.h), and for the queues of clean MQTT sessions: MQTT 3 has no nack,
  *    so these would disconnect all who publish to their topics.
- * 5. If the node has announced its stop, its transient queues are certainly lost, so early reports count for all of them. */
+ * 5. If the node has announced its stop, its transient queues are certainly lost, so early reports count for all of them.
+ * 6. Without etcd nothing can be deleted. Publishes then skip the exclusive queues of a node that refuses connections (skipped_queues.h).
+ *    Those of a silent node go on failing, because its consumers would never learn what they have missed. */
 #ifndef TOKKI_PROTO_PEER_ABSENCE_H
 #define TOKKI_PROTO_PEER_ABSENCE_H
 
 #include "base/ring.h"
+#include "broker/ops/operation_queue.h"
 #include "broker/session/far.h"
 
 #include <stdint.h>
@@ -34,6 +37,9 @@ struct absence {
     struct ring reports;    /* the latest of each other node */
     bool is_refusing;       /* The latest failure was a refusal. */
     bool has_stopped;       /* The node has announced its stop on its last link. */
+    bool
+        is_dead; /* A majority has found its process gone since that link, so the queues of `dead_scope` end. */
+    enum absent_scope dead_scope;
 };
 
 /* At least once a second. */

@@ -72,7 +72,7 @@ static void tell_publisher(void *context, const struct outstanding_publish *publ
 static void tell_of_lost_link(void *client, const struct outstanding_publish *publish,
                               bool is_refused)
 {
-    tell_publisher(client, publish, is_refused && !qos0_queue_may_miss(client, publish->queue));
+    tell_publisher(client, publish, is_refused && !skipped_queues_has(client, publish->queue));
 }
 
 static enum link_progress on_confirm(struct peer_client *client, const struct peer_note *note)
@@ -243,9 +243,9 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->version = link->version;
     clients_note_versions(client->links);
     client->is_cut_off = false;
-    client->absence.has_stopped = false;
+    client->absence.has_stopped = client->absence.is_dead = false;
     client->absence.next_early_ms = 0;
-    qos0_queues_clear(&client->qos0_queues);
+    skipped_queues_clear(&client->skipped_queues);
     set_up(client, true);
     replication_set_reach(client, REACH_UP);
     usage_report_all(client->links->node->usage, client->links->here->shard);
@@ -465,7 +465,7 @@ void clients_free(struct peer_links *links)
         if (client->dial)
             dial_give_up(client->dial);
         link_close(&client->wire, NULL);
-        qos0_queues_clear(&client->qos0_queues);
+        skipped_queues_clear(&client->skipped_queues);
         absence_fini(&client->absence);
         outstanding_fini(&client->outstanding);
         mem_free((void *)(uintptr_t)client->name.data);

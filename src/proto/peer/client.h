@@ -7,7 +7,7 @@
 #include "proto/peer/ephemeral_links.h"
 #include "proto/peer/outstanding.h"
 #include "proto/peer/links_internal.h"
-#include "proto/peer/qos0_queues.h"
+#include "proto/peer/skipped_queues.h"
 #include "proto/peer/repeats.h"
 
 struct dial;
@@ -52,7 +52,7 @@ struct peer_client {
     uint64_t last; /* the highest position so far */
     struct ephemeral_receiver ephemeral;
     struct absence absence;
-    struct qos0_queues qos0_queues;
+    struct skipped_queues skipped_queues;
     struct repeat_receiver repeats;
     /* replication.c: */
     enum peer_reach reach;

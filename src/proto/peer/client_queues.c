@@ -25,7 +25,7 @@ static COLD void answer_unsent(struct peer_links *links, struct peer_client *cli
                                const struct session_ref *session, uint64_t seq)
 {
     struct broker_shard *here = links->here;
-    bool is_refused = !client || !qos0_queue_may_miss(client, queue);
+    bool is_refused = !client || !skipped_queues_has(client, queue);
 
     if (seq != 0)
         mail_confirm_later(here, *session, seq, is_refused);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of proto/peer/: links between the nodes of a cluster; the lists are explained in the root meson.build.
 
-sources += files('absence.c', 'qos0_queues.c', 'repeats.c')
+sources += files('absence.c', 'skipped_queues.c', 'repeats.c')
 sources += files('client.c', 'client_queues.c', 'ephemeral_copies.c', 'ephemeral_links.c', 'frames.c', 'full_shares.c', 'handshake.c',
   'homes.c', 'link.c', 'link_message.c', 'outstanding.c', 'peers.c', 'questions.c', 'replication.c', 'server.c',
   'server_publishes.c',
