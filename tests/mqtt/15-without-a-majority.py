@@ -2,6 +2,7 @@
 # timeout: 180
 # Clients with clean sessions connect, publish and subscribe while etcd is down.
 # Their ids are unique again when it is back.
+import itertools
 import signal
 import time
 
@@ -22,7 +23,7 @@ a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"
 a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "definition": {"max-length": 500}})
 a.client().publish("state", "on", retain=True)
 earlier = {version: b.client(version=version).subscribe("old") for version in (4, 5)}
-subscribers, idle = [], b.client("idle")
+subscribers, idle, first_of_returner = [], b.client("idle"), a.client("returner")
 
 
 def is_open(client):
@@ -129,13 +130,16 @@ def a_persistent_session_is_neither_begun_nor_moved_nor_ended():
 
 @check
 def each_id_has_one_connection_when_etcd_is_back():
-    twins = [b.client("twin"), c.client("twin")]
+    orders = {f"twin{i}": order for i, order in enumerate(itertools.permutations(nodes, 2))} | {"returner": (b, a)}
+    firsts = [order[0].client(name) for name, order in orders.items()]
+    time.sleep(0.01)  # The nodes compare milliseconds.
+    twins = [(first, orders[first.id][1].client(first.id)) for first in firsts]
     doubles = [clients["double"], c.client("double", will=will_of("double"))]
     for node in nodes:
         node.signal_etcd(signal.SIGCONT)
-    for pair in twins, doubles:
-        until(lambda: sum(map(is_open, pair)) == 1, "the end of one connection", 6 * PATIENCE)
-    assert is_open(doubles[1])
+    for older, newer in *twins, doubles:
+        until(lambda: not (is_open(older) and is_open(newer)), "the end of one connection", 6 * PATIENCE)
+        assert is_open(newer), newer.id
     clients["double"] = doubles[1]
 
 

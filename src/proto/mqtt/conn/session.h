@@ -39,11 +39,13 @@ struct mqtt_session {
     uint32_t asked_home; /* the node that was last asked; the cluster's founder has number 0 */
     /* Without a majority, this node has passed over the record of a clean session at `passed_home`. */
     uint32_t passed_home;
+    uint64_t passed_began_ms;
     bool has_passed_record;
-    bool is_wanted; /* another node has asked for the end of `conn` */
-    bool is_ours;   /* this node is responsible, and `record` is valid */
-    bool exists;    /* it has begun and not ended */
-    bool is_ending; /* its parts are being deleted */
+    bool began_without_majority; /* That is about its connection. */
+    bool is_wanted;              /* another node has asked for the end of `conn` */
+    bool is_ours;                /* this node is responsible, and `record` is valid */
+    bool exists;                 /* it has begun and not ended */
+    bool is_ending;              /* its parts are being deleted */
     bool
         has_lost_part; /* A queue or subscription is gone, so the session's end cannot be cancelled. */
     bool has_probed;      /* This node has asked etcd for a majority since `next` arrived. */

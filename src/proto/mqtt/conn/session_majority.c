@@ -46,6 +46,29 @@ bool mqtt_majority_lets_pass(const struct mqtt_session *session,
            may_go_without_majority(session);
 }
 
+/* After an outage both nodes write their records, in any order. The older connection is usually the dead one. */
+static bool has_newer_connection(const struct mqtt_session *session,
+                                 const struct session_record *stored)
+{
+    return session->conn && session->is_ours && session->began_without_majority &&
+           stored->began_ms != 0 && stored->began_ms < session->record.began_ms;
+}
+
+bool mqtt_majority_passes_over(struct mqtt_session *session, const struct session_record *stored)
+{
+    if (!stored || stored->home == node_of(session)->home || !session_record_is_clean(stored)) {
+        session->has_passed_record = false;
+    } else if (!session->has_passed_record || stored->home != session->passed_home ||
+               stored->began_ms != session->passed_began_ms) {
+        session->has_passed_record = has_newer_connection(session, stored);
+        session->passed_home = stored->home;
+        session->passed_began_ms = stored->began_ms;
+        session->is_stored &= !session->has_passed_record;
+        session->is_dirty |= session->has_passed_record;
+    }
+    return session->has_passed_record;
+}
+
 static bool is_persistent_at_home(const struct mqtt_session *session)
 {
     return session->is_ours && session->exists && session->is_stored && !session->is_ending &&

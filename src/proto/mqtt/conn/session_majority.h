@@ -7,7 +7,7 @@
 
 /* Without a majority no record can be written. A clean session has no messages that two nodes could disagree about, so its
  * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
- * client id meanwhile, one then gives up.
+ * client id meanwhile, the one with the older connection then gives up.
  *
  * A persistent session can be resumed at its home, which keeps the record as pending (session_record.h). If the other nodes
  * have a majority and take the session meanwhile, the home gives up when it learns of that.
@@ -23,6 +23,8 @@ static inline bool session_record_is_clean(const struct session_record *record)
 /* May the waiting CONNECT begin a session here, although another node's record `stored` cannot be replaced now? */
 bool mqtt_majority_lets_pass(const struct mqtt_session *session,
                              const struct session_record *stored);
+/* Returns true if this node keeps its clean session although the catalog has another node's record `stored`, which may be NULL. */
+bool mqtt_majority_passes_over(struct mqtt_session *session, const struct session_record *stored);
 /* Returns true if the changed record must be written as pending. The session then wakes up to try the cluster again. */
 bool mqtt_majority_keeps_record_pending(struct mqtt_session *session);
 /* Returns true if the changed record must not be written yet. The session then wakes up to try again. */

@@ -7,6 +7,7 @@
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
+#include "broker/metadata/agreed.h"
 #include "broker/ops/absent_queue.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/moved_queue.h"
@@ -194,6 +195,7 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
         mqtt_session_adopt(session, NULL);
         session->has_passed_record = true;
         session->passed_home = stored->home;
+        session->passed_began_ms = stored->began_ms;
         return false;
     }
     if (is_local || !stored || !must_wait_for_home(session, stored)) {
@@ -247,9 +249,7 @@ static bool follow_catalog(struct mqtt_session *session)
 
     session->is_pending = stored.is_pending;
     session_record_drop_outdated(here, session->vhost, session->item.key);
-    session->has_passed_record &=
-        has_record && stored.home == session->passed_home && session_record_is_clean(&stored);
-    if (session->has_passed_record)
+    if (mqtt_majority_passes_over(session, has_record ? &stored : NULL))
         has_record = false;
     if (has_record ? stored.home != here->node->home : session->is_stored)
         session->is_ours = session->is_stored = session->exists = false;
@@ -501,7 +501,11 @@ static void attach_next(struct mqtt_session *session)
     if (session->record.will.len > 0 && conn->client_id.len > SESSION_KEY_MAX)
         session->record.will_id = str_dup(conn->client_id);
     session->record.expiry_s = request->expiry_s;
+    session->record.began_ms = request->expiry_s == 0 && mqtt_is_in_cluster(session->shard)
+                                   ? mqtt_session_now_ms(session)
+                                   : 0;
     session->record.ended_ms = 0;
+    session->began_without_majority = agreed_lacks_majority(session->shard->broker->node);
     session->exists = session->is_awaited = true;
     session->is_wanted = session->is_imported = false;
     session->takeover_ms = 0;

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #define GUARD_BYTES 16U
-#define FIELDS_BYTES 240U
+#define FIELDS_BYTES 256U
 static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_WILL_REST_MAX +
                       SESSION_SHARES_MAX <=
                   SETTING_VALUE_MAX,
@@ -60,6 +60,7 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     out->queues = (uint32_t)queues;
     out->is_unused = table_number(setting->value, STR("unused")) != 0;
     out->has_only_slashes = table_number(setting->value, STR("slashes")) != 0;
+    out->began_ms = table_number(setting->value, STR("began"));
     out->ended_ms = table_number(setting->value, STR("ended"));
     table_find_longstr(setting->value, STR("user"), &out->user);
     out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
@@ -101,6 +102,7 @@ static struct str encode(const struct session_record *record, uint64_t time_ms)
     table_put_i64(&w, STR("queues"), record->queues);
     put_number(&w, STR("unused"), record->is_unused);
     put_number(&w, STR("slashes"), record->has_only_slashes);
+    put_number(&w, STR("began"), record->began_ms);
     put_number(&w, STR("ended"), record->ended_ms);
     put_number(&w, STR("time"), time_ms);
     put_number(&w, STR("internal"), record->has_internal_user);

@@ -22,6 +22,8 @@ struct session_record {
     bool has_only_slashes;
     bool is_pending; /* session_record_read sets this: the cluster has only an earlier record. */
 
+    uint64_t
+        began_ms; /* when its connection began, since 1970; only clean sessions of a cluster store it */
     uint64_t ended_ms; /* when its connection ended, since 1970; 0: it has one */
     struct str user;   /* of the last connection */
     bool
