@@ -367,7 +367,7 @@ def nothing_confirmed_is_lost_and_a_majority_serves():
         try:
             seconds = try_pair(action, fault)
         except BaseException:
-            print(name, "has failed", *(f"--- {h.name}\n{h.log()[-6000:].decode()}" for h in members), sep="\n")
+            print(name, "has failed", *(f"--- {h.name}\n{h.log()[-6000:].decode()}" for h in everybody), sep="\n")
             raise
         resumed = "the action waited for the repair" if seconds is None else f"confirms after {seconds:.1f} s"
         print(time.strftime("%T"), f"{name}: {resumed}", flush=True)
