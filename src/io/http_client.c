@@ -81,6 +81,7 @@ int http_client_new(const struct http_client_settings *settings, struct http_cli
         return rc;
     }
     client->settings = *settings;
+    client->settings.tls.ca_cache = tls_ca_cache_new();
     pthread_mutex_init(&client->mutex, NULL);
     *out = client;
     return 0;
@@ -92,6 +93,7 @@ void http_client_free(struct http_client *client)
         return;
     while (client->idle_count > 0)
         client->curl.cleanup(client->idle[--client->idle_count]);
+    tls_ca_cache_free(client->settings.tls.ca_cache);
     pthread_mutex_destroy(&client->mutex);
     mem_free(client);
 }

@@ -19,7 +19,7 @@ static void use_machine_authorities(const struct tls_client_options *options, SS
         !options->skips_bundle || !machine.directory || getenv(X509_get_default_cert_file_env());
 
     if (machine.bundle && needs_bundle)
-        (void)SSL_CTX_load_verify_file(ssl, machine.bundle);
+        (void)tls_ca_cache_load(options->ca_cache, machine.bundle, SSL_CTX_get_cert_store(ssl));
     if (machine.directory)
         (void)SSL_CTX_load_verify_dir(ssl, machine.directory);
     ERR_clear_error();
@@ -40,7 +40,7 @@ static int use_authorities(const struct tls_client_options *options, SSL_CTX *ss
                    ? 0
                    : tls_complain(error, "cannot use the CA certificates", "cacerts");
     if (options->ca_file)
-        return SSL_CTX_load_verify_file(ssl, options->ca_file) == 1
+        return tls_ca_cache_load(options->ca_cache, options->ca_file, store)
                    ? 0
                    : tls_complain(error, "cannot use the CA certificates", options->ca_file);
     use_machine_authorities(options, ssl);

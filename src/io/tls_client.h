@@ -4,6 +4,7 @@
 #define TOKKI_IO_TLS_CLIENT_H
 
 #include "io/tls.h"
+#include "io/tls_ca_cache.h"
 
 /* A zeroed struct verifies the server with the machine's authorities. The strings outlive every connection. */
 struct tls_client_options {
@@ -23,6 +24,7 @@ struct tls_client_options {
     bool trusts_anyone; /* verify_none */
     /* Of the machine's authorities only the directory is read, if there is one: the bundle takes long for a shard. */
     bool skips_bundle;
+    struct tls_ca_cache *ca_cache; /* NULL: each context parses the CA file or the bundle anew */
 };
 
 /* Applies the options to a context for one connection to `host`. If `host` is NULL and the options have no

@@ -159,6 +159,7 @@ int ldap_client_new(const struct ldap_client_settings *settings, struct ldap_cli
         return rc;
     }
     client->settings = *settings;
+    client->settings.tls.ca_cache = tls_ca_cache_new();
     client->servers = list_servers(settings);
     list_hosts(client);
     pthread_mutex_init(&client->mutex, NULL);
@@ -179,6 +180,7 @@ void ldap_client_free(struct ldap_client *client)
         return;
     while (client->idle_count > 0)
         line_close(client->idle[--client->idle_count]);
+    tls_ca_cache_free(client->settings.tls.ca_cache);
     pthread_mutex_destroy(&client->mutex);
     mem_free(client->servers);
     arena_fini(&client->texts);
