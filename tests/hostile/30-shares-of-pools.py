@@ -92,19 +92,21 @@ def threads_of_a_backend_are_shared():
             waiting[-1].start_ok(user=user)
 
     service, waiting = LoginService(rules), []
-    service.server.socket.listen(100)
+    service.server.socket.listen(1000)
     times = "auth_http.request_timeout = 600000\nhandshake_timeout = 600000\n"
-    with Configured(f"auth_backends.1 = http\n{times}{service.settings()}") as broker:
+    with Configured(f"auth_backends.1 = http\n{times}{service.settings()}", starts=False) as broker:
+        broker.wrapper = ["prlimit", "--nofile=1024", *broker.wrapper]  # This limit allows a burst of 64 threads.
+        broker.start()
         try:
-            begin_logins("slow1", 50)
-            until(lambda: service.count("user", username="slow1") >= 16, "the first user's share")
+            begin_logins("slow1", 60)
+            until(lambda: service.count("user", username="slow1") >= 16 + 32, "the first user's share")
             connect(port=broker.port, user="other").end()
-            eq(service.count("user", username="slow1"), 16)
+            eq(service.count("user", username="slow1"), 16 + 32)
             for user in "slow2", "slow3":
-                begin_logins(user, 20)
-            until(lambda: service.count("user") >= 41, "all threads outside the reserve")
+                begin_logins(user, 40)
+            until(lambda: service.count("user") >= 41 + 64, "all threads outside the reserve")
             eq(Api(broker.http_port(), "boss").get("/whoami")["name"], "boss")
-            eq(service.count("user"), 42)
+            eq(service.count("user"), 42 + 64)
         finally:
             goes_on.set()
         for connection in waiting:

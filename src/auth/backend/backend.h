@@ -75,9 +75,10 @@ struct auth_backend_ops {
 struct auth_backend {
     const struct auth_backend_ops *ops;
     struct workers *workers; /* those that wait for this one, and for no other */
-    bool is_instant;         /* it answers all but logins at once, so a shard may ask */
-    bool authorizes_tags;    /* its tags count even if another backend checks the password */
-    _Atomic bool stops;      /* who waits gives up */
+    uint32_t requests_max; /* Its server takes so many at a time. 0 means that it needs no burst. */
+    bool is_instant;       /* it answers all but logins at once, so a shard may ask */
+    bool authorizes_tags;  /* its tags count even if another backend checks the password */
+    _Atomic bool stops;    /* who waits gives up */
     _Atomic uint32_t probes; /* retries under way for logins whose last request hung */
 };
 

@@ -146,6 +146,7 @@ struct auth_backend *cache_backend_new(const struct cache_settings *settings,
 
     cache->base.ops = &cache_ops;
     cache->base.authorizes_tags = inner->authorizes_tags;
+    cache->base.requests_max = inner->requests_max;
     cache->inner = inner;
     cache->settings = *settings;
     pthread_mutex_init(&cache->mutex, NULL);

@@ -197,6 +197,7 @@ int http_backend_new(const struct http_backend_settings *settings, struct auth_b
     int rc;
 
     backend->base.ops = &http_ops;
+    backend->base.requests_max = UINT32_MAX;
     backend->settings = *settings;
     backend->posts = strcasecmp(settings->method, "post") == 0;
     client.redirects = REDIRECTS_NO_DOWNGRADE;

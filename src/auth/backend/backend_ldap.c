@@ -340,6 +340,7 @@ int ldap_backend_new(const struct ldap_backend_settings *settings, struct auth_b
     int rc = ERR_USAGE;
 
     backend->base.ops = &ldap_ops;
+    backend->base.requests_max = settings->pool_size ? settings->pool_size : UINT32_MAX;
     backend->base.authorizes_tags = true;
     backend->settings = *settings;
     client.stops = &backend->base.stops;

@@ -16,6 +16,7 @@ struct ldap_identity {
 /* All texts outlive it. */
 struct ldap_backend_settings {
     struct ldap_client_settings client;
+    uint32_t pool_size;    /* limits the connections of a burst of logins; 0: not set */
     const char *user_dn;   /* "cn=${username},ou=people,dc=shop" */
     const char *user_bind; /* the same for logins only; or NULL */
     const char

@@ -21,6 +21,8 @@ struct workers_limits {
     uint32_t most;
     uint32_t share;   /* for one owner */
     uint32_t reserve; /* of `most`, only for work that may use it */
+    /* So many more threads start while work stays waiting, and end when they are idle. One owner gets half of them. */
+    uint32_t burst;
 };
 
 struct workers;

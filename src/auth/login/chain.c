@@ -3,6 +3,7 @@
 #include "auth/login/chain.h"
 
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -11,6 +12,11 @@
 /* Threads that may wait for a backend at a time. Only the backend knows who is an administrator, so the reserve is for all
  * logins to the HTTP API, and for the permissions of administrators. */
 static const struct workers_limits worker_limits = {.most = 48, .share = 16, .reserve = 8};
+/* After an outage all clients log in at once. Each login is two requests, and has 10 s. So if an answer takes 1 s, this
+ * burst admits more than 1,000 clients of one user. */
+#define BURST_MAX 512U
+/* A request has up to five descriptors, so a burst takes less than a third of the limit. */
+#define LIMIT_PER_BURST_THREAD 16U
 
 /* ---- making ---- */
 
@@ -26,7 +32,11 @@ static bool is_internal(const char *name)
 
 static int keep(struct auth_chain *chain, struct auth_backend *backend, char *error)
 {
-    backend->workers = workers_new(worker_limits);
+    struct workers_limits limits = worker_limits;
+
+    limits.burst = MIN(BURST_MAX, descriptor_limit() / LIMIT_PER_BURST_THREAD);
+    limits.burst = MIN(limits.burst, MAX(backend->requests_max, limits.most) - limits.most);
+    backend->workers = workers_new(limits);
     chain->backends[chain->backend_count++] = backend;
     if (backend->workers)
         return 0;

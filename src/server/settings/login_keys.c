@@ -121,8 +121,9 @@ static const struct setting_key rows[] = {
           .term = "rabbitmq_auth_backend_ldap.topic_access_query"),
     WORKS("auth_ldap.queries.tags", SETTING_TEXT, backends.ldap.tag_queries, 0, 0,
           .term = "rabbitmq_auth_backend_ldap.tag_queries"),
-    TUNING("auth_ldap.connection_pool_size"),
-    TUNING("auth_ldap.pool_size"),
+    WORKS("auth_ldap.connection_pool_size", SETTING_NUMBER32, backends.ldap.pool_size, 0,
+          UINT32_MAX),
+    WORKS("auth_ldap.pool_size", SETTING_NUMBER32, backends.ldap.pool_size, 0, UINT32_MAX),
     WORKS("auth_ldap.idle_timeout", SETTING_NUMBER32, backends.ldap.client.idle_ms, 0, UINT32_MAX,
           WORDS({"infinity", 0})),
     /* No value logs a password. */
