@@ -32,6 +32,7 @@ sources += files(
   'slab.c',
   'slot_table.c',
   'spelling.c',
+  'stop_guard.c',
   'str.c',
   'thread.c',
   'timed_lock.c',

@@ -2,11 +2,13 @@
 /* A thread inherits the signal mask of its creator, so the creator sets that mask for a moment. */
 #include "base/thread.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #define NAME_BYTES 16 /* This is the kernel's limit, and includes the NUL. */
 #define NS_PER_S 1000000000U
@@ -58,6 +60,19 @@ int thread_start_detached(const char *name, void *(*run)(void *), void *arg)
     if (rc == 0)
         pthread_detach(thread);
     return rc;
+}
+
+/* It polls, because ThreadSanitizer knows no join with a deadline on the monotonic clock. */
+bool thread_join_within(pthread_t thread, uint32_t wait_ms)
+{
+    uint64_t until_ms = clock_mono_ms() + wait_ms;
+
+    while (pthread_tryjoin_np(thread, NULL) != 0) {
+        if (clock_mono_ms() >= until_ms)
+            return false;
+        usleep(1000);
+    }
+    return true;
 }
 
 bool thread_wait_until(pthread_cond_t *condition, pthread_mutex_t *mutex, uint64_t deadline_ns)

@@ -42,7 +42,7 @@ server_sources += files(
   'config/settings_terms.c',
   'config/start_check.c',
   'node/banner.c',
-  'node/client_ports.c',
+  'node/certificate_watch.c', 'node/client_ports.c',
   'node/cluster_state.c',
   'node/control.c',
   'node/default_ports.c',

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One mutex guards the ports and their numbers. */
+/* One mutex guards the ports and their numbers, and is never held while a file is read. */
 #include "admin/http/open_ports.h"
 
 #include <stdio.h>
@@ -8,12 +8,14 @@ void open_ports_init(struct open_ports *self)
 {
     *self = (struct open_ports){0};
     pthread_mutex_init(&self->mutex, NULL);
+    pthread_mutex_init(&self->reading, NULL);
 }
 
 void open_ports_fini(struct open_ports *self)
 {
     for (uint32_t i = 0; i < HTTP_ROLES; i++)
         open_ports_close(self, i);
+    pthread_mutex_destroy(&self->reading);
     pthread_mutex_destroy(&self->mutex);
 }
 
@@ -92,26 +94,33 @@ bool open_ports_certificates(struct open_ports *self, enum http_role role, uint1
     struct tls_context *tls;
     struct http_port *port;
 
+    pthread_mutex_lock(&self->reading);
     pthread_mutex_lock(&self->mutex);
     port = self->by_role[role];
     if (role == HTTP_MANAGEMENT && self->second && self->second_numbers.tls == number)
         port = self->second;
     tls = port ? http_port_tls(port) : NULL;
+    pthread_mutex_unlock(&self->mutex);
     if (tls)
         tls_certificates_read(tls, arena, out);
-    pthread_mutex_unlock(&self->mutex);
+    pthread_mutex_unlock(&self->reading);
     return tls != NULL;
 }
 
 void open_ports_refresh(struct open_ports *self)
 {
+    const struct http_port *ports[HTTP_ROLES + 1];
+
+    pthread_mutex_lock(&self->reading);
     pthread_mutex_lock(&self->mutex);
     for (uint32_t i = 0; i < HTTP_ROLES; i++)
-        if (self->by_role[i])
-            http_port_refresh(self->by_role[i]);
-    if (self->second)
-        http_port_refresh(self->second);
+        ports[i] = self->by_role[i];
+    ports[HTTP_ROLES] = self->second;
     pthread_mutex_unlock(&self->mutex);
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++)
+        if (ports[i])
+            http_port_refresh(ports[i]);
+    pthread_mutex_unlock(&self->reading);
 }
 
 void open_ports_close(struct open_ports *self, enum http_role role)
@@ -119,6 +128,7 @@ void open_ports_close(struct open_ports *self, enum http_role role)
     struct http_port *second = NULL;
     struct http_port *port;
 
+    pthread_mutex_lock(&self->reading);
     pthread_mutex_lock(&self->mutex);
     port = self->by_role[role];
     self->by_role[role] = NULL;
@@ -127,6 +137,7 @@ void open_ports_close(struct open_ports *self, enum http_role role)
         self->second = NULL;
     }
     pthread_mutex_unlock(&self->mutex);
+    pthread_mutex_unlock(&self->reading);
     http_port_close(port);
     http_port_close(second);
 }

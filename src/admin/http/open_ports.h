@@ -12,6 +12,8 @@
 struct open_ports {
     /* The mutex is not held while a port closes: that waits for requests, and each request takes it. */
     pthread_mutex_t mutex;
+    /* This one keeps the ports open while their certificates are read, which may hang. It is taken first. */
+    pthread_mutex_t reading;
     struct http_port *by_role[HTTP_ROLES]; /* NULL: closed */
     struct http_numbers numbers[HTTP_ROLES];
     /* The management API may have a second port of the same kind. It closes with the first. */

@@ -82,8 +82,8 @@ void backups_close(struct backups *backups)
     backups->progress.must_stop = true;
     pthread_cond_broadcast(&backups->changed);
     if (backups->is_running)
-        log_info("interrupting the backup; the node stops when the backup's disk has answered",
-                 "copied_bytes=%llu", (unsigned long long)backups->progress.written_bytes);
+        log_info("interrupting the backup, because the node stops", "copied_bytes=%llu",
+                 (unsigned long long)backups->progress.written_bytes);
     while (backups->is_running)
         pthread_cond_wait(&backups->changed, &backups->mutex);
     pthread_mutex_unlock(&backups->mutex);

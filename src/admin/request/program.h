@@ -15,6 +15,7 @@ struct backup_settings;
 struct backup_status;
 struct node;
 struct protocol_module;
+struct stop_guard;
 
 enum node_state { NODE_STARTS, NODE_RUNS, NODE_IS_STOPPED };
 
@@ -60,6 +61,7 @@ struct cluster_answer {
 
 /* Owner: the program, which fills it before any request comes. Functions are called by any thread. */
 struct program_access {
+    struct stop_guard *stop_guard; /* Only the program's main thread uses it. */
     void *program;
     struct str node_name;
     char *const *arguments;          /* of the command line; NULL follows the last */

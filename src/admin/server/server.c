@@ -25,6 +25,7 @@
 #include "backup/repository/status.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/stop_guard.h"
 #include "base/timed_lock.h"
 #include "broker/state/peers.h"
 
@@ -177,8 +178,9 @@ static void run_change(struct admin_server *server, const struct admin_operation
                        struct request *request)
 {
     uint64_t since_ns = clock_mono_ns();
+    bool has_turn = await_turn(server, request, since_ns);
 
-    if (!await_turn(server, request, since_ns)) {
+    if (!has_turn && !operation->is_urgent) {
         request_refuse(request, REQUEST_UNAVAILABLE, "Another change is still in progress");
         return;
     }
@@ -186,7 +188,8 @@ static void run_change(struct admin_server *server, const struct admin_operation
         request_refuse(request, REQUEST_UNAVAILABLE, "The client has disconnected");
     else
         run(server, operation, request);
-    timed_lock_release(&server->changes);
+    if (has_turn)
+        timed_lock_release(&server->changes);
 }
 
 void admin_server_try_change(struct admin_server *server, void (*change)(void *context),
@@ -387,22 +390,67 @@ void admin_server_close_port(struct admin_server *server, enum http_role role)
     open_ports_close(&server->ports, role);
 }
 
-void admin_server_set_node(struct admin_server *server, struct node *node, enum node_state state)
+static void *stop_findings(void *server)
+{
+    findings_stop(((struct admin_server *)server)->findings);
+    return NULL;
+}
+
+static void *close_jobs(void *server)
+{
+    jobs_close(&((struct admin_server *)server)->jobs);
+    return NULL;
+}
+
+static void *close_backups(void *server)
+{
+    backups_close(((struct admin_server *)server)->backups);
+    return NULL;
+}
+
+static void *close_traces(void *server)
+{
+    traces_close(&((struct admin_server *)server)->traces);
+    return NULL;
+}
+
+static void *close_gate(void *server)
+{
+    node_gate_set(&((struct admin_server *)server)->gate, NULL, NODE_IS_STOPPED);
+    return NULL;
+}
+
+static void *close_ports(void *server)
+{
+    for (uint32_t role = 0; role < HTTP_ROLES; role++)
+        admin_server_close_port(server, role);
+    return NULL;
+}
+
+/* Ends all work that uses the node. Nobody waits for a start any more. */
+static void release_node(struct admin_server *server)
+{
+    struct stop_guard *guard = server->program.stop_guard;
+
+    stop_guard_run(guard, "the findings, which read the TLS certificates", stop_findings, server);
+    stop_guard_run(guard, "jobs", close_jobs, server);
+    stop_guard_run(guard, "a backup", close_backups, server);
+    stop_guard_run(guard, "writing trace files", close_traces, server);
+    stop_guard_run(guard, "requests of the HTTP API or of a tool", close_gate, server);
+}
+
+void admin_server_set_node(struct admin_server *server, struct node *node)
 {
     if (!server)
         return;
     if (!node) {
-        findings_stop(server->findings);
-        jobs_close(&server->jobs);
-        backups_close(server->backups);
-        traces_close(&server->traces);
+        release_node(server);
+        return;
     }
-    node_gate_set(&server->gate, node, state);
-    if (node) {
-        jobs_open(&server->jobs);
-        backups_open(server->backups, node);
-        traces_open(&server->traces);
-    }
+    node_gate_set(&server->gate, node, NODE_RUNS);
+    jobs_open(&server->jobs);
+    backups_open(server->backups, node);
+    traces_open(&server->traces);
 }
 
 void admin_server_start_findings(struct admin_server *server, struct node *node,
@@ -416,11 +464,10 @@ void admin_server_stop(struct admin_server *server)
 {
     if (!server)
         return;
-    findings_stop(server->findings);
-    jobs_close(&server->jobs);
-    backups_close(server->backups);
-    traces_close(&server->traces);
-    node_gate_set(&server->gate, NULL, NODE_IS_STOPPED); /* nobody waits for a start any more */
+    release_node(server);
+    stop_guard_run(server->program.stop_guard, "closing the HTTP listeners", close_ports, server);
+    if (server->program.stop_guard->has_abandoned)
+        return;
     open_ports_fini(&server->ports);
     timed_lock_fini(&server->changes);
     mem_free(server->metrics_path);

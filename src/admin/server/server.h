@@ -43,12 +43,13 @@ void admin_server_refresh(struct admin_server *server);
 /* Calls `change` as the one change that may be under way. It is not called while a request makes another. */
 void admin_server_try_change(struct admin_server *server, void (*change)(void *context),
                              void *context);
-/* The node has started, or is to stop (NULL): waits for requests that use it. A server NULL is fine. */
-void admin_server_set_node(struct admin_server *server, struct node *node, enum node_state state);
+/* The node has started, or is to stop (NULL): waits for requests that use it, under the guard. A server NULL is fine. */
+void admin_server_set_node(struct admin_server *server, struct node *node);
 /* Looks for findings until the node is to stop (findings/findings.h). A server NULL is fine. */
 void admin_server_start_findings(struct admin_server *server, struct node *node,
                                  const char *webhook_url, const struct tls_client_options *tls);
-/* Waits for requests that are being served; before the node stops. NULL is fine. */
+/* Waits for requests that are being served; before the node stops. The server stays allocated if the guard has abandoned
+ * a thread. NULL is fine. */
 void admin_server_stop(struct admin_server *server);
 
 #endif

@@ -290,15 +290,11 @@ int logger_rotate(void)
 
 void logger_stop(void)
 {
-    uint64_t until_ms;
-
     if (!logger.is_running)
         return;
     (void)audit_write_counts(UINT64_MAX);
     log_queue_close();
-    until_ms = clock_mono_ms() + STOP_WAIT_S * 1000ULL;
     /* A write that hangs must not keep the process: it ends with the thread in it. */
-    while (pthread_tryjoin_np(logger.thread, NULL) != 0 && clock_mono_ms() < until_ms)
-        usleep(1000);
+    (void)thread_join_within(logger.thread, STOP_WAIT_S * 1000U);
     logger.is_running = false;
 }

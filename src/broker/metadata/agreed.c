@@ -178,6 +178,7 @@ int agreed_open(const struct agreed_setup *setup, struct agreed **out, char erro
     timer_init(&agreed->timer, agreed_on_timer);
     agreed->entries_end = &agreed->entries;
     pthread_mutex_init(&agreed->mutex, NULL);
+    pthread_mutex_init(&agreed->closing, NULL);
     pthread_cond_init(&agreed->changed, NULL);
     rc = open_journal(agreed, error);
     if (rc == 0)
@@ -216,11 +217,24 @@ static void free_entries(struct waiting_entry *entries)
     }
 }
 
+void agreed_disconnect(struct agreed *agreed)
+{
+    struct agreement *agreement;
+
+    if (!agreed)
+        return;
+    pthread_mutex_lock(&agreed->closing);
+    agreement = agreed->agreement;
+    agreed->agreement = NULL;
+    pthread_mutex_unlock(&agreed->closing);
+    agreement_close(agreement);
+}
+
 void agreed_close(struct agreed *agreed)
 {
     if (!agreed)
         return;
-    agreement_close(agreed->agreement);
+    agreed_disconnect(agreed);
     metadata_journal_close(agreed->journal);
     drop_first(agreed);
     free_entries(agreed->entries);
@@ -229,6 +243,7 @@ void agreed_close(struct agreed *agreed)
     mem_free(agreed->retries.items);
     mem_free(agreed->answers.items);
     pthread_cond_destroy(&agreed->changed);
+    pthread_mutex_destroy(&agreed->closing);
     pthread_mutex_destroy(&agreed->mutex);
     mem_free(agreed);
 }

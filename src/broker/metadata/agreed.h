@@ -37,6 +37,8 @@ MUST_CHECK int agreed_open(const struct agreed_setup *setup, struct agreed **out
 /* Wait until all is there that the cluster had when agreed_open was called. -ETIMEDOUT: no majority answers. ERR_NOT_FOUND:
  * nobody has begun this cluster, or he did not get to the end. */
 MUST_CHECK int agreed_wait(struct agreed *agreed, uint32_t timeout_ms);
+/* Ends the threads that talk to etcd, after the shards have ended. Other threads may go on using `agreed`. NULL is fine. */
+void agreed_disconnect(struct agreed *agreed);
 /* After the shards of its node have ended. NULL is fine. */
 void agreed_close(struct agreed *agreed);
 

@@ -33,7 +33,9 @@ struct own_proposal {
 /* Owner: who opened it, then the node. Freed by: agreed_close. */
 struct agreed {
     struct agreed_setup setup;
-    struct agreement *agreement;
+    struct agreement *agreement; /* NULL after agreed_disconnect */
+    pthread_mutex_t
+        closing; /* Threads that may outlast the shards hold it while they use `agreement`. */
     uint64_t author;
     _Atomic uint64_t alone_since_ms; /* 0: a majority answers */
     _Atomic uint64_t own_committed;  /* the number of the newest own entry that readers see */

@@ -27,7 +27,13 @@ bool agreed_is_alone(const struct agreed *agreed)
 
 void agreed_trouble(const struct agreed *agreed, struct agreement_trouble *out)
 {
-    agreement_trouble(agreed->agreement, out);
+    pthread_mutex_t *closing = (pthread_mutex_t *)(uintptr_t)&agreed->closing;
+
+    *out = (struct agreement_trouble){0};
+    pthread_mutex_lock(closing);
+    if (agreed->agreement)
+        agreement_trouble(agreed->agreement, out);
+    pthread_mutex_unlock(closing);
 }
 
 static int refuse_change(const struct node *node, struct refusal *refusal, bool is_pending)

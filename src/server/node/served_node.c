@@ -2,6 +2,7 @@
 /* The order in which a node comes to life. */
 #include "server/node/served_node.h"
 
+#include "auth/login/login.h"
 #include "backup/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
@@ -366,26 +367,58 @@ void served_node_limit_waiting(const struct served_node *self)
         disk_limit_waiting(node->settings.stream_disk);
 }
 
-int served_node_stop(struct served_node *self, const struct settings *settings)
+static void *stop_spans(void *spans)
+{
+    span_export_stop(spans);
+    return NULL;
+}
+
+static void *stop_logins(void *logins)
+{
+    login_service_free(logins);
+    return NULL;
+}
+
+static void *stop_trust_store(void *store)
+{
+    close_trust_store(store);
+    return NULL;
+}
+
+/* The backends and the trust store's provider read their TLS files for each new connection. */
+static void free_stopped(struct served_node *self, struct stop_guard *guard)
 {
     struct disk *stream_disk = self->node->settings.stream_disk;
+
+    agreed_close(self->node->agreed);
+    fini_protocols(self->node);
+    bridges_detach(self->node);
+    stop_guard_run(guard, "requests to an authentication backend", stop_logins, self->node->logins);
+    if (guard->has_abandoned)
+        return;
+    self->node->logins = NULL;
+    node_free(self->node);
+    stop_guard_run(guard, "downloading the trust store", stop_trust_store, self->trust_store);
+    disk_free(stream_disk);
+}
+
+int served_node_stop(struct served_node *self, const struct settings *settings,
+                     struct stop_guard *guard)
+{
     int rc;
 
     definitions_queues_stop(self->queues);
     partition_watch_stop(self->partitions);
     disk_watch_stop(self->watch);
-    span_export_stop(self->spans);
+    stop_guard_run(guard, "the export of OpenTelemetry spans", stop_spans, self->spans);
     bridges_stop(self->node);
     rc = node_stop(self->node);
     if (self->node->agreed)
         cluster_state_save(settings->data_dir, self->node);
     stream_directory_mark(settings);
-    agreed_close(self->node->agreed);
-    fini_protocols(self->node);
-    bridges_detach(self->node);
-    node_free(self->node);
-    close_trust_store(self->trust_store);
-    disk_free(stream_disk);
+    agreed_disconnect(self->node->agreed);
+    if (!guard->has_abandoned)
+        free_stopped(self, guard);
     *self = (struct served_node){0};
     return rc;
 }

@@ -5,6 +5,7 @@
 
 #include "backup/objects/patience.h"
 #include "broker/node/recover.h"
+#include "base/stop_guard.h"
 #include "broker/node/disk_watch.h"
 #include "broker/state/node.h"
 #include "server/node/partition_watch.h"
@@ -52,7 +53,9 @@ MUST_CHECK int served_node_start(const struct settings *settings, struct str nam
 /* The node is about to stop, so its stores must not wait for descriptors without end: a request of an administrator that
  * waits for them would hold up the stop. It does nothing while no node runs. */
 void served_node_limit_waiting(const struct served_node *self);
-/* `directory`: of its data. Returns the log's failure, or 0. */
-int served_node_stop(struct served_node *self, const struct settings *settings);
+/* Returns the log's failure, or 0. If `guard` has abandoned a thread, the node's data is closed all the same, but its memory
+ * and the lock of its directory stay until the process ends. */
+int served_node_stop(struct served_node *self, const struct settings *settings,
+                     struct stop_guard *guard);
 
 #endif

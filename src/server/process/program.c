@@ -2,10 +2,12 @@
 /* The main thread alone starts and stops the node. Administrators' threads leave a wish and wake it. */
 #include "server/process/program.h"
 
+#include "admin/request/node_gate.h"
 #include "admin/server/server.h"
 #include "base/clock.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
+#include "base/logger/logger.h"
 #include "base/mem.h"
 #include "broker/node/status.h"
 #include "cluster/metadata/metadata_journal.h"
@@ -19,6 +21,7 @@
 #include "server/config/encrypted_values.h"
 #include "server/config/overrides.h"
 #include "server/node/banner.h"
+#include "server/node/certificate_watch.h"
 #include "server/node/client_ports.h"
 #include "server/node/cluster_state.h"
 #include "server/node/enabled_plugins.h"
@@ -64,6 +67,9 @@ struct program {
     struct authority_cache authority;
     struct cluster_life cluster;
     struct cluster_cleanup cleanup;
+    struct node_gate cluster_gate; /* counts the requests that use `cluster`'s etcd */
+    struct certificate_watch certificates;
+    struct stop_guard guard;
     bool is_start_cancelled;   /* A signal has ended a wait of the start. */
     _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
     /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
@@ -150,7 +156,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     reset_guard_arm(settings);
     node = program->served.node;
     program->configuration->node = program->served.node;
-    admin_server_set_node(program->admin, program->served.node, NODE_RUNS);
+    admin_server_set_node(program->admin, program->served.node);
     admin_server_start_findings(program->admin, program->served.node,
                                 is_drill ? NULL : settings->alert_webhook_url,
                                 &settings->alert_tls);
@@ -160,6 +166,21 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     log_info("Server startup complete: node started", "name=%s port=%u shards=%u", program->name,
              node->port_count ? listener_port(node->ports[0].listener) : 0, node->settings.shards);
     return 0;
+}
+
+/* Who waits for a wish gets an answer. */
+static void refuse_wishes(struct program *program)
+{
+    pthread_mutex_lock(&program->mutex);
+    program->is_ending = true;
+    pthread_cond_broadcast(&program->fulfilled);
+    pthread_mutex_unlock(&program->mutex);
+}
+
+/* Only the main thread writes is_ending, so it needs no mutex here. */
+static bool process_ends(void *context)
+{
+    return ((const struct program *)context)->is_ending || signals_end_is_due();
 }
 
 static int stop_node(struct program *program)
@@ -173,11 +194,17 @@ static int stop_node(struct program *program)
     served_node_limit_waiting(&program->served);
     door_set_peers(program->door, NULL, NULL);
     program->configuration->node = NULL;
-    admin_server_set_node(program->admin, NULL, NODE_IS_STOPPED);
+    certificate_watch_stop(&program->certificates, &program->guard);
+    admin_server_set_node(program->admin, NULL);
+    if (program->guard
+            .has_abandoned) { /* An abandoned request must not reach etcd while that is closed. */
+        refuse_wishes(program);
+        node_gate_set(&program->cluster_gate, NULL, NODE_IS_STOPPED);
+    }
     log_exchange_set_node(&program->configuration->log_exchange, NULL, STR(""));
     cluster_cleanup_fini(&program->cleanup);
     cluster_stamp_stop(&program->cluster);
-    rc = served_node_stop(&program->served, &program->configuration->settings);
+    rc = served_node_stop(&program->served, &program->configuration->settings, &program->guard);
     door_set_peers(program->door, door_turn_away, NULL);
     cluster_life_stopped(&program->cluster, place);
     return rc;
@@ -197,15 +224,24 @@ static void look_around(void *context)
     cluster_life_follow(&program->cluster, program->served.node);
     cluster_life_keep_metadata(&program->cluster, program->served.node);
 
-    if (program->served.node) {
-        client_ports_refresh(program->served.node);
+    certificate_watch_refresh(&program->certificates, program->served.node, program->admin);
+    if (program->served.node)
         client_ports_advertise(program->served.node);
-    }
-    if (program->admin)
-        admin_server_refresh(program->admin);
     if (program->admin && program->served.node &&
         cluster_cleanup_is_due(&program->cleanup, &program->cluster))
         admin_server_try_change(program->admin, clean_up_cluster, program);
+}
+
+/* An abandoned thread may still use the program, the configuration and the libraries, so this frees nothing and runs no exit
+ * handlers. */
+static _Noreturn void end_beside_abandoned(const struct program *program, int rc)
+{
+    const struct settings *settings = &program->configuration->settings;
+
+    node_note_remove(program->name, settings->data_dir);
+    pid_file_remove(settings->pid_file);
+    logger_stop();
+    _exit(rc == 0 ? EXIT_SUCCESS : EXIT_FAILURE);
 }
 
 /* ---- wishes ---- */
@@ -218,6 +254,10 @@ static int stop(struct program *program)
         return 0;
     log_info("node stopping", "reason=\"an administrator's request\"");
     rc = stop_node(program);
+    if (program->guard.has_abandoned) { /* That happens only when a signal ends the process. */
+        log_info("node stopped", "%s", "");
+        end_beside_abandoned(program, rc);
+    }
     log_info("node stopped", "until=start_app");
     return rc == 0 ? store_hold(&program->configuration->settings, &program->held) : rc;
 }
@@ -437,6 +477,8 @@ static int run_cluster_task(void *context, enum cluster_task task, struct node *
 {
     struct program *program = context;
     enum backup_role role = backup_status_role(&program->backup_status);
+    enum node_state state;
+    int rc = ERR_REFUSED;
 
     /* A node that joined a drill would run the shovels. */
     if ((role == BACKUP_ROLE_STANDBY || role == BACKUP_ROLE_DRILL) &&
@@ -446,7 +488,13 @@ static int run_cluster_task(void *context, enum cluster_task task, struct node *
                        program->name);
         return ERR_REFUSED;
     }
-    return cluster_task_run(&program->cluster, task, node, order, erase, answer);
+    (void)node_gate_enter(&program->cluster_gate, false, &state);
+    if (state == NODE_IS_STOPPED)
+        (void)snprintf(answer->reason, sizeof answer->reason, "%s is stopping", program->name);
+    else
+        rc = cluster_task_run(&program->cluster, task, node, order, erase, answer);
+    node_gate_leave(&program->cluster_gate);
+    return rc;
 }
 
 static json_t *send_on(void *context, const char *node, const char *method, const char *path,
@@ -490,14 +538,11 @@ static void restart(struct program *program)
     lines_fini(&reasons);
 }
 
-/* Who waits for a wish gets an answer. */
 static void close_admin(struct program *program)
 {
-    pthread_mutex_lock(&program->mutex);
-    program->is_ending = true;
-    pthread_cond_broadcast(&program->fulfilled);
-    pthread_mutex_unlock(&program->mutex);
+    refuse_wishes(program);
     door_set_tools(program->door, NULL, NULL);
+    certificate_watch_stop(&program->certificates, &program->guard);
     admin_server_stop(program->admin);
     program->admin = NULL;
 }
@@ -618,6 +663,7 @@ static int follow_plugins(void *context, struct node *node, struct lines *reason
 static int open_admin(struct program *program, struct lines *complaints)
 {
     const struct program_access access = {
+        .stop_guard = &program->guard,
         .program = program,
         .node_name = str_from_c(program->name),
         .arguments = program->configuration->options->arguments,
@@ -680,6 +726,39 @@ static int serve(struct program *program)
     return rc;
 }
 
+static void *free_standby(void *standby)
+{
+    standby_free(standby);
+    return NULL;
+}
+
+/* `rc` is the program's result. */
+static void finish(struct program *program, int rc, struct lines *complaints)
+{
+    const struct settings *settings = &program->configuration->settings;
+
+    close_admin(program);
+    stop_guard_run(&program->guard, "following the backups as a standby", free_standby,
+                   program->standby);
+    if (program->guard.has_abandoned) {
+        encrypted_values_hide(&settings->items, complaints);
+        complaints_log("the node does not start", complaints);
+        end_beside_abandoned(program, rc);
+    }
+    port_mapper_stop(program->mapper);
+    door_close(program->door);
+    cluster_life_fini(&program->cluster);
+    node_gate_fini(&program->cluster_gate);
+    disk_free(program->held);
+    pid_file_remove(settings->pid_file);
+    json_decref(program->files);
+    arena_fini(&program->arena);
+    lines_fini(&program->reasons);
+    pthread_cond_destroy(&program->fulfilled);
+    pthread_mutex_destroy(&program->http_mutex);
+    pthread_mutex_destroy(&program->mutex);
+}
+
 int program_run(struct configuration *configuration, int detached, struct lines *complaints)
 {
     const struct settings *settings = &configuration->settings;
@@ -701,6 +780,8 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     pthread_mutex_init(&program.mutex, NULL);
     pthread_mutex_init(&program.http_mutex, NULL);
     pthread_cond_init(&program.fulfilled, NULL);
+    node_gate_init(&program.cluster_gate);
+    program.guard = (struct stop_guard){.process_ends = process_ends, .context = &program};
     pid_file_write(settings->pid_file);
     find_files(&program);
     program.plugins_file = enabled_plugins_find(&program.arena, settings);
@@ -719,7 +800,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     pthread_mutex_unlock(&program.http_mutex);
     node_note_write(program.name, settings->data_dir);
     if (rc == 0 && program.standby) {
-        admin_server_set_node(program.admin, NULL, NODE_IS_STOPPED);
+        admin_server_set_node(program.admin, NULL);
         log_info("standby started", "name=%s place='%s'", program.name, settings->standby_place);
         standby_follow(program.standby);
     } else if (rc == 0) {
@@ -740,18 +821,6 @@ int program_run(struct configuration *configuration, int detached, struct lines 
         rc = 0;
     }
     node_note_remove(program.name, settings->data_dir);
-    close_admin(&program);
-    standby_free(program.standby);
-    port_mapper_stop(program.mapper);
-    door_close(program.door);
-    cluster_life_fini(&program.cluster);
-    disk_free(program.held);
-    pid_file_remove(settings->pid_file);
-    json_decref(program.files);
-    arena_fini(&program.arena);
-    lines_fini(&program.reasons);
-    pthread_cond_destroy(&program.fulfilled);
-    pthread_mutex_destroy(&program.http_mutex);
-    pthread_mutex_destroy(&program.mutex);
+    finish(&program, rc, complaints);
     return rc;
 }
