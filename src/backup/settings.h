@@ -14,6 +14,7 @@ enum s3_addressing { S3_AUTO, S3_PATH_STYLE, S3_VIRTUAL_HOSTED };
 struct s3_settings {
     const char *endpoint;
     const char *region;
+    const char *proxy;   /* No variable sets it. It may hold a password. */
     uint32_t addressing; /* enum s3_addressing */
     const char *access_key_id;
     const char *secret_key;

@@ -317,6 +317,28 @@ static void copy_header(const struct curl_functions *curl, CURL *handle, const c
     snprintf(out, capacity, "%s", is_there ? header->value : "");
 }
 
+/* Nothing in libcurl's code for a failure tells that it was the proxy's. With exclusions, a request may not have used it. */
+static void explain_failure(const struct exchange *exchange, CURLcode code, long os_error,
+                            long tunnel_status)
+{
+    const struct http_client *client = exchange->client;
+    const char *exclusions = client->settings.proxy_exclusions;
+    bool has_proxy = client->settings.proxy && !(exclusions && exclusions[0]);
+    const char *why =
+        exchange->tls_error[0] ? exchange->tls_error : http_error_text(code, os_error);
+    struct http_reply *reply = exchange->reply;
+
+    reply->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
+    if (tunnel_status >= 300)
+        snprintf(reply->error, sizeof reply->error, "the proxy answers with status %ld; check %s",
+                 tunnel_status,
+                 tunnel_status == 407 ? "its user and password" : "that it may reach the server");
+    else if (has_proxy && code == CURLE_COULDNT_CONNECT)
+        snprintf(reply->error, sizeof reply->error, "cannot reach the proxy: %.200s", why);
+    else
+        snprintf(reply->error, sizeof reply->error, "%.250s", why ? why : client->curl.why(code));
+}
+
 /* `signing` may be NULL. If the answer is a redirect, `*location` gets its absolute URL, for str_free. */
 static int send_once(struct http_client *client, const struct http_request *request,
                      struct http_signed *signing, struct http_reply *reply, struct str *location)
@@ -326,7 +348,7 @@ static int send_once(struct http_client *client, const struct http_request *requ
     CURL *handle = take_handle(client);
     CURLcode code = CURLE_FAILED_INIT;
     long os_error = 0;
-    const char *why;
+    long tunnel_status = 0;
 
     if (handle) {
         struct curl_slist *headers = list_headers(request->headers);
@@ -344,6 +366,7 @@ static int send_once(struct http_client *client, const struct http_request *requ
         if (code == CURLE_OK && url)
             *location = str_dup(str_from_c(url));
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
+        curl->get(handle, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
         if (os_error == 0)
             curl->get(handle, CURLINFO_OS_ERRNO, &os_error);
         if (signing) {
@@ -356,9 +379,7 @@ static int send_once(struct http_client *client, const struct http_request *requ
     }
     if (code == CURLE_OK)
         return 0;
-    reply->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
-    why = exchange.tls_error[0] ? exchange.tls_error : http_error_text(code, os_error);
-    snprintf(reply->error, sizeof reply->error, "%.250s", why ? why : curl->why(code));
+    explain_failure(&exchange, code, os_error, tunnel_status);
     return ERR_REFUSED;
 }
 

@@ -330,7 +330,11 @@ EVP_PKEY *key_ring_find(struct key_ring *ring, struct str name, const EVP_PKEY *
     }
     key = look(ring, name, suspect, &may_ask); /* another thread may have asked meanwhile */
     if (!key && may_ask) {
-        (void)ask_issuer(ring, error);
+        /* The login's own line has only the reason of the last backend that refuses it. */
+        if (!ask_issuer(ring, error) && !atomic_load(ring->settings.client.stops))
+            log_warn_rarely("cannot download the keys of the OAuth 2 issuer, so tokens with a new "
+                            "key are refused. Check the issuer's server and the settings",
+                            "reason=\"%s\"", error);
         pthread_mutex_lock(&ring->mutex);
         ring->asked_ms = clock_mono_ms();
         pthread_mutex_unlock(&ring->mutex);

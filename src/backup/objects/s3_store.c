@@ -192,6 +192,9 @@ static int judge_reply(struct s3_store *self, const struct s3_call *call,
         return backup_fail(failure, ERR_AGAIN,
                            "this machine's clock differs from the store's by %lld s; set it right",
                            (long long)self->skew_s);
+    if (reply->status == 407)
+        return backup_fail(failure, -ECOMM,
+                           "the proxy answers with status 407; check its user and password");
     if (has_error || reply->status / 100 != 2)
         return backup_fail(failure, code_of(call, error.code), "the store answers %ld %s%s%s%s",
                            reply->status, error.code, has_error ? ": " : "", error.message,
@@ -348,8 +351,10 @@ static void free_store(struct object_store *store)
 
 static int set_up(struct s3_store *self, struct backup_failure *failure)
 {
-    const struct http_client_settings http = {
-        .connect_ms = CONNECT_MS, .total_ms = REQUEST_MS, .tls = self->settings.tls};
+    const struct http_client_settings http = {.connect_ms = CONNECT_MS,
+                                              .total_ms = REQUEST_MS,
+                                              .tls = self->settings.tls,
+                                              .proxy = self->settings.proxy};
     struct s3_credentials credentials;
     char error[HTTP_ERROR_MAX] = "libcurl cannot be initialized";
     int rc = s3_address_parse(self->place, &self->settings, &self->texts, &self->address, failure);

@@ -22,6 +22,7 @@
     ITEM(begin ".discovery_endpoint_params.$", rule_any), \
     ITEM(begin ".https.peer_verification", rule_verify), \
     CLIENT_TLS(begin ".https"), \
+    ITEM(begin ".proxy", rule_http_proxy), \
     ITEM(begin ".end_session_endpoint", rule_text), \
     /* As in RabbitMQ, the management page asks the provider for these two. */ \
     TUNING(begin ".token_endpoint"), \

@@ -114,6 +114,7 @@ static int complete_provider(const struct section *section, const char *issuer,
     take_signing_keys(section, &provider->keys);
     provider->keys.discovery_url = issuer ? discovery_url(section, issuer) : NULL;
     provider->keys.client.total_ms = ISSUER_TIMEOUT_MS;
+    provider->keys.client.proxy = section_text(section, "proxy", NULL);
     return tls_options_take_client(section->settings, section_below(section, STR("https")).begin,
                                    &provider->keys.client.tls, errors);
 }

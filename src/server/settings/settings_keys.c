@@ -88,6 +88,7 @@ const struct setting_key setting_keys[] = {
           WORDS({"infinity", 0})),
     WORKS("tokkimq.backup.key_file", SETTING_TEXT, backup.key_file, 0, 0),
     WORKS("tokkimq.backup.s3.endpoint", SETTING_TEXT, backup.s3.endpoint, 0, 0),
+    CHOICE("tokkimq.backup.s3.proxy", backup.s3.proxy, rule_http_proxy),
     WORKS("tokkimq.backup.s3.region", SETTING_TEXT, backup.s3.region, 0, 0),
     ENUM("tokkimq.backup.s3.addressing_style", backup.s3.addressing,
          WORDS({"auto", S3_AUTO}, {"path", S3_PATH_STYLE}, {"virtual", S3_VIRTUAL_HOSTED})),
@@ -672,7 +673,7 @@ bool setting_name_is_secret(struct str name)
         return str_has_word(STR("pem json"), last) ||
                memmem(name.data, name.len, ".map.", strlen(".map."));
     return str_has_word(STR("password passphrase default_pass anonymous_login_pass acl_token "
-                            "shovels oauth_client_secret secret_key http_proxy https_proxy "
+                            "shovels oauth_client_secret secret_key proxy http_proxy https_proxy "
                             "credential_encryption_secret alert_webhook_url der"),
                         last);
 }

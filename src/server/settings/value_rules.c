@@ -8,6 +8,7 @@
 #include "base/logger/date.h"
 #include "base/logger/journal.h"
 #include "base/logger/output.h"
+#include "io/http_proxy.h"
 
 WORDS_RULE(format, "plaintext or json", "plaintext", "json");
 WORDS_RULE(time_format, "rfc3339_space, rfc3339_T, epoch_usecs, epoch_secs or lager_default",
@@ -36,6 +37,8 @@ WORDS_RULE(validator,
            "rabbit_credential_validator_accept_everything",
            "rabbit_credential_validator_min_password_length",
            "rabbit_credential_validator_password_regexp");
+
+const struct value_rule rule_http_proxy = {HTTP_PROXY_FORM, http_proxy_is_valid};
 
 static bool is_level(const char *text)
 {

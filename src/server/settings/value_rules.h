@@ -15,6 +15,8 @@ extern const struct value_rule rule_pattern, rule_mechanism, rule_backend, rule_
 extern const struct value_rule rule_node_type, rule_scheme;
 /* Of network partitions. */
 extern const struct value_rule rule_partition_handling, rule_partition_recovery;
+/* Of outgoing HTTP requests. */
+extern const struct value_rule rule_http_proxy;
 /* Of load balancers. */
 extern const struct value_rule rule_address_range;
 

@@ -2,13 +2,17 @@
 /* The tool reads the store itself, with the variables AWS_*, because no broker may be left. */
 #include "tools/ctl/queues/backup_source.h"
 
+#include "backup/local_file.h"
 #include "base/err.h"
 #include "base/escape.h"
+#include "base/text.h"
+#include "io/http_proxy.h"
 #include "tools/ctl/cli/moment.h"
 #include "tools/ctl/client/ask.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define OPEN_TRIES 5U
 
@@ -85,6 +89,32 @@ static int open_plain(struct backup_source *source, uint64_t until_s, bool takes
     return time_ms / 1000 <= until_s ? 0 : refuse_time(time_ms, failure);
 }
 
+/* Other users can see a command line, so an address with a password belongs in a file. */
+static int take_proxy(struct backup_source *source, const char *given,
+                      struct backup_failure *failure)
+{
+    struct str url = str_from_c(given);
+    struct saved_text file = {0};
+    int rc = 0;
+
+    if (!given)
+        return 0;
+    if (!strstr(given, "://") && access(given, F_OK) == 0) {
+        rc = local_file_read_text(given, &file, failure);
+        url = text_trim(text_cut(&(struct str){file.data, file.len}, '\n'));
+    }
+    if (rc == 0)
+        source->proxy = str_dup(url);
+    saved_text_fini(&file);
+    if (rc != 0)
+        return backup_fail_within(failure, rc, "the file of --proxy");
+    source->settings.s3.proxy = source->proxy.data;
+    if (http_proxy_is_valid(source->proxy.data))
+        return 0;
+    return backup_fail(failure, ERR_USAGE,
+                       "--proxy must be " HTTP_PROXY_FORM ", or a file with that line");
+}
+
 int backup_source_open(struct backup_source *source, const struct invocation *invocation,
                        bool takes_rest, bool reads_queues, struct backup_failure *failure)
 {
@@ -103,13 +133,17 @@ int backup_source_open(struct backup_source *source, const struct invocation *in
         return backup_fail(failure, ERR_USAGE,
                            "--at must be a local time such as \"2026-01-31 10:30\", an age such as "
                            "2h, or @SECONDS since 1970");
+    if (invocation_option(invocation, "proxy") && !place_is_s3(place))
+        return backup_fail(failure, ERR_USAGE, "--proxy is only for a backup in S3");
     if (!repository_is_meant(place, &source->settings))
         return open_plain(source, (uint64_t)until_s, takes_rest, failure);
     if (directory_has(place, NODE_MARKER) || directory_has(place, CLUSTER_MARKER))
         return backup_fail(failure, ERR_USAGE, "'%s' is not encrypted, but a key was given", place);
     if (!scratch)
         scratch = "/var/tmp";
-    rc = repository_open(&source->repository, failure);
+    rc = take_proxy(source, invocation_option(invocation, "proxy"), failure);
+    if (rc == 0)
+        rc = repository_open(&source->repository, failure);
     if (rc == 0)
         rc = spool_init(&source->spool, reads_queues ? scratch : NULL, failure);
     if (rc != 0)
@@ -136,5 +170,6 @@ int backup_source_close(struct backup_source *source, int code)
     spool_fini(&source->spool);
     index_fini(&source->index);
     repository_close(&source->repository);
+    str_free(source->proxy);
     return code;
 }

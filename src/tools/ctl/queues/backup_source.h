@@ -11,6 +11,7 @@ struct backup_source {
     struct backup *backup;
     struct backup plain;
     struct backup_settings settings;
+    struct str proxy; /* heap; the settings point to it */
     struct repository repository;
     struct backup_index index; /* It is empty for a plain directory. */
     struct spool spool;

@@ -17,9 +17,9 @@ static const struct command commands[] = {
              "cluster every queue from its leader, or with --local what this node has; --verify "
              "reads all older files of the backup, not only some, and copies damaged ones anew"},
     {.name = "verify-backup",
-     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--definitions "
-              "<file>]",
-     .options = "at= key-file= definitions=",
+     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--proxy <url | "
+              "file>] [--definitions <file>]",
+     .options = "at= key-file= proxy= definitions=",
      .least = 1,
      .most = 1,
      .banner = "Verifying the backup in \"$1\" ...",
@@ -28,9 +28,9 @@ static const struct command commands[] = {
      .help = "check every checksum of a backup and list its queues; it needs no broker; "
              "--definitions also saves the definitions"},
     {.name = "restore",
-     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--from-node "
-              "<node>] [--queue <pattern> [-p <vhost>]] [--recover]",
-     .options = "at= key-file= queue= from-node= recover",
+     .usage = "<directory | s3://bucket/prefix> [--at <time>] [--key-file <file>] [--proxy <url | "
+              "file>] [--from-node <node>] [--queue <pattern> [-p <vhost>]] [--recover]",
+     .options = "at= key-file= proxy= queue= from-node= recover",
      .least = 1,
      .most = 1,
      .banner = "Restoring the backup in \"$1\" ...",
