@@ -27,7 +27,8 @@ class Relay(socketserver.StreamRequestHandler):
                 else:
                     path = urlsplit(target)._replace(scheme="", netloc="").geturl()
                     kept = [line for line in headers if not line.startswith("Proxy-")]
-                    back.sendall("\r\n".join([f"{method} {path} {version}", *kept, "Connection: close", "", ""]).encode())
+                    lines = [f"{method} {path} {version}", *kept, "Connection: close", "", ""]
+                    back.sendall("\r\n".join(lines).encode())
                 threading.Thread(target=self.pass_requests, args=(back,), daemon=True).start()
                 while data := back.recv(65536):
                     if method != "CONNECT":  # Only the first request of a connection would be rewritten.
@@ -43,8 +44,8 @@ class Relay(socketserver.StreamRequestHandler):
 
 
 class ForwardProxy(socketserver.ThreadingTCPServer):
-    """It sends every request to `target_port` on loopback, whatever the request names. So a test can name a closed port,
-    which only the proxy seems to reach. `methods` has those of the requests that have passed."""
+    """It sends every request to `target_port` on loopback, whatever the request names. So a test can name a closed
+    port, which only the proxy seems to reach. `methods` has those of the requests that have passed."""
 
     daemon_threads, request_queue_size = True, 64
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 400
-# A file system outside the data directory hangs, as a dead NFS server does. Status and monitoring answer, and the node stops.
+# A file system outside the data directory hangs, as a dead NFS server does.
+# Status and monitoring answer, and the node stops.
 import contextlib
 import glob
 import json
@@ -12,6 +13,7 @@ import threading
 
 from broker import free_port
 from certificates import Authority
+from cluster import Node
 from configured import Configured
 from harness import PATIENCE, TOKKI, check, eq, lacks, main, skip, until
 from login_service import LoginService
@@ -85,7 +87,8 @@ def count_hung_threads(broker):
 
 @contextlib.contextmanager
 def stops_without(work, conf, files=()):
-    """Yields a broker with a message, and the directory that stands for SHARED in `conf`. The block must stop the broker."""
+    """Yields a broker with a message, and the directory that stands for SHARED in `conf`.
+    The block must stop the broker."""
     with Configured(starts=False) as broker:
         directory = os.path.realpath(f"{broker.directory}/shared")
         os.mkdir(directory)
@@ -125,7 +128,8 @@ def stop_with_tool(broker):
 
 @check
 def a_node_stops_while_its_certificates_hang():
-    conf = f"listeners.ssl.1 = {free_port()}\nmanagement.ssl.port = {free_port()}\nmanagement.tcp.port = {free_port()}\n"
+    conf = f"listeners.ssl.1 = {free_port()}\nmanagement.ssl.port = {free_port()}\n"
+    conf += f"management.tcp.port = {free_port()}\n"
     for options in "ssl_options", "management.ssl":
         conf += f"{options}.certfile = SHARED/cert.pem\n{options}.keyfile = SHARED/key.pem\n"
     authority = Authority("ca")
@@ -163,7 +167,8 @@ def a_node_stops_while_the_ca_file_of_a_backend_hangs():
     service = LoginService(lambda kind, fields: "allow", *authority.sign("localhost"))
     conf = f"auth_backends.1 = internal\nauth_backends.2 = http\n{service.settings()}"
     conf += "auth_http.ssl_options.cacertfile = SHARED/ca.pem\n"
-    with stops_without("backend", conf, [("ca.pem", authority.file)]) as (broker, directory), hanging(broker, directory):
+    files = [("ca.pem", authority.file)]
+    with stops_without("backend", conf, files) as (broker, directory), hanging(broker, directory):
         client = Connection(port=broker.port)
         client.start()
         client.start_ok(user="app")
@@ -183,6 +188,29 @@ def a_backup_that_wakes_during_the_stop_does_no_harm():
             broker.process.terminate()
             until(lambda: b"stops without" in broker.log(), "the warning", patience=STOP_PATIENCE)
         eq(broker.await_end(STOP_PATIENCE), [])
+
+
+@check
+def a_member_of_a_cluster_closes_its_etcd_and_comes_back():
+    with Node("a") as first, Node("b") as second, Node("c", starts=False) as node:
+        directory = os.path.realpath(f"{node.directory}/shared")
+        os.mkdir(directory)
+        node.configure(f"tracing.dir = {directory}\n")
+        node.wrapper = ["unshare", "--mount", *node.wrapper]
+        node.start()
+        second.join(first)
+        node.join(first)
+        node.declare("q")
+        node.publish("q", b"kept")
+        etcd_pids = node.etcd_pids()
+        with hanging(node, directory):
+            ask_aside(Api(node.http_port()).get, "/trace-files")
+            until(lambda: count_hung_threads(node) > 0, "the request hangs")
+            eq(node.halt(STOP_PATIENCE), [])
+        assert b"stops without" in node.log() and os.path.exists(f"{node.data}/cluster.stop"), node.log()
+        assert etcd_pids and not any(os.path.exists(f"/proc/{pid}") for pid in etcd_pids)
+        node.start()
+        eq(node.connect().channel().get("q").body, b"kept")
 
 
 main()

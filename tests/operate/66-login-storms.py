@@ -123,7 +123,7 @@ def a_storm_reaches_an_ldap_server_within_its_pool_size():
     front = DirectoryFront(directory, {})
     front.socket.listen(1000)
     front.dn_of = lambda name: binds.append(name) or answers.wait() and name
-    conf = f"auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = {front.server_address[1]}\n{PATIENT}"
+    conf = f"auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = {front.port}\n{PATIENT}"
     conf += f"auth_ldap.user_dn_pattern = cn=${{username}},ou=people,{BASE}\n"
     try:
         # One user gets 16 of the steady threads, and half of those that the pool has beyond them.

@@ -69,8 +69,9 @@ def a_failure_names_the_proxy_but_not_its_password():
             eq(token_status(broker), 401)
             until(lambda reason=reason: reason in broker.log(), reason)
             assert_hides_password(broker.log().decode())
+    wrong = f"me:{PASSWORD}@localhost:1", f"http://me:{PASSWORD}@localhost:1", "http://localhost", "socks5://[::1]:1"
     for key in "auth_oauth2.proxy", "tokkimq.backup.s3.proxy":
-        for url in f"me:{PASSWORD}@localhost:1", f"http://me:{PASSWORD}@localhost:1", "http://localhost", "socks5://localhost:1":
+        for url in wrong:
             assert_hides_password(assert_refused("must be a URL such as http://proxy", f"{key} = {url}\n"))
 
 
@@ -79,7 +80,8 @@ def backups_standbys_and_tools_reach_s3_through_a_proxy():
     store = s3.Store()
     for scheme, front in ("http", store.proxy), ("https", s3.Proxy(store, authority.sign("localhost"))):
         proxy, place, began = ForwardProxy(front.server_port), store.place(), time.time()
-        keys = {"s3_endpoint": f"{scheme}://{CLOSED}", "s3_proxy": proxy.url(), "s3_ssl_options.cacertfile": authority.file}
+        keys = {"s3_endpoint": f"{scheme}://{CLOSED}", "s3_proxy": proxy.url()}
+        keys["s3_ssl_options.cacertfile"] = authority.file
         with Site(**keys) as node:
             node.declare("q")
             fill(node, "q", [b"far away"])
