@@ -13,7 +13,7 @@
  * logins to the HTTP API, and for the permissions of administrators. */
 static const struct workers_limits worker_limits = {.most = 48, .share = 16, .reserve = 8};
 /* After an outage all clients log in at once. Each login is two requests, and has 10 s. So if an answer takes 1 s, this
- * burst admits more than 1,000 clients of one user. */
+ * burst admits at least 700 clients of one user. */
 #define BURST_MAX 512U
 /* A request has up to five descriptors, so a burst takes less than a third of the limit. */
 #define LIMIT_PER_BURST_THREAD 16U
