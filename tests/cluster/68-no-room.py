@@ -75,6 +75,19 @@ def the_dead_letters_of_a_tenant_s_broadcast_raise_no_alarm_on_another_node():
 
 
 @check
+def a_node_that_cannot_save_the_list_of_nodes_admits_a_new_one():
+    a, b, c = (Node(name, options=["--shards=1"]) for name in "abc")
+    b.join(a)
+    os.mkdir(obstacle := f"{a.data}/cluster.json.new")
+    c.join(a)
+    until(lambda: a.nodes() == ("abc", "abc"), "the new node in the status")
+    a.await_log("cannot save the list of the cluster's nodes")
+    os.rmdir(obstacle)
+    until(lambda: c.name in Path(a.data, "cluster.json").read_text(), "the saved list")
+    eq([node.halt() for node in (c, b, a)], [[], [], []])
+
+
+@check
 def a_full_disk_and_a_full_database():
     with b_on_a_small_disk("256m") as (a, b, mount):
         b.declare("kept")

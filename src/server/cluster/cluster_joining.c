@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/state/peer_versions.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* The other node may have to begin a cluster first. */
@@ -132,7 +133,15 @@ int life_ask_admission(const struct cluster_life *life, const char *name, const 
     memcpy(error, reply.error, sizeof reply.error);
     json_decref(reply.body);
     json_decref(self);
-    return roll->count > 0 ? 0 : ERR_REFUSED;
+    if (roll_find(roll, life_name(life)))
+        return 0;
+    /* An older release answers with an outdated list while its disk is full. With that list, this node could never start. */
+    if (error[0] == '\0')
+        (void)snprintf(error, NEIGHBOUR_ERROR_MAX,
+                       "node %s does not list this node yet; check its disk, and try again", name);
+    roll_fini(roll);
+    *roll = (struct roll){0};
+    return ERR_REFUSED;
 }
 
 /* Takes back an admission that this node cannot follow. */

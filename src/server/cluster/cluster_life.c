@@ -100,18 +100,24 @@ const char *const *life_doors(const struct cluster_life *life, const struct roll
     return doors;
 }
 
-/* `saving` is held. */
+/* `saving` is held, as for the next function. */
 static int save_roll(struct cluster_life *life, const struct roll *roll)
 {
-    struct arena texts = {0};
     int rc = roll_save(life_directory(life), roll);
 
-    if (rc != 0) {
+    if (rc != 0)
         log_error("cannot save the list of the cluster's nodes; check the disk of the data "
                   "directory",
                   "error='%s'", err_text(rc));
-        return rc;
-    }
+    else
+        life->is_roll_unsaved = false;
+    return rc;
+}
+
+static void take_roll(struct cluster_life *life, const struct roll *roll)
+{
+    struct arena texts = {0};
+
     pthread_mutex_lock(&life->mutex);
     roll_fini(&life->roll);
     roll_copy(roll, &life->roll);
@@ -120,7 +126,6 @@ static int save_roll(struct cluster_life *life, const struct roll *roll)
     if (life->membership)
         membership_set_others(life->membership, life_doors(life, roll, &texts));
     arena_fini(&texts);
-    return 0;
 }
 
 int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
@@ -129,6 +134,8 @@ int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
 
     pthread_mutex_lock(&life->saving);
     rc = save_roll(life, roll);
+    if (rc == 0)
+        take_roll(life, roll);
     pthread_mutex_unlock(&life->saving);
     return rc;
 }
@@ -160,6 +167,23 @@ void roll_from_node(struct node *node, struct roll *out)
     reclaim_unpin(node->reclaim, &pin);
 }
 
+/* Other nodes and tools get their answers from the roll, so it follows the catalog even if it cannot be saved. Only a node that
+ * begins a cluster must save it first, because it would otherwise start alone again. */
+static void follow_roll(struct cluster_life *life, const struct roll *now)
+{
+    bool has_changed = !roll_equals(now, &life->roll);
+
+    if ((has_changed || life->is_roll_unsaved) && save_roll(life, now) != 0) {
+        if (life->roll.count == 0)
+            return;
+        life->is_roll_unsaved = true;
+    }
+    if (has_changed) {
+        take_roll(life, now);
+        life_warn_of_pair(now);
+    }
+}
+
 void cluster_life_follow(struct cluster_life *life, struct node *node)
 {
     struct roll found;
@@ -175,9 +199,8 @@ void cluster_life_follow(struct cluster_life *life, struct node *node)
     now = life->roll;
     now.nodes = found.nodes;
     now.count = found.count;
-    if (roll_find(&now, life_name(life)) && !roll_equals(&now, &life->roll) &&
-        save_roll(life, &now) == 0)
-        life_warn_of_pair(&now);
+    if (roll_find(&now, life_name(life)))
+        follow_roll(life, &now);
     if (roll_equals(&now, &life->roll))
         atomic_store(&life->roll_place, place);
     pthread_mutex_unlock(&life->saving);

@@ -54,7 +54,8 @@ struct cluster_life {
     pthread_mutex_t saving; /* held while the roll and its file change; taken before `mutex` */
     pthread_mutex_t mutex;
     struct roll roll; /* under the mutex: all nodes, this one included; none: it is in no cluster */
-    /* The roll was right at this place in the metadata. It stays behind while the disk is full. */
+    bool is_roll_unsaved; /* Its file is outdated, as on a full disk. `saving` guards this. */
+    /* The roll was right at this place in the metadata. */
     _Atomic uint64_t roll_place;
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
     json_t *sole_copies;   /* The mutex guards this result of cluster_life_note_sole_copies. */
