@@ -318,15 +318,20 @@ def both_sides_warn_if_a_new_node_was_faster_than_the_running_ones():
     until(lambda: "SPLIT" not in a.ctl("cluster_status"), "the end of the warning", 3 * PATIENCE)
 
 
+def start_to_wait(node):
+    node.start(wait=False)
+    node.await_log("this node waits for its cluster's metadata")
+
+
 @check
 def etcd_loses_its_data():
     etcd.kill()
     etcd.begin()
     until(lambda: has_saved_metadata(a), "the saved metadata")
     a.kill()
-    assert "force_boot" in a.refused()
-    a.ctl("--data-dir", a.data, "force_boot")
-    a.start()
+    start_to_wait(a)
+    a.ctl("force_boot")
+    a.wait_ready()
     b.start()
     eq((b.queues(), b.take("first")), (["first", "second"], b"without etcd"))
 
@@ -358,7 +363,6 @@ def all_nodes_crash_and_etcd_loses_its_data():
     with open(f"{a.data}/cluster.journal", "ab") as file:
         file.write(bytes(100))  # A power cut may leave that behind.
     etcd.begin()
-    assert "use force_boot" in a.refused()
     a.ctl("--data-dir", a.data, "force_boot")
     a.start()
     b.start()
@@ -389,6 +393,24 @@ def a_crashed_node_is_forced_with_its_own_metadata_beside_an_older_node():
 
 
 @check
+def a_forced_node_takes_the_metadata_of_one_that_crashed_later():
+    a.kill()
+    b.declare("latest", {"x-queue-leader-locator": "client-local"})
+    b.publish("latest", b"confirmed")
+    until(lambda: journal_has(b, "latest"), "the journal's last write")
+    b.kill()
+    etcd.kill()
+    etcd.begin()
+    for node in a, b:
+        start_to_wait(node)
+    a.ctl("force_boot")
+    for node in a, b:
+        node.wait_ready()
+    eq(a.take("latest"), b"confirmed")
+    a.ctl("delete_queue", "latest")
+
+
+@check
 def a_crashed_node_with_an_outdated_journal_is_not_forced_to_older_metadata():
     b.ctl("stop_app")
     shutil.copy(f"{a.data}/cluster.journal", outdated := authority.path("journal"))
@@ -404,12 +426,13 @@ def a_crashed_node_with_an_outdated_journal_is_not_forced_to_older_metadata():
     a.ctl("--data-dir", a.data, "force_boot")
     assert f"that of node {b.name} is older" in a.refused()
     eq(b.halt(), [])
-    assert "etcd has no data of this cluster" in a.refused(), "the order has outlived its failure"
+    start_to_wait(a)  # The order has not outlived its failure.
+    a.kill()
     a.ctl("--data-dir", a.data, "force_boot")
     assert "force_boot is cancelled" in a.refused()
-    assert "etcd has no data of this cluster" in a.refused(), "the order has outlived its failure"
+    start_to_wait(a)
     etcd.restore(snapshot)
-    a.start()
+    a.wait_ready()
     b.start()
     eq(b.take("recent"), b"confirmed")
     for queue in "recent", "next":

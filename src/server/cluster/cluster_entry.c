@@ -16,6 +16,7 @@
 
 #define ROUNDS 10U
 #define LOOK_MS 250U
+#define PROBE_MS 500U
 #define MARK_AGAIN_MS 5000U
 /* A node that waits asks the others again so often. */
 #define ASK_AGAIN_MS 2000U
@@ -146,11 +147,37 @@ static void explain_missing_data(const struct cluster_life *life, char reason[ME
 {
     snprintf(
         reason, MEMBER_ERROR_MAX,
-        "etcd has no data of this cluster; %sif it has lost its data, use force_boot on the "
-        "node that stopped last",
+        "etcd has no data of this cluster; %sif it has lost its data, start all nodes, and "
+        "use force_boot on one of them",
         life_has_external_etcd(life)
             ? "check the endpoints, key_prefix and cluster_name of cluster_formation.etcd. Only "
             : "");
+}
+
+/* An external etcd without the cluster's data counts as down. The node offers its own metadata meanwhile, so that a forced
+ * start of another node can take the newest. */
+static int wait_for_external_data(struct waiting *waiting, char reason[MEMBER_ERROR_MAX])
+{
+    struct cluster_life *life = waiting->life;
+    int rc;
+
+    if (life->membership || life->begins_again ||
+        life_probe_external(life, reason) != ERR_NOT_FOUND)
+        return 0;
+    if ((rc = standing_recover_snapshot(life)) != 0)
+        log_warn("this node cannot offer its metadata to a forced start of another node; check "
+                 "the disk of the data directory",
+                 "error='%s'", err_text(rc));
+    explain_missing_data(life, reason);
+    log_warn("this node waits for its cluster's metadata", "reason='%s'", reason);
+    while (waits_on(waiting, reason)) {
+        char ignored[MEMBER_ERROR_MAX];
+
+        usleep(PROBE_MS * 1000);
+        if (life_probe_external(life, ignored) == 0)
+            return 0;
+    }
+    return -ETIMEDOUT;
 }
 
 static int wait_for_catalog(struct agreed *agreed, struct waiting *waiting,
@@ -191,7 +218,7 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
         /* The force_boot would otherwise act at a later start, with whatever metadata another node has then. */
         (void)life_take_force(life);
         snprintf(reason, MEMBER_ERROR_MAX,
-                 "the cluster metadata snapshot cannot be restored: not found, so force_boot is "
+                 "it has no usable copy of the metadata (see the log), so force_boot is "
                  "cancelled. Force another node, or restore etcd's data");
     } else if (rc != 0) {
         snprintf(reason, MEMBER_ERROR_MAX, "the cluster metadata snapshot cannot be restored: %s",
@@ -319,6 +346,8 @@ static int take_seat(struct cluster_life *life, const struct roll *roll, struct 
 
     if (rc == 0)
         rc = wait_for_others(life, waiting, reason);
+    if (rc == 0)
+        rc = wait_for_external_data(waiting, reason);
     if (rc == 0 && needs_state &&
         (life->membership || life_probe_external(life, reason) == ERR_NOT_FOUND))
         rc = restore_state(life, reason);

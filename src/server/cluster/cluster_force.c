@@ -3,7 +3,7 @@
  *
  * It takes the newest among the nodes that answer. A node that stopped in order has a snapshot, which is copied. A node that crashed
  * has only the files of its etcd. So the order is passed on to it, it starts first, and this node follows. With an external etcd,
- * a crashed node that is forced makes a snapshot of its journal. */
+ * a crashed node makes a snapshot of its journal when it is forced, or finds that etcd empty. */
 #include "server/cluster/cluster_tasks_internal.h"
 
 #include "base/err.h"
