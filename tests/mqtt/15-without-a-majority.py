@@ -148,6 +148,7 @@ def the_sessions_of_the_outage_are_like_any_other():
     for node in nodes:
         until(lambda: node.tool("add_vhost", "allowed")[0] == 0, "the majority", 3 * PATIENCE)
     for name, client in clients.items():
+        assert is_open(client), name
         client.subscribe(name)
         eq(c.client().publish(name, "hello"), 0)
         client.gets("hello")

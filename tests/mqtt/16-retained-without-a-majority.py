@@ -2,6 +2,7 @@
 # timeout: 240
 # Clients retain messages while etcd is down. Afterwards all nodes have the latest one of each topic.
 import signal
+import time
 
 from harness import PATIENCE, check, eq, until
 from mqtt_brokers import MqttNode, retained_figure, run
@@ -73,6 +74,7 @@ def wills_are_retained_but_not_over_what_their_client_has_sent_elsewhere():
     clients = [with_will(a, name) for name in ("dead", "moved")]
     clients[1].publish("t/moved", "at a", retain=True)
     watcher.gets("at a")
+    time.sleep(0.01)  # The nodes compare milliseconds.
     retain(b, "t/moved", "at b")
     watcher.gets("at b")
     for client in clients:
@@ -99,6 +101,14 @@ def all_nodes_get_the_latest_changes_even_from_a_node_that_has_crashed():
     for order, topic in ((a, b, c), "last-at-c"), ((c, b, a), "last-at-a"):
         for node in order:
             retain(node, f"t/{topic}", node.name)
+            time.sleep(0.01)
+    for first, second, topic in (c, a, "t/gone-at-a"), (a, c, "t/gone-at-c"), (a, b, "t/gone-at-b"):
+        retain(first, topic, "stale")
+        time.sleep(0.01)
+        retain(second, topic, "")
+    retain(c, "t/expired", "stale")
+    time.sleep(0.01)
+    retain(a, "t/expired", "brief", expiry=1)
     retain(c, "t/expiring", "new", expiry=3600)
     client = c.client()
     client.write(b"".join(client.publish_packet(topic, payload, retain=True) for topic, payload in MANY.items()))
@@ -106,6 +116,8 @@ def all_nodes_get_the_latest_changes_even_from_a_node_that_has_crashed():
     c.power_off()
     for node in a, b:
         node.signal_etcd(signal.SIGCONT)
+    until(lambda: retained(b).get("qos0") == "new", "the changes of a, before those of c", 6 * PATIENCE)
+    time.sleep(2)  # A sweep deletes the expired message.
     c.start()
     expected = dict.fromkeys(("qos0", "qos1", "qos2", "replaced", "early", "expiring", "last"), "new")
     expected |= {"kept": "old", "dead": "offline", "moved": "at b", "last-at-c": c.name, "last-at-a": a.name}

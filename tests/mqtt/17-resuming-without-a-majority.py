@@ -31,6 +31,10 @@ eq(exact.publish("v5", "before", 2), 0)
 exact.disconnect()
 c.lasting("crashed").subscribe("crashed").disconnect()
 leaver, dropped = (c.lasting(name, will=will_of(name)).subscribe(name) for name in ("leaver", "dropped"))
+clean_leaver, clean_dropped = (c.client(name, will=will_of(name)) for name in ("clean-leaver", "clean-dropped"))
+ended = c.lasting("ended").subscribe("ended")
+b.lasting("early").subscribe("early").disconnect()
+delayed = b.lasting("delayed", will=("will/delayed", "delayed", 1, False, {"delay": 3})).subscribe("delayed")
 c.lasting("brief", session_expiry=SHORT_EXPIRY_S).subscribe("brief").disconnect()
 brief_would_end = time.monotonic() + SHORT_EXPIRY_S
 
@@ -45,6 +49,9 @@ def resume(node, name, version=5, **options):
 def a_session_resumes_at_its_last_node_with_its_messages():
     for node in nodes:
         node.freeze_etcd()
+    early = Client(b.mqtt_port)
+    early.socket.settimeout(3 * PATIENCE)
+    assert early.connect("early", clean=False, session_expiry=600).connack.present
     for node in nodes:
         until(lambda: node.tool("add_vhost", "refused")[0] != 0, "the loss of the majority", 3 * PATIENCE)
     resume(c, "brief", session_expiry=600)
@@ -73,6 +80,10 @@ def a_crash_keeps_the_wills_and_sessions_of_the_outage():
     leaver.disconnect()
     dropped.drop()
     reader.gets("dropped")
+    clean_leaver.disconnect()
+    ended.disconnect(session_expiry=0)
+    clean_dropped.drop()
+    reader.gets("clean-dropped")
     time.sleep(max(0, brief_would_end - time.monotonic()) + 1)
     eq(a.client().publish("brief", "kept"), 0)
     resume(c, "leaver").disconnect()  # Each of these waits until the record before it is on the disk.
@@ -84,6 +95,7 @@ def a_crash_keeps_the_wills_and_sessions_of_the_outage():
     c.start()
     reader.gets("crashed")
     resume(c, "brief").gets("kept")
+    assert not c.lasting("ended").connack.present
     reader.quiet()
 
 
@@ -95,6 +107,9 @@ def the_other_nodes_learn_of_the_connections_and_wills():
     eq(old.file.read(), b"")
     b.power_off()
     until(lambda: a.tool("add_vhost", "without-b")[0] == 0, "the majority", 3 * PATIENCE)
+    until(lambda: b"link to a node is down" in a.log().rpartition(b"remote node is linked")[2], "the loss of b")
+    Client(a.mqtt_port).connect("delayed", UNAVAILABLE, clean=False, session_expiry=600)
+    reader.gets("delayed")  # The refused CONNECT has not cancelled it.
     a.ctl("forget_cluster_node", b.name)
     reader.gets("v5")
 

@@ -28,15 +28,16 @@ static inline bool setting_has_expiry_guard(const struct catalog_setting *comman
            str_starts_with(command->second, STR(EXPIRY_GUARD_PREFIX));
 }
 
-/* A third kind changes a retained message, or a pending change of one, unless that has a later time than the one which
- * follows this prefix in decimal. A message without a time counts as the earliest. */
+/* A third kind changes a retained message, a pending change of one, or the note of its deletion, unless the cluster has
+ * a later time than the one which follows this prefix in decimal. A message without a time counts as the earliest. */
 #define TIME_GUARD_PREFIX "as of "
 #define TIME_GUARD_FIELD STR("time")
 
 static inline bool setting_has_time_guard(const struct catalog_setting *command)
 {
     return (command->kind == SETTING_MQTT_RETAINED ||
-            command->kind == SETTING_MQTT_PENDING_RETAINED) &&
+            command->kind == SETTING_MQTT_PENDING_RETAINED ||
+            command->kind == SETTING_MQTT_DELETED) &&
            str_starts_with(command->second, STR(TIME_GUARD_PREFIX));
 }
 

@@ -176,9 +176,14 @@ static bool still_expires(const struct setting_set *settings, const struct catal
 static bool is_latest(const struct setting_set *settings, const struct catalog_setting *command)
 {
     const struct setting *message = settings_find(settings, command->kind, command->name, STR(""));
+    const struct setting *deletion =
+        command->kind == SETTING_MQTT_RETAINED
+            ? settings_find(settings, SETTING_MQTT_DELETED, command->name, STR(""))
+            : NULL;
     uint64_t time_ms;
 
     return read_guard_number(command, STR(TIME_GUARD_PREFIX), &time_ms) &&
+           (!deletion || table_number(deletion->value, TIME_GUARD_FIELD) <= time_ms) &&
            (!message || table_number(message->value, TIME_GUARD_FIELD) <= time_ms);
 }
 

@@ -40,8 +40,10 @@ enum setting_kind {
     SETTING_MQTT_PENDING_RETAINED = 19,
     /* name: the client id. It is a session's record that waits for the majority (proto/mqtt/store/session_record.h). */
     SETTING_MQTT_PENDING_SESSION = 20,
+    /* name: a routing key. It has the time at which that retained message was deleted, for nodes with pending changes. */
+    SETTING_MQTT_DELETED = 21,
 };
-#define SETTING_KINDS 21U /* numbers are below */
+#define SETTING_KINDS 22U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
@@ -49,7 +51,7 @@ enum setting_kind {
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
     return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
-           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_MQTT_PENDING_SESSION);
+           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_MQTT_DELETED);
 }
 
 /* A node changes such settings by itself, and only its own log has them. Nothing that is agreed may depend on them. */
@@ -62,7 +64,8 @@ static inline bool setting_kind_has_second(enum setting_kind kind)
 {
     return kind == SETTING_TOPIC_PERMISSION || kind == SETTING_PARAMETER ||
            kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED ||
-           kind == SETTING_BIOGRAPHY || kind == SETTING_LAST_LETTERS;
+           kind == SETTING_BIOGRAPHY || kind == SETTING_LAST_LETTERS ||
+           kind == SETTING_MQTT_DELETED;
 }
 
 /* One setting. Immutable. Owner: the catalog. Freed by: the catalog, by way of reclaim. */

@@ -155,8 +155,8 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
     struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, change->vhost);
     const struct catalog_setting *setting = &change->setting;
 
-    if ((setting->kind == SETTING_MQTT_RETAINED ||
-         setting->kind == SETTING_MQTT_PENDING_RETAINED) &&
+    if ((setting->kind == SETTING_MQTT_RETAINED || setting->kind == SETTING_MQTT_PENDING_RETAINED ||
+         setting->kind == SETTING_MQTT_DELETED) &&
         (setting->second.len == 0 || setting_has_guard(setting)))
         retained_follow(&service->retained, here, vhost, setting->name);
     else if (setting->kind == SETTING_USER && change->is_deletion)

@@ -8,8 +8,10 @@
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/session/far.h"
 #include "broker/state/names.h"
 #include "core/catalog/binding.h"
+#include "core/catalog/replicated.h"
 #include "core/routing/topic.h"
 #include "core/table.h"
 #include "proto/mqtt/conn/conn.h"
@@ -79,6 +81,20 @@ bool mqtt_has_lost_queue(const struct mqtt_session *session)
     if (session->record.queues == SESSION_QUEUES_UNKNOWN)
         return !mqtt_any_durable_queue(session) && session->record.shares.len == 0;
     return (session->record.queues & ~mqtt_subscription_queues(session)) != 0;
+}
+
+bool mqtt_has_unreachable_queue(const struct mqtt_session *session)
+{
+    struct broker_shard *here = session->shard->broker;
+
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue = mqtt_queue_find(session, kind);
+
+        if (queue && queue->durable && far_is_unlinked(here->node, queue->ref) &&
+            !view_find_replicated(broker_view(here, session->vhost), queue->ref.incarnation))
+            return true;
+    }
+    return false;
 }
 
 static bool is_topic_binding(const struct vhost_view *view, const struct binding *binding)

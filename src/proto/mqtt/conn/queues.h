@@ -34,6 +34,8 @@ const struct queue_record *mqtt_any_durable_queue(const struct mqtt_session *ses
 uint32_t mqtt_subscription_queues(const struct mqtt_session *session);
 /* Was a queue deleted, or has it expired, since the client subscribed? Its subscriptions have gone with it. */
 bool mqtt_has_lost_queue(const struct mqtt_session *session);
+/* Is one of its unreplicated queues on a node without a link? A CONNECT that must fail for that may not cancel a delayed will. */
+bool mqtt_has_unreachable_queue(const struct mqtt_session *session);
 /* Returns true in that case, and if mqtt.exchange has changed since the client subscribed. */
 bool mqtt_has_lost_subscriptions(const struct mqtt_session *session);
 

@@ -92,8 +92,11 @@ bool mqtt_majority_keeps_record_pending(struct mqtt_session *session)
 {
     uint64_t poll_ms = session->shard->broker->shard->now_ms + MAJORITY_POLL_MS;
 
-    if (!agreed_lacks_majority(node_of(session)) || !is_persistent_at_home(session))
+    if (!agreed_lacks_majority(node_of(session)) || !session->is_stored ||
+        !session_record_has_guards(node_of(session)))
         return false;
+    session->has_late_write |=
+        !session->exists; /* The session stays until its record is deleted. */
     if (!timer_is_running(&session->timer) || session->timer.due_ms > poll_ms)
         mqtt_session_wake_in(session, MAJORITY_POLL_MS);
     return true;

@@ -9,7 +9,7 @@
  * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
  * client id meanwhile, the one with the older connection then gives up.
  *
- * A persistent session can be resumed at its home, which keeps the record as pending (session_record.h). If the other nodes
+ * The home of a stored session keeps its changes as pending (session_record.h), so a persistent one can resume there. If the other nodes
  * have a majority and take the session meanwhile, the home gives up when it learns of that.
  *
  * Any other CONNECT is refused, and must leave no trace. A change that times out still takes effect later, so a CONNECT that

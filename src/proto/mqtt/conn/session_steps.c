@@ -54,11 +54,26 @@ static struct operation operation_of(struct mqtt_session *session, operation_ste
 
 /* ---- the record ---- */
 
+/* The node whose record was passed over may delete it first. That is no takeover, so the connection stays. */
+static bool has_missed_passed_record(const struct mqtt_session *session,
+                                     const struct operation *operation)
+{
+    return operation->refusal.code == 0 && session->has_passed_record &&
+           CONTAINER_OF(operation, struct setting_change, operation)->status == CATALOG_MISSING;
+}
+
 static void on_written(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_session *session = operation->context;
 
-    if (mqtt_session_go_on(operation)) {
+    if (operation->refusal.code != 0 && mqtt_majority_keeps_record_pending(session)) {
+        session->is_dirty = session->has_late_write = true;
+        operation->refusal.code = 0; /* The next step writes the record as pending. */
+        on_done(operation, here);
+    } else if (has_missed_passed_record(session, operation)) {
+        session->is_dirty = true;
+        on_done(operation, here);
+    } else if (mqtt_session_go_on(operation)) {
         session->is_stored =
             !CONTAINER_OF(operation, struct setting_change, operation)->is_deletion;
         session->has_late_write = false;
@@ -548,6 +563,8 @@ static bool step_without_connection(struct mqtt_session *session)
 
     session->is_ending |=
         (has_expired && !is_kept) || (session->next && session->next->clean_start);
+    if (session->next && !session->is_ending && mqtt_has_unreachable_queue(session))
+        mqtt_session_refuse_next(session, "the home node of its session's queue is down");
     if (mqtt_will_check_external(session))
         return true;
     if (must_will_wait(session))
@@ -580,6 +597,9 @@ bool mqtt_session_step(struct mqtt_session *session)
     }
     if ((session->next && mqtt_majority_check_next(session)) || follow_catalog(session))
         return true;
+    /* The end of a session may wait for the majority, and a restart must know of it before that. */
+    if (session->is_ours && session->is_dirty && mqtt_majority_keeps_record_pending(session))
+        return store_pending(session);
     if (session->is_ours &&
         ((!session->conn && step_without_connection(session)) || store(session)))
         return true;

@@ -85,12 +85,18 @@ static const struct setting *find_pending(const struct vhost_view *view, struct 
     return settings_find(view->settings, SETTING_MQTT_PENDING_RETAINED, key, STR(""));
 }
 
+static const struct setting *find_deletion(const struct vhost_view *view, struct str key)
+{
+    return settings_find(view->settings, SETTING_MQTT_DELETED, key, STR(""));
+}
+
 /* Returns the head that counts on this node: the agreed one or the pending one, whichever is later. */
 static struct piece read_head(const struct vhost_view *view, struct str key)
 {
-    const struct piece agreed = read_piece(view, key, STR(""));
     const struct piece pending = piece_of(find_pending(view, key));
+    struct piece agreed = read_piece(view, key, STR(""));
 
+    agreed.time_ms = MAX(agreed.time_ms, piece_of(find_deletion(view, key)).time_ms);
     return pending.time_ms != 0 && pending.time_ms >= agreed.time_ms ? pending : agreed;
 }
 
@@ -250,7 +256,7 @@ static uint64_t time_of_change(struct broker_shard *here, const struct vhost *vh
     return MAX(read_head(view, key).time_ms + 1, is_pending_will ? 0 : clock_wall_ms());
 }
 
-/* An agreed deletion leaves no time behind, so a pending change would undo it. It therefore replaces that change. */
+/* An agreed deletion does not always leave its time behind, so a pending change could undo it. It therefore replaces that change. */
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
                   const struct mqtt_message *message, enum retained_origin origin,
                   struct str session_key, const struct operation *operation)
@@ -271,6 +277,8 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
     if (session_key.len > 0)
         head.setting.second = session_record_guard(here->node, session_key, guard);
     put_later_pieces(here, vhost, key, &facts, packed);
+    if (head.is_deletion && !is_pending)
+        retained_note_deletion(here, vhost, key, time_ms);
     if (is_pending)
         retained_keep_pending(here, vhost, &head);
     else
@@ -369,7 +377,7 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
     if (index->count != count_before)
         mqtt_usage_of(CONTAINER_OF(index, struct mqtt_service, retained), vhost)->retained_count +=
             index->count - count_before;
-    if (find_pending(broker_view(here, vhost), key))
+    if (find_pending(broker_view(here, vhost), key) || find_deletion(broker_view(here, vhost), key))
         retained_plan_pending(CONTAINER_OF(index, struct mqtt_service, retained), here);
     if (head.facts.expires_ms != 0)
         retained_sweep_in(index, here, time_left_ms(here->node, broker_view(here, vhost), &head));
@@ -409,6 +417,8 @@ void retained_load(struct retained_index *index, struct broker_shard *here,
     settings_iter_init(&iter, view->settings, SETTING_MQTT_PENDING_RETAINED);
     while ((setting = setting_next(&iter)))
         retained_follow(index, here, vhost, setting->name);
+    if (view->settings->kinds[SETTING_MQTT_DELETED].entries.count > 0)
+        retained_plan_pending(CONTAINER_OF(index, struct mqtt_service, retained), here);
 }
 
 /* ---- searching ---- */
@@ -468,6 +478,7 @@ static void delete_expired(struct broker_shard *here, const struct vhost *vhost,
 
     snprintf(guard, sizeof guard, EXPIRY_GUARD_PREFIX "%llu",
              (unsigned long long)head->facts.expires_ms);
+    retained_note_deletion(here, vhost, key, head->time_ms);
     delete_piece(here, vhost, key,
                  peers_have_older(here->node, PEER_VERSION_0_12) ? STR("") : str_from_c(guard));
 }

@@ -27,7 +27,10 @@ bool retained_may_be_pending(struct broker_shard *here, const struct vhost *vhos
 /* Starts the change `head` on this node alone. A deletion needs a value with its time, too. Thread: any shard. */
 void retained_keep_pending(struct broker_shard *here, const struct vhost *vhost,
                            const struct setting_change *head);
-/* There are pending changes, which are to be proposed when that is possible. */
+/* Precedes an agreed deletion, whose time is noted if another node may have an earlier change pending. Thread: any shard. */
+void retained_note_deletion(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                            uint64_t time_ms);
+/* There are pending changes to propose, or notes of deletions to remove, when that is possible. */
 void retained_plan_pending(struct mqtt_service *service, struct broker_shard *here);
 
 /* ---- retained_sweep.c ---- */

@@ -3,7 +3,10 @@
  * them, but the other nodes do not know them. When the majority is back, it proposes them to the cluster.
  *
  * Several nodes may have changed the same topic by then. Each change has a time, and the latest one wins. A time is never
- * before that of the message which the node has seen under that topic, so clocks decide only between concurrent changes. */
+ * before that of the message which the node has seen under that topic, so clocks decide only between concurrent changes.
+ *
+ * While another node may have pending changes, a deletion leaves a note with its time, so that an earlier change cannot undo it.
+ * The notes go when all nodes have been linked for a while. */
 #include "proto/mqtt/store/retained_internal.h"
 
 #include "broker/metadata/agreed.h"
@@ -17,6 +20,11 @@
 /* So many pending changes are proposed at a time. */
 #define BATCH_CHANGES 256U
 #define TIME_GUARD_BYTES 32U
+#define NOTE_BYTES 32U
+/* Deletions count for no limit of bytes, so a vhost keeps at most this many of each kind. */
+#define DELETIONS_MAX 10000U
+/* Nodes that have been linked for this long have proposed their pending changes. */
+#define SETTLE_MS 60000U
 
 static struct str time_guard(struct str value, char text[TIME_GUARD_BYTES])
 {
@@ -30,6 +38,87 @@ static bool is_deletion(struct str value)
     return table_number(value, STR("size")) == 0;
 }
 
+static uint64_t count_of(const struct vhost_view *view, enum setting_kind kind)
+{
+    return view->settings->kinds[kind].entries.count;
+}
+
+/* ---- notes of deletions ---- */
+
+static bool is_cluster_apart(const struct broker_shard *here)
+{
+    return here->node->agreed && (agreed_may_be_outdated(here) || !peers_are_all_up(here->node));
+}
+
+static bool is_unsettled(const struct broker_shard *here)
+{
+    return is_cluster_apart(here) ||
+           here->shard->now_ms < mqtt_service_of(here->node)->unsettled_until_ms;
+}
+
+static void change_note(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                        struct str note, bool is_removal)
+{
+    char guard[TIME_GUARD_BYTES];
+    const struct setting_change change = {.vhost = vhost->name,
+                                          .setting = {.kind = SETTING_MQTT_DELETED,
+                                                      .name = key,
+                                                      .second = time_guard(note, guard),
+                                                      .value = note},
+                                          .is_deletion = is_removal,
+                                          .skips_disk = true};
+
+    setting_change_start(here, &change);
+}
+
+void retained_note_deletion(struct broker_shard *here, const struct vhost *vhost, struct str key,
+                            uint64_t time_ms)
+{
+    uint8_t note[NOTE_BYTES];
+    struct writer w = writer_of(note, sizeof note);
+
+    if (time_ms == 0 || !is_unsettled(here) || peers_have_older(here->node, PEER_VERSION_0_12) ||
+        count_of(broker_view(here, vhost), SETTING_MQTT_DELETED) >= DELETIONS_MAX)
+        return;
+    table_put_i64(&w, TIME_GUARD_FIELD, (int64_t)time_ms);
+    table_put_i64(&w, STR("home"), here->node->home);
+    change_note(here, vhost, key, writer_text(&w), false);
+}
+
+/* A note is removed by the node that wrote it, or by all if that node has left. */
+static bool is_own_note(const struct node *node, const struct setting *note)
+{
+    uint32_t home = (uint32_t)table_number(note->value, STR("home"));
+    struct peer_facts facts;
+
+    return home == node->home || !peer_find(node, home, &facts);
+}
+
+/* Returns whether there are any notes. */
+static bool remove_needless_notes(struct broker_shard *here)
+{
+    bool are_needed = is_unsettled(here);
+    uint32_t left = are_needed ? 0 : BATCH_CHANGES;
+    const struct setting *note;
+    const struct vhost *vhost;
+    struct hamt_iter vhosts;
+    struct hamt_iter iter;
+    bool has_any = false;
+
+    hamt_iter_init(&vhosts, catalog_vhosts(here->node->catalog));
+    while ((vhost = catalog_next_vhost(&vhosts))) {
+        has_any |= count_of(catalog_view(vhost), SETTING_MQTT_DELETED) > 0;
+        settings_iter_init(&iter, catalog_view(vhost)->settings, SETTING_MQTT_DELETED);
+        while (left > 0 && (note = setting_next(&iter))) {
+            if (!is_own_note(here->node, note))
+                continue;
+            change_note(here, vhost, note->name, note->value, true);
+            left--;
+        }
+    }
+    return has_any;
+}
+
 /* ---- keeping a change ---- */
 
 /* Older nodes know no guard by time. Pieces are not kept apart by node, so neither message may have more than one. */
@@ -40,7 +129,7 @@ bool retained_may_be_pending(struct broker_shard *here, const struct vhost *vhos
            MAX(size_bytes, retained_size(here, vhost, key)) <= RETAINED_PIECE_BYTES;
 }
 
-/* A deletion counts for no limit, so an outage keeps only those that have a message to delete. */
+/* Beyond its limit, an outage keeps only the deletions that have an agreed message to delete. */
 void retained_keep_pending(struct broker_shard *here, const struct vhost *vhost,
                            const struct setting_change *head)
 {
@@ -49,9 +138,11 @@ void retained_keep_pending(struct broker_shard *here, const struct vhost *vhost,
 
     change.setting.kind = SETTING_MQTT_PENDING_RETAINED;
     change.setting.second = time_guard(head->setting.value, guard);
-    change.is_deletion = head->is_deletion && agreed_lacks_majority(here->node) &&
-                         !settings_find(broker_view(here, vhost)->settings, SETTING_MQTT_RETAINED,
-                                        head->setting.name, STR(""));
+    change.is_deletion =
+        head->is_deletion && agreed_lacks_majority(here->node) &&
+        count_of(broker_view(here, vhost), SETTING_MQTT_PENDING_RETAINED) >= DELETIONS_MAX &&
+        !settings_find(broker_view(here, vhost)->settings, SETTING_MQTT_RETAINED,
+                       head->setting.name, STR(""));
     setting_change_start(here, &change);
 }
 
@@ -88,8 +179,11 @@ static void propose_in(struct mqtt_service *service, struct broker_shard *here, 
     timer_start(&here->shard->timers, &service->pending_timer, here->shard->now_ms + wait_ms);
 }
 
+/* A node that starts does not know how long the others have been back. */
 void retained_plan_pending(struct mqtt_service *service, struct broker_shard *here)
 {
+    if (!service->has_loaded)
+        service->unsettled_until_ms = here->shard->now_ms + SETTLE_MS;
     propose_in(service, here, POLL_MS);
 }
 
@@ -125,6 +219,10 @@ static void propose(struct mqtt_service *service, struct broker_shard *here,
                                           .is_deletion = is_deletion(pending->value),
                                           .skips_disk = true};
 
+    service->unsettled_until_ms = here->shard->now_ms + SETTLE_MS;
+    if (change.is_deletion)
+        retained_note_deletion(here, vhost, pending->name,
+                               table_number(pending->value, TIME_GUARD_FIELD));
     service->pending_proposals++;
     setting_change_start(here, &change);
 }
@@ -153,8 +251,13 @@ static void on_timer(struct timer *timer)
 
     if (here->shard->stopping)
         return;
-    if (agreed_may_be_outdated(here) || peers_have_older(here->node, PEER_VERSION_0_12))
+    if (is_cluster_apart(here))
+        service->unsettled_until_ms = here->shard->now_ms + SETTLE_MS;
+    if (agreed_may_be_outdated(here) || peers_have_older(here->node, PEER_VERSION_0_12)) {
         propose_in(service, here, POLL_MS);
-    else
-        propose_batch(service, here);
+        return;
+    }
+    propose_batch(service, here);
+    if (remove_needless_notes(here))
+        propose_in(service, here, POLL_MS);
 }

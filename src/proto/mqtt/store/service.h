@@ -33,6 +33,8 @@ struct mqtt_service {
     struct timer
         pending_timer; /* This and the next are the catalog shard's, too (retained_pending.c). */
     uint32_t pending_proposals;
+    _Atomic uint64_t
+        unsettled_until_ms; /* Until then another node may still propose pending changes. */
     struct retained_index retained;
     _Atomic(struct mqtt_usage *) usages; /* quota.h */
     _Atomic uint64_t session_bytes;      /* of all usages */

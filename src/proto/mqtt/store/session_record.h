@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the catalog stores of a session (SETTING_MQTT_SESSION, named by its key).
  *
- * Without a majority, the home of a persistent session keeps its changed record as pending, on its own disk. On that node
+ * Without a majority, the home of a session keeps its changed record as pending, on its own disk. On that node
  * it counts until the cluster has a later record, or one of another home. */
 #ifndef TOKKI_MQTT_SESSION_RECORD_H
 #define TOKKI_MQTT_SESSION_RECORD_H
