@@ -45,6 +45,7 @@ sources += files(
   'run/exchange_copies.c',
   'run/exchange_link.c',
   'run/federation.c',
+  'run/former_queue.c',
   'run/forwarding.c',
   'run/forwarding_bindings.c',
   'run/forwarding_history.c',

@@ -3,6 +3,7 @@
 # A federated exchange loses nothing when its link restarts or is redefined, and leaves no queue at the upstream.
 import contextlib
 import itertools
+import re
 import threading
 
 from broker import SLOW
@@ -210,6 +211,61 @@ def a_queue_that_must_be_kept_or_has_another_consumer_is_not_replaced():
     until(lambda: list(upstream_queues(up)) == [name_for(down)])
     rival.c.end()
     settles(up, down, x_message_ttl=600_000)
+
+
+def permit(up, down, cluster, **others):
+    """Gives a user the names that RabbitMQ's link needs, and returns that user's name."""
+    names = f"^(x|{re.escape(name_for(down, cluster))}( [AB])?)$"
+    up.api.put(f"/users/{up.vhost}", {"password": "guest", "tags": ""})
+    up.api.put(f"/permissions/{up.vhost}/{up.vhost}", dict.fromkeys(("configure", "write", "read"), names) | others)
+    return up.vhost
+
+
+def restricted(**others):
+    up, down, cable = Site(other), listen(Site(ours)), Cable(other.port)
+    up.through_cable = up.uri_at(cable.port).replace("guest", permit(up, down, "ours", **others), 1)
+    down.set("federation-upstream", "up", uri=up.through_cable, reconnect_delay=1)
+    down.federate("^x$")
+    return up, down, cable
+
+
+def await_log(text):
+    until(lambda: text.encode() in ours.log(), text, 3 * SLOW)
+
+
+@check
+def the_permissions_of_rabbitmqs_link_are_enough():
+    for others in {"configure": ".*"}, {"configure": ".*", "read": ".*"}, {"configure": ".*", "write": ".*"}, {}:
+        up, down, _ = restricted(**others)
+        with under_traffic(up, down):
+            down.set("federation-upstream", "up", uri=up.through_cable, message_ttl=600_000)
+            await_log(f"'{name_for(down)}' keeps its old arguments: ACCESS_REFUSED")
+            settles(up, down)
+        down.api.delete(f"/policies/{down.vhost}/federate")
+        leaves_nothing(up)
+
+
+@check
+def also_if_they_cover_only_the_new_cluster_name():
+    for restarts in False, True:
+        up, down, cable = restricted()
+        down.await_claims()
+        with cable.unplugged():
+            up.fill("k", ["old"], "x")
+            permit(up, down, "renamed")
+            if restarts:
+                eq(ours.halt(), [])
+                ours.start()
+            ctl(ours, "set_cluster_name", "renamed")
+        try:
+            await_log(f"'{name_for(down)}' stays behind")
+            down.links(1)
+            up.fill("k", ["new"], "x")
+            eq(down.bodies("out", 1), ["new"])
+            eq(up.ch.count(name_for(down)), 2)
+        finally:
+            down.api.delete(f"/vhosts/{down.vhost}")
+            ctl(ours, "set_cluster_name", "ours")
 
 
 @check

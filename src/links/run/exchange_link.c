@@ -8,13 +8,14 @@
  * message is missed or doubled. Names and arguments are RabbitMQ's.
  *
  * Two nodes that both believe to have the link could delete each other's collectors, so an exclusive queue (" L") is held
- * as a lock meanwhile.
+ * as a lock meanwhile. RabbitMQ's link has no lock, so a user without permission for that name goes without it.
  *
  * A binding that reaches the upstream late misses messages, so bindings never wait for the destination. A paused source
  * reads no replies, and therefore every request behind basic.consume has `nowait`. */
 #include "links/run/exchange_link.h"
 
 #include "links/run/component.h"
+#include "links/run/former_queue.h"
 #include "links/run/host.h"
 #include "links/run/queue_cleanup.h"
 
@@ -66,6 +67,7 @@ static void on_consuming(void *bridge, const struct end_reply *reply)
     queue->started_ms = bridge_broker(bridge)->shard->now_ms;
     queue->was_used = true;
     queue->is_recalled = false;
+    queue->refused[0] = '\0';
     bridge_activate(bridge, reply);
 }
 
@@ -124,8 +126,9 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
     if (self->queue.is_renamed)
         delete_former_collectors(self);
     delete_collector(upstream, self->old_collector);
-    end_ask(upstream, AMQP_QUEUE_DELETE,
-            &(struct amqp_queue_delete){.queue = str_from_c(self->lock)}, NULL);
+    if (!self->is_lock_forbidden)
+        end_try(upstream, AMQP_QUEUE_DELETE,
+                &(struct amqp_queue_delete){.queue = str_from_c(self->lock)}, NULL);
     bridge_set_prefetch(bridge, self->link.prefetch, on_bound);
 }
 
@@ -168,10 +171,13 @@ static void find_collector(void *context, const struct end_reply *reply)
 static void on_locked(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
+    struct exchange_link *self = exchange_link_of(bridge);
 
+    self->is_lock_forbidden = reply->code == AMQP_ACCESS_REFUSED;
     if (reply->code == AMQP_RESOURCE_LOCKED)
-        end_count(bridge->mover.source, str_from_c(exchange_link_of(bridge)->lock), NULL);
-    else if (reply->code != 0 && reply->code != AMQP_PRECONDITION_FAILED)
+        end_count(bridge->mover.source, str_from_c(self->lock), NULL);
+    else if (reply->code != 0 && reply->code != AMQP_PRECONDITION_FAILED &&
+             !self->is_lock_forbidden)
         end_fail(bridge->mover.source, "%.*s", STR_ARG(reply->text));
     upstream_queue_declare(bridge, find_collector);
 }
@@ -321,5 +327,6 @@ const struct bridge_kind exchange_link_kind = {
     .tick = tick,
     .catalog_changed = catalog_changed,
     .stopping = stopping,
+    .failing = former_queue_note_failure,
     .fini = fini,
 };

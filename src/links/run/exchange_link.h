@@ -15,7 +15,8 @@ struct exchange_link {
     struct hop_target here;
     char cluster_name[CLUSTER_NAME_MAX + 1];     /* of `here` */
     char upstream_cluster[CLUSTER_NAME_MAX + 1]; /* It is "" until the upstream has answered. */
-    bool uses_fanout; /* the upstream lacks the type x-federation-upstream */
+    bool uses_fanout;       /* the upstream lacks the type x-federation-upstream */
+    bool is_lock_forbidden; /* The link's user has no permission for the name `lock`. */
     uint64_t next_check_ms;
     char collector[256];
     char old_collector[256];

@@ -127,6 +127,32 @@ static void leave_to_other_consumer(struct bridge *bridge)
     adopt_cluster_name(bridge, false);
 }
 
+static void warn_of_forbidden_queue(const char *name)
+{
+    log_to(LOG_FEDERATION, LOG_WARN,
+           "The upstream's queue '%s' stays behind, because the link's user has no permission for "
+           "this cluster's former name; move its messages with a shovel, and delete it",
+           name);
+}
+
+/* The link cannot finish a replacement under a name that is refused. The queue with that name gets another chance as the
+ * former queue, because the permissions may have changed since. */
+static void leave_forbidden_name(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+    char unfinished[256];
+
+    if (strcmp(queue->former, queue->name) == 0)
+        upstream_queue_substitute(queue, unfinished);
+    else
+        memcpy(unfinished, queue->former, sizeof unfinished);
+    queue->refused[0] = '\0';
+    set_former(queue, "");
+    adopt_cluster_name(bridge, true);
+    if (unfinished[0] != '\0' && strcmp(unfinished, queue->name) != 0)
+        warn_of_forbidden_queue(unfinished);
+}
+
 static void on_counted_before_rename(void *bridge, const struct end_reply *reply)
 {
     if (has_failed(bridge, reply, AMQP_NOT_FOUND))
@@ -176,6 +202,8 @@ void upstream_queue_name(struct bridge *bridge, end_replied *then)
         adopt_cluster_name(bridge, false);
     else if (!make_name(bridge, queue->cluster_name))
         return;
+    else if (has_former_name && strcmp(queue->refused, queue->name) == 0)
+        leave_forbidden_name(bridge);
     else if (has_former_name && queue->is_recalled)
         try_counting(bridge, queue->name, on_counted_after_recall);
     else if (has_former_name && queue->former[0] == '\0')
@@ -250,6 +278,47 @@ static void on_substitute_declared(void *bridge, const struct end_reply *reply)
         keep_arguments(bridge, reply->text);
 }
 
+static void on_write_probed(void *bridge, const struct end_reply *reply)
+{
+    char substitute[256];
+
+    if (reply->code == AMQP_ACCESS_REFUSED)
+        keep_arguments(bridge, reply->text);
+    else
+        try_declaring(bridge, upstream_queue_substitute(queue_of(bridge), substitute),
+                      on_substitute_declared);
+}
+
+static void on_read_probed(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    char substitute[256];
+    const struct amqp_queue_unbind unbind = {
+        .queue = str_from_c(upstream_queue_substitute(queue_of(bridge), substitute)),
+        .exchange = exchange_link_of(bridge)->link.upstream_name};
+
+    if (reply->code == 0)
+        end_fail(bridge->mover.source, "another link is replacing the upstream's queue");
+    else if (reply->code == AMQP_ACCESS_REFUSED)
+        keep_arguments(bridge, reply->text);
+    else
+        end_try(bridge->mover.source, AMQP_QUEUE_UNBIND, &unbind, on_write_probed);
+}
+
+/* A user may be allowed to declare the substitute, but not to bind it or to consume from it. Two requests for the missing
+ * queue show that beforehand, because a broker checks permissions before it looks for a queue. */
+static void declare_substitute(struct bridge *bridge)
+{
+    char substitute[256];
+    const struct amqp_basic_consume consume = {
+        .queue = str_from_c(upstream_queue_substitute(queue_of(bridge), substitute))};
+
+    if (end_can_refuse(bridge->mover.source, consume.queue))
+        end_try(bridge->mover.source, AMQP_BASIC_CONSUME, &consume, on_read_probed);
+    else
+        try_declaring(bridge, substitute, on_substitute_declared);
+}
+
 /* The link does not consume from the substitute until the outdated queue is empty. With x-expires, the substitute could
  * expire meanwhile, so a large backlog or a stalled destination postpones the replacement. */
 static void begin_replacement(struct bridge *bridge)
@@ -258,11 +327,10 @@ static void begin_replacement(struct bridge *bridge)
     bool may_expire = definition_number(bridge->plan.definition, "expires", 0) > 0;
     bool has_backlog =
         queue->outdated.message_count > BRIDGE_PREFETCH || bridge->mover.is_source_idle;
-    char substitute[256];
 
     queue->is_postponed = queue->outdated.consumer_count > 0 || (may_expire && has_backlog);
     if (!queue->is_postponed)
-        try_declaring(bridge, upstream_queue_substitute(queue, substitute), on_substitute_declared);
+        declare_substitute(bridge);
     else if (queue->outdated.consumer_count > 0)
         keep_arguments(bridge, STR("it has another consumer"));
     else
@@ -319,6 +387,23 @@ static void on_substitute_counted(void *bridge, const struct end_reply *reply)
                                   : "");
 }
 
+static bool is_former_forbidden(const struct upstream_queue *queue)
+{
+    return queue->is_renamed && strcmp(queue->refused, queue->former) == 0;
+}
+
+/* A forbidden queue is given up only now that the queue with the new name is known to work. */
+static void bind_new_name(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (is_former_forbidden(queue)) {
+        warn_of_forbidden_queue(queue->former);
+        set_former(queue, "");
+    }
+    bind_own_name(bridge, queue->former);
+}
+
 /* After a rename of the cluster, the upstream has refused the queue with the new name. If that exists with other arguments,
  * the link uses it as it is, because it replaces only one queue at a time. */
 static void on_counted_after_rename(void *context, const struct end_reply *reply)
@@ -332,7 +417,7 @@ static void on_counted_after_rename(void *context, const struct end_reply *reply
     if (queue->lacks_room)
         end_fail(bridge->mover.source, "%s", queue->refusal);
     else
-        bind_own_name(bridge, queue->former);
+        bind_new_name(bridge);
 }
 
 static void on_declared(void *bridge, const struct end_reply *reply)
@@ -345,7 +430,7 @@ static void on_declared(void *bridge, const struct end_reply *reply)
         return;
     snprintf(queue->refusal, sizeof queue->refusal, "%.*s", STR_ARG(reply->text));
     if (queue->is_renamed && reply->code == 0)
-        bind_own_name(bridge, queue->former);
+        bind_new_name(bridge);
     else if (queue->is_renamed)
         try_counting(bridge, queue->name, on_counted_after_rename);
     else if (reply->code == 0)
@@ -385,7 +470,7 @@ void upstream_queue_declare(struct bridge *bridge, end_replied *then)
     struct upstream_queue *queue = queue_of(bridge);
 
     queue->then = then;
-    if (queue->former[0] != '\0')
+    if (queue->former[0] != '\0' && !is_former_forbidden(queue))
         try_counting(bridge, queue->former, on_former_counted);
     else
         declare_own_name(bridge);

@@ -36,9 +36,11 @@ struct upstream_queue {
     bool
         lacks_room; /* `name` could not be made, perhaps because the lock took the last free queue. */
     char refusal[END_ERROR_MAX]; /* The upstream has refused to declare `name` with this text. */
-    struct end_reply outdated;   /* It has the counts of `name` after that refusal. */
-    uint32_t attempts;           /* counts the reconnections since the last step */
-    uint64_t started_ms;         /* The link began to consume then. */
+    /* The link's user was refused access to this queue of a former cluster name, or to its collectors. It is "" otherwise. */
+    char refused[256];
+    struct end_reply outdated; /* It has the counts of `name` after that refusal. */
+    uint32_t attempts;         /* counts the reconnections since the last step */
+    uint64_t started_ms;       /* The link began to consume then. */
     uint64_t delivered_ms;
     uint64_t
         awaits_rival_ms; /* Until then, a recalled link waits for its queue's consumer to go. */
