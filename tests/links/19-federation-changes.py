@@ -282,6 +282,32 @@ def a_renamed_cluster_moves_to_its_new_queue():
 
 
 @check
+def but_leaves_the_old_one_to_a_cluster_that_keeps_the_name():
+    up, down, _ = linked()
+    with start_ours() as broker:
+        ctl(broker, "set_cluster_name", "ours")
+        twin = listen(Site(broker, down.vhost))
+        twin.set("federation-upstream", "up", uri=up.uri)
+        (link,) = twin.federate("^x$")
+        ctl(broker, "set_cluster_name", "twin")
+        until(lambda: name_for(down, "twin") in upstream_queues(up), "the new queue")
+        twin.links(1)
+        up.fill("k", numbers(20), "x")
+        eq(down.bodies("out", 20), numbers(20))
+        until(lambda: b"is left to its other consumer" in broker.log(), "the warning", 3 * SLOW)
+        eq(twin.bodies("out", 20), numbers(20))
+        until(lambda: "former" not in twin.claim(link), "the claim without the old queue")
+        eq(ours.halt(), [])
+        eq(broker.halt(), [])
+        broker.start()
+        up.fill("k", numbers(20), "x")
+        eq(twin.bodies("out", 20), numbers(20))
+        ours.start()
+        eq(down.bodies("out", 20), numbers(20))
+    down.api.delete(f"/vhosts/{down.vhost}")
+
+
+@check
 def also_if_its_upstream_is_redefined_at_the_same_time():
     up, down, cable = linked()
     with cable.unplugged():

@@ -77,7 +77,10 @@ static void consume(struct bridge *bridge)
         .queue = upstream_queue_source(&exchange_link_of(bridge)->queue),
         .no_ack = bridge->mover.mode == ACK_NEVER};
 
-    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, on_consuming);
+    if (upstream_queue_awaits_rival(&exchange_link_of(bridge)->queue))
+        end_then(bridge->mover.source, on_consuming);
+    else
+        end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, on_consuming);
 }
 
 /* ---- setting up, last step first ---- */
@@ -123,7 +126,7 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
         mirror_bindings(bridge);
     end_ask(upstream, AMQP_QUEUE_BIND, &bind, NULL);
     mirror_bindings(bridge);
-    if (self->queue.is_renamed)
+    if (self->queue.is_renamed && !upstream_queue_awaits_rival(&self->queue))
         delete_former_collectors(self);
     delete_collector(upstream, self->old_collector);
     if (!self->is_lock_forbidden)
@@ -218,13 +221,15 @@ static void ensure_exchange(struct exchange_link *self, const struct exchange *l
 /* A predecessor on this node may have been followed by a link on another one, so the claim is preferred. */
 static void recall_queue(struct exchange_link *self)
 {
-    const struct bridge *bridge = &self->link.bridge;
+    struct bridge *bridge = &self->link.bridge;
     struct upstream_claim claim;
 
     if (upstream_claim_find(bridge_broker(bridge)->node, bridge->id, &claim))
         upstream_claim_recall(&claim, &self->queue);
     else
         queue_cleanup_hand_over(self);
+    if (self->queue.was_used)
+        former_queue_note_lost_connection(bridge);
     upstream_claim_store(self);
 }
 

@@ -2,7 +2,7 @@
 /* A substitute is found at the upstream, so its replacement survives a restart. A former cluster name is in the link's claim. */
 #include "links/run/upstream_queue.h"
 
-#include "links/run/exchange_link.h"
+#include "links/run/former_queue.h"
 
 #include <stdio.h>
 
@@ -13,12 +13,8 @@
 #define FIRST_PAUSE_MS 100U
 /* After so many attempts, which take 3 s, the bound queue no longer waits for the former one. */
 #define ATTEMPTS_IN_ORDER 5U
-/* After 25 s, a queue with a former name is left to the other cluster that consumes from it. */
-#define ATTEMPTS_TO_RENAME 8U
 /* After 30 minutes, the link no longer reconnects for a replacement. */
 #define ATTEMPTS_MAX 14U
-/* After a restart or a move, the link's former connection may still consume from its queue. The link waits this long for that to end. */
-#define RIVAL_MS 30000U
 
 static struct upstream_queue *queue_of(struct bridge *bridge)
 {
@@ -52,6 +48,7 @@ static void set_former(struct upstream_queue *queue, const char *name)
     snprintf(queue->former, sizeof queue->former, "%s", name);
     queue->reads_former = name[0] != '\0';
     queue->is_renamed = queue->is_former_quiet = false;
+    queue->rival_seen_ms = 0;
     queue->attempts = 0;
 }
 
@@ -115,14 +112,19 @@ static void adopt_cluster_name(struct bridge *bridge, bool empties_present_queue
     finish(bridge);
 }
 
+static void warn_of_rival(const char *name)
+{
+    log_to(LOG_FEDERATION, LOG_WARN,
+           "The upstream's queue '%s' is left to its other consumer, although it has this "
+           "cluster's former name",
+           name);
+}
+
 static void leave_to_other_consumer(struct bridge *bridge)
 {
     struct upstream_queue *queue = queue_of(bridge);
 
-    log_to(LOG_FEDERATION, LOG_WARN,
-           "The upstream's queue '%s' is left to its other consumer, although it has this "
-           "cluster's former name",
-           queue->name);
+    warn_of_rival(queue->name);
     set_former(queue, "");
     adopt_cluster_name(bridge, false);
 }
@@ -155,14 +157,8 @@ static void leave_forbidden_name(struct bridge *bridge)
 
 static void on_counted_before_rename(void *bridge, const struct end_reply *reply)
 {
-    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
-        return;
-    if (reply->consumer_count == 0)
+    if (!has_failed(bridge, reply, AMQP_NOT_FOUND))
         adopt_cluster_name(bridge, reply->code == 0);
-    else if (queue_of(bridge)->attempts < ATTEMPTS_TO_RENAME)
-        finish(bridge);
-    else
-        leave_to_other_consumer(bridge);
 }
 
 /* The link goes on under the former name, as if it had never stopped, and then follows the rename. But its node may be a copy
@@ -176,7 +172,7 @@ static void on_counted_after_recall(void *context, const struct end_reply *reply
     if (has_failed(bridge, reply, AMQP_NOT_FOUND))
         return;
     if (queue->awaits_rival_ms == 0)
-        queue->awaits_rival_ms = now_ms + RIVAL_MS;
+        queue->awaits_rival_ms = now_ms + FORMER_QUEUE_LINGER_MS;
     if (reply->code != 0 && queue->former[0] == '\0')
         adopt_cluster_name(bridge, false);
     else if (reply->consumer_count == 0)
@@ -185,7 +181,7 @@ static void on_counted_after_recall(void *context, const struct end_reply *reply
         end_fail(bridge->mover.source,
                  "the queue with this cluster's former name has another consumer; the link waits "
                  "%u s for that consumer to go",
-                 RIVAL_MS / 1000);
+                 FORMER_QUEUE_LINGER_MS / 1000);
     else
         leave_to_other_consumer(bridge);
 }
@@ -459,7 +455,12 @@ static void on_former_counted(void *context, const struct end_reply *reply)
                 &(struct amqp_queue_delete){.queue = str_from_c(queue->former)}, NULL);
     if (reply->consumer_count == 0)
         queue->attempts = 0;
-    queue->reads_former = queue->attempts < ATTEMPTS_IN_ORDER;
+    if (queue->is_renamed && former_queue_has_rival(bridge, reply->consumer_count)) {
+        warn_of_rival(queue->former);
+        is_done = true;
+    }
+    queue->reads_former = queue->is_renamed ? !upstream_queue_awaits_rival(queue)
+                                            : queue->attempts < ATTEMPTS_IN_ORDER;
     if (is_done || reply->code != 0)
         set_former(queue, "");
     declare_own_name(bridge);
@@ -501,6 +502,9 @@ void upstream_queue_tick(struct bridge *bridge)
     const struct mover *mover = &bridge->mover;
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
+    former_queue_watch(bridge);
+    if (bridge->state != BRIDGE_RUNNING || upstream_queue_awaits_rival(queue))
+        return;
     if (mover->is_source_idle || mover->source->is_paused || mover->source->partial_bytes > 0 ||
         mover_unsettled(mover) > 0 ||
         now_ms < queue->started_ms + ((uint64_t)FIRST_PAUSE_MS << queue->attempts) ||

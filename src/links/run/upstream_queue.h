@@ -44,8 +44,18 @@ struct upstream_queue {
     uint64_t delivered_ms;
     uint64_t
         awaits_rival_ms; /* Until then, a recalled link waits for its queue's consumer to go. */
+    /* These three belong to former_queue.h. */
+    uint64_t rival_seen_ms;    /* Since then `former` has had another consumer. 0: it has none */
+    uint64_t lingers_until_ms; /* Until then a lost connection of the link may still consume. */
+    uint64_t counted_ms;       /* The running link last counted the consumers of `former` then. */
     end_replied *then;
 };
+
+/* While this is true, the link consumes nothing, and leaves `former` and its collectors alone. */
+static inline bool upstream_queue_awaits_rival(const struct upstream_queue *queue)
+{
+    return queue->rival_seen_ms != 0;
+}
 
 /* A link with a new definition goes on with the replacement that its predecessor has begun or owes. */
 void upstream_queue_inherit(struct upstream_queue *queue, const struct upstream_queue *predecessor);
