@@ -379,12 +379,21 @@ def an_idle_queue_is_read_after_a_reconnection():
 
 
 @check
-def an_offset_that_nobody_asked_for_is_not_exported():
-    here, there, _, _ = shovel("stream", AMQP091)
-    move(here, there, ["a"], 1)
-    [row] = export_of(here, here.vhost)["parameters"]
-    eq((row["component"], row.get("stream_offset")), ("shovel", None))
-    here.delete_shovel()
+def an_offset_that_nobody_asked_for_is_exported_but_rewinds_no_shovel():
+    for source in AMQP091, AMQP10:
+        here, there, _, _ = shovel("stream", source)
+        move(here, there, ["a"], 1)
+        export = export_of(here, here.vhost)
+        eq([row.get("stream_offset", {}).get("value", {}).get("offset") for row in export["parameters"]], [1])
+        move(here, there, ["b"], 2)
+        here.api.post(f"/definitions/{here.vhost}", export)
+        eq(stored(here), [2])
+        here.delete_shovel()
+        until(lambda: not stored(here))
+        there.fill("in", ["c"])
+        here.api.post(f"/definitions/{here.vhost}", export)
+        eq(here.bodies("out", 2), ["b", "c"])
+        here.delete_shovel()
 
 
 def with_offset_parameters(export):

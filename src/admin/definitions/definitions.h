@@ -57,10 +57,11 @@ bool definitions_replace_offset(const struct node *node, const json_t *entry);
 void definitions_append_without_offset(json_t *entries, json_t *entry);
 
 /* A shovel that has moved nothing exports its start time instead of an offset. A time cannot be checked against a stream, so
- * it could skip the backlog of a shovel that has its own position here. Returns a shallow copy of the document without the
- * times of such shovels, which the caller owns. `vhost` is as for definitions_read. Any thread that is no shard. */
-json_t *definitions_without_start_times(const struct node *node, const struct str *vhost,
-                                        const json_t *document);
+ * it could skip the backlog of a shovel that has its own position here. A shovel without x-stream-offset also keeps its own
+ * offset, because each import would otherwise rewind it. Returns a shallow copy of the document without the positions of
+ * such shovels, which the caller owns. `vhost` is as for definitions_read. Any thread that is no shard. */
+json_t *definitions_without_stale_positions(const struct node *node, const struct str *vhost,
+                                            const json_t *document);
 
 /* Only the broker makes queues and exchanges with such a name, so they are neither imported nor exported. */
 static inline bool definitions_name_is_reserved(struct str name)

@@ -92,14 +92,6 @@ static bool is_of_migration(const struct setting *shovel)
            definition_says(definition, "internal_owner", "import-from");
 }
 
-/* The offset of a shovel without x-stream-offset is not exported, because each import would rewind that shovel. */
-static bool is_detected_offset(const struct setting *setting)
-{
-    return str_starts_with(setting->name, STR(COMPONENT_SHOVEL_OFFSET)) &&
-           definition_number(definition_bytes(setting->value, "value"), SHOVEL_OFFSET_DETECTED,
-                             0) != 0;
-}
-
 /* `vhost` NULL: of the node, or the reader knows it. */
 static void add_settings(json_t *rows, const struct setting_set *settings, enum setting_kind kind,
                          const struct str *vhost, describe_setting *describe)
@@ -178,7 +170,7 @@ static json_t *value_of(const struct setting *setting)
 
 static json_t *describe_global_parameter(const struct setting *setting)
 {
-    if (definitions_parameter_is_internal(setting->name) || is_detected_offset(setting))
+    if (definitions_parameter_is_internal(setting->name))
         return NULL;
     return json_pack("{s:o, s:o}", "name", json_of_text(setting->name), "value", value_of(setting));
 }
@@ -367,7 +359,7 @@ static void add_shovel_offsets(const struct rows *rows, size_t first,
             settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL_OFFSET),
                           json_text(json_object_get(row, "name")));
 
-        if (!offset || !definitions_entry_is_shovel(row) || is_detected_offset(offset))
+        if (!offset || !definitions_entry_is_shovel(row))
             continue;
         if (peers_have_older(rows->node, PEER_VERSION_0_12))
             add_row(rows, "parameters",

@@ -49,27 +49,27 @@ void definitions_append_without_offset(json_t *entries, json_t *entry)
 
 /* A stored offset of another source does not count, because the imported shovel will ignore it. Of two start
  * times, the earlier one is kept. */
-static bool replaces_offset_with_time(const struct node *node, struct str vhost,
-                                      const json_t *entry)
+static bool replaces_better_offset(const struct node *node, struct str vhost, const json_t *entry)
 {
     const struct setting *stored = find_replaced(node, vhost, entry);
     const json_t *member = json_object_get(entry, DEFINITIONS_SHOVEL_OFFSET);
     const json_t *value = json_object_get(member ? member : entry, "value");
     const json_t *since = json_object_get(value, "since");
+    bool has_offset = json_object_get(value, "offset") != NULL;
     struct str own;
 
-    if (!stored || !since || json_object_get(value, "offset"))
+    if (!stored || (has_offset ? !json_object_get(value, SHOVEL_OFFSET_DETECTED) : !since))
         return false;
     own = definition_bytes(stored->value, "value");
     if (json_integer_value(json_object_get(value, "source")) !=
         definition_number(own, "source", -1))
         return false;
     return definition_number(own, "offset", -1) >= 0 ||
-           definition_number(own, "since", 0) < json_integer_value(since);
+           (!has_offset && definition_number(own, "since", 0) < json_integer_value(since));
 }
 
-static json_t *without_start_times(const struct node *node, const struct str *vhost,
-                                   const json_t *entries)
+static json_t *without_stale_positions(const struct node *node, const struct str *vhost,
+                                       const json_t *entries)
 {
     json_t *kept = json_array();
     struct reclaim_pin pin;
@@ -78,7 +78,7 @@ static json_t *without_start_times(const struct node *node, const struct str *vh
     for (size_t i = 0; i < json_array_size(entries); i++) {
         json_t *entry = json_array_get(entries, i);
 
-        if (replaces_offset_with_time(
+        if (replaces_better_offset(
                 node, vhost ? *vhost : json_text(json_object_get(entry, "vhost")), entry))
             definitions_append_without_offset(kept, entry);
         else
@@ -88,8 +88,8 @@ static json_t *without_start_times(const struct node *node, const struct str *vh
     return kept;
 }
 
-json_t *definitions_without_start_times(const struct node *node, const struct str *vhost,
-                                        const json_t *document)
+json_t *definitions_without_stale_positions(const struct node *node, const struct str *vhost,
+                                            const json_t *document)
 {
     static const char *const keys[] = {"parameters", "global_parameters"};
     json_t *copy = json_copy((json_t *)document);
@@ -98,7 +98,7 @@ json_t *definitions_without_start_times(const struct node *node, const struct st
         const json_t *entries = json_object_get(document, keys[i]);
 
         if (json_is_array(entries))
-            json_object_set_new(copy, keys[i], without_start_times(node, vhost, entries));
+            json_object_set_new(copy, keys[i], without_stale_positions(node, vhost, entries));
     }
     return copy;
 }

@@ -122,7 +122,7 @@ static json_t *list_new_vhosts(const struct request *request)
 static void import(struct request *request, const struct str *vhost)
 {
     json_t *new_vhosts = list_new_vhosts(request);
-    json_t *document = definitions_without_start_times(request->node, vhost, request->body);
+    json_t *document = definitions_without_stale_positions(request->node, vhost, request->body);
     struct definitions definitions;
     int rc = 0;
 
