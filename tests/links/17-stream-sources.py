@@ -188,6 +188,37 @@ def a_shorter_stream_of_the_same_name_is_read():
     here.delete_shovel()
 
 
+FROM_FIRST = {"src_consumer_args": {"x-stream-offset": "first"}, "reconnect_delay": 1}
+
+
+def replace_stream(there, cable, bodies):
+    with cable.unplugged():
+        there.ch.rpc("queue.delete", queue="in")
+        there.fill(there.queue("in", x_queue_type="stream"), bodies)
+
+
+@check
+def a_shorter_stream_is_read_without_a_further_message():
+    shovels = [shovel("stream", source | FROM_FIRST) for source in (AMQP091, AMQP10)]
+    for here, there, cable, _ in shovels:
+        move(here, there, numbers(30), 30)
+        replace_stream(there, cable, ["a", "b"])
+    for here, *_ in shovels:
+        until(lambda: here.ch.count("out"), "the new stream", 60)
+        eq(here.bodies("out", 2), ["a", "b"])
+        here.delete_shovel()
+
+
+@only("tokkimq")
+def an_equal_message_at_the_offset_does_not_hide_a_new_stream():
+    here, there, cable, _ = shovel("stream", AMQP091 | FROM_FIRST)
+    move(here, there, ["old", "tick"], 2)
+    replace_stream(there, cable, ["new", "tick", "newer"])
+    eq([(message.body, message.props["headers"]) for message in here.take("out", 3)],
+       [(body, {"x-stream-offset": offset}) for offset, body in enumerate((b"new", b"tick", b"newer"))])
+    here.delete_shovel()
+
+
 @check
 def a_stream_that_is_replaced_before_the_last_offset_was_stored_is_read_whole():
     for source, count in itertools.product(DETECTED, (2, 50)):

@@ -295,7 +295,16 @@ static int64_t fingerprint_of(const struct bridge *bridge, struct str body,
     return bridge->amqp10_definition.len > 0 || bridge->stream_port != 0 ? -hash - 1 : hash;
 }
 
-/* Returns the time at which a local stream stored the message, or 0 if the stream does not tell it. The header with that time
+/* Returns whether the consumer gets STREAM_MARK, which AMQP 1.0 cannot carry. */
+static bool sends_mark(const struct bridge *bridge)
+{
+    const struct end *source = bridge->mover.source;
+
+    return source->is_local ||
+           (source->is_tokkimq && !source->is_amqp10 && bridge->plan.kind == &shovel_kind);
+}
+
+/* Returns the time at which a stream of TokkiMQ stored the message, or 0 if the stream does not tell it. The header with that time
  * is meant for the shovel alone, so this removes it from the parcel. */
 static int64_t take_written_time(struct stream_offset *offset, struct parcel *parcel)
 {
@@ -335,10 +344,11 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
 
 /* Returns true if only silence would show that the stream is shorter than the offset. A new filter may hide the mark, and
  * then silence shows nothing. */
-static bool must_await_mark(const struct stream_offset *offset, const struct end *source)
+static bool must_await_mark(const struct stream_offset *offset, const struct bridge *bridge)
 {
     return offset->mark.offset >= 0 && !offset->has_new_filter && !offset->is_in_doubt &&
-           (source->is_local ? offset->is_imported : offset->is_presumed && !source->is_tokkimq);
+           (bridge->mover.source->is_local ? offset->is_imported
+                                           : bridge->plan.kind == &shovel_kind);
 }
 
 /* A shovel resumes at a message that it has received before, and that therefore passes its x-stream-filter. If the first
@@ -473,8 +483,8 @@ static bool is_ping_harmful(const struct end *source)
 }
 
 /* If a stream was replaced by a shorter one, RabbitMQ delivers nothing until it has reached the old offset. Answered requests
- * tell that from a silent network. A local stream that is shorter than an imported offset is silent too, if it is empty or
- * a 0.11 node serves it. */
+ * tell that from a silent network. A shorter stream of TokkiMQ is silent too if it is empty, if a 0.11 node serves it, or
+ * if it is read over AMQP 1.0. */
 static void await_mark(struct stream_offset *offset, struct bridge *bridge)
 {
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
@@ -602,7 +612,7 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
 {
     struct str given = definition_bytes(bridge->plan.definition, "src-consumer-args");
-    size_t room = given.len + MAX(2 * OFFSET_ENTRY_BYTES, STREAM_PROBE_BYTES_MAX);
+    size_t room = given.len + 2 * OFFSET_ENTRY_BYTES + STREAM_PROBE_BYTES_MAX;
     struct writer w;
 
     if (!has_offset(given) && !offset->detects_streams)
@@ -628,9 +638,10 @@ struct str stream_offset_begin(struct stream_offset *offset, struct bridge *brid
         table_put_i64(&w, OFFSET, first_wanted(offset));
     else if (offset->since_s != 0 && !offset->is_in_doubt)
         put_age(offset, &w);
-    if (bridge->mover.source->is_local)
+    if (sends_mark(bridge))
         table_put_i64(&w, STR(STREAM_MARK), offset->next >= 0 ? offset->mark.offset : -1);
-    offset->polls_left = must_await_mark(offset, bridge->mover.source) ? MARK_POLLS : 0;
+    offset->polls_left = must_await_mark(offset, bridge) ? MARK_POLLS : 0;
+    offset->next_poll_ms = bridge_broker(bridge)->shard->now_ms + MARK_POLL_MS;
     bridge->mover.needs_delivery = offset->next < 0 && begins_at_end(given);
     if (offset->is_presumed)
         begin_presumed(offset, bridge, &w, given);
@@ -670,7 +681,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
         bridge->mover.needs_delivery = false;
         mover_update_flow(&bridge->mover);
     }
-    mark.written_ms = bridge->mover.source->is_local ? take_written_time(offset, parcel) : 0;
+    mark.written_ms = sends_mark(bridge) ? take_written_time(offset, parcel) : 0;
     if (content_props_parse(parcel->message.properties, &props) == 0 &&
         table_find_integer(props.headers, OFFSET, &mark.offset)) {
         mark.offset = MIN(mark.offset, INT64_MAX - 1);

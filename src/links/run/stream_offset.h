@@ -21,7 +21,7 @@ struct stream_offset {
     bool is_imported;
     bool has_new_filter; /* The consumer has a filter that `mark` is not known to pass. */
     uint64_t next_store_ms;
-    /* This removes STREAM_WRITTEN_HEADER from the deliveries of a local stream. */
+    /* This removes STREAM_WRITTEN_HEADER from the deliveries of a stream of TokkiMQ. */
     struct rewrite rewrite;
     /* A shovel that begins at the stream's end knows no offset before its first message, so it resumes by time. All these
      * times are of our own clock, in seconds since 1970. The source is only told the difference between two of them. */
