@@ -321,6 +321,24 @@ def also_if_its_upstream_is_redefined_at_the_same_time():
 
 
 @check
+def also_if_its_upstream_gets_a_new_name_at_the_same_time():
+    up, down, cable = linked()
+    with cable.unplugged():
+        up.fill("k", numbers(20), "x")
+        ctl(ours, "set_cluster_name", "renamed")
+        down.set("federation-upstream", "new", uri=up.through_cable, reconnect_delay=1)
+        down.api.put(f"/policies/{down.vhost}/federate", {**FOLLOWS_UP, "definition": {"federation-upstream-set": "all"}})
+        down.links(2, "error")
+        down.api.delete(f"/parameters/federation-upstream/{down.vhost}/up")
+        down.links(1, "error")
+    try:
+        down.expect_with_duplicates("out", numbers(20))
+        settles(up, down, "renamed")
+    finally:
+        ctl(ours, "set_cluster_name", "ours")
+
+
+@check
 def also_if_it_is_renamed_before_its_link_has_run_since_a_crash():
     (up, down, cable), (half_up, half_down, half_cable) = linked(), halfway()
     down.await_claims()

@@ -218,7 +218,8 @@ static void ensure_exchange(struct exchange_link *self, const struct exchange *l
     end_ensure(self->link.bridge.mover.source, AMQP_EXCHANGE_DECLARE, &declare, NULL);
 }
 
-/* A predecessor on this node may have been followed by a link on another one, so the claim is preferred. */
+/* A predecessor on this node may have been followed by a link on another one, so the claim is preferred. The link of a new
+ * upstream may start before its predecessor ends, so a link asks at each connection until it has used a queue. */
 static void recall_queue(struct exchange_link *self)
 {
     struct bridge *bridge = &self->link.bridge;
@@ -252,7 +253,7 @@ static void prepare(struct bridge *bridge)
         return;
     }
     self->next_check_ms = 0;
-    if (self->queue.cluster_name[0] == '\0')
+    if (!self->queue.was_used)
         recall_queue(self);
     ensure_exchange(self, exchange);
     upstream_queue_name(bridge, take_lock);

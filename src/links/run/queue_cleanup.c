@@ -250,6 +250,22 @@ static bool may_lag(const struct node *node)
     return node->agreed && (agreed_lacks_majority(node) || peers_are_ahead(node));
 }
 
+/* A successor that has inherited nothing knows only the queue with the cluster's present name. */
+static void leave_to_successor(struct queue_cleanup *self)
+{
+    const struct upstream_queue *queue = &self->queue;
+    bool has_former_name =
+        !str_equals(node_cluster_name(cleanup_node(self)), str_from_c(queue->cluster_name));
+
+    if (queue->was_used && (has_former_name || queue->is_renamed) && !self->is_handed_over &&
+        !self->is_link_wanted && !self->is_mode_never && !self->is_vetoed)
+        log_to(LOG_FEDERATION, LOG_WARN,
+               "The queue '%s' has this cluster's former name, and may have stayed at the upstream "
+               "%s; unless a link uses it, move its messages with a shovel, and delete it",
+               queue->is_renamed ? queue->former : queue->name, self->shown_uri);
+    finish(self, NULL);
+}
+
 static void go_on(struct queue_cleanup *self)
 {
     uint64_t age_ms = shard_of(self)->now_ms - self->started_ms;
@@ -258,7 +274,7 @@ static void go_on(struct queue_cleanup *self)
     if (self->keeps_queues && !self->end && age_ms < REMOTE_START_MS)
         wake_in(self, REMOTE_START_MS);
     else if (self->keeps_queues)
-        finish(self, NULL);
+        leave_to_successor(self);
     else if (self->end)
         await_upstream(self, "the upstream does not answer");
     else if (self->successor == SUCCESSOR_IS_DOWN && age_ms > PATIENCE_MS)
@@ -393,11 +409,12 @@ void queue_cleanup_hand_over(struct exchange_link *successor)
     const struct bridge *bridge = &successor->link.bridge;
 
     LIST_FOR_EACH (link, cleanups_of(bridge->host, bridge->plan.name)) {
-        const struct queue_cleanup *self = CONTAINER_OF(link, struct queue_cleanup, link);
+        struct queue_cleanup *self = CONTAINER_OF(link, struct queue_cleanup, link);
 
         if (cleanup_is_for_queue(self, bridge->plan.vhost, bridge->plan.name,
                                  successor->link.upstream_name, bridge->mover.source->vhost)) {
             upstream_queue_inherit(&successor->queue, &self->queue);
+            self->is_handed_over = true;
             return;
         }
     }

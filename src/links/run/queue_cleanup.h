@@ -17,7 +17,7 @@ void queue_cleanup_start(struct exchange_link *link);
 /* Each scan calls this for a claim whose link this host should have, but has not. */
 void queue_cleanup_resume(struct bridge_host *host, struct vhost *vhost,
                           const struct upstream_claim *claim);
-/* A link that connects for the first time learns what its predecessor on this node knew of their queue. */
+/* A link that has not used a queue yet learns what its predecessor on this node knew of their queue. */
 void queue_cleanup_hand_over(struct exchange_link *link);
 /* The node stops, so the host's cleanups end and leave their claims. */
 void queue_cleanups_stop(struct bridge_host *host);

@@ -36,11 +36,12 @@ struct queue_cleanup {
     struct str upstream_exchange;
     char upstream_cluster[CLUSTER_NAME_MAX + 1];
     char shown_uri[ADDRESS_SHOWN_MAX];
-    bool keeps_queues;  /* It only waits to hand over. */
-    bool is_mode_never; /* Its own link has resource-cleanup-mode never. */
-    bool is_vetoed;     /* The link of another upstream has that mode. */
-    bool is_late;       /* It was resumed, or has waited a minute for the upstream. */
-    bool counts_again;  /* One count without a consumer is not enough. */
+    bool keeps_queues;   /* It only waits to hand over. */
+    bool is_mode_never;  /* Its own link has resource-cleanup-mode never. */
+    bool is_vetoed;      /* The link of another upstream has that mode. */
+    bool is_late;        /* It was resumed, or has waited a minute for the upstream. */
+    bool counts_again;   /* One count without a consumer is not enough. */
+    bool is_handed_over; /* A successor has inherited `queue`. */
     bool has_ended;
     struct upstream_queue queue;
     char names[NAME_KINDS][256];
