@@ -308,6 +308,23 @@ def but_leaves_the_old_one_to_a_cluster_that_keeps_the_name():
 
 
 @check
+def and_uses_the_old_one_while_the_upstream_has_no_room():
+    up, down, cable = linked()
+    limit = f"/vhost-limits/{up.vhost}/max-queues"
+    up.api.put(limit, {"value": 1})
+    with cable.unplugged():
+        up.fill("k", numbers(20), "x")
+        ctl(ours, "set_cluster_name", "renamed")
+    try:
+        down.expect_with_duplicates("out", numbers(20))
+        with under_traffic(up, down):
+            up.api.delete(limit)
+        settles(up, down, "renamed")
+    finally:
+        ctl(ours, "set_cluster_name", "ours")
+
+
+@check
 def also_if_its_upstream_is_redefined_at_the_same_time():
     up, down, cable = linked()
     with cable.unplugged():

@@ -400,6 +400,22 @@ static void bind_new_name(struct bridge *bridge)
     bind_own_name(bridge, queue->former);
 }
 
+/* The former queue stays bound, so the link must not delete it, however quiet it is. */
+static void bind_former_queue(struct bridge *bridge)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (queue->attempts == ATTEMPTS_IN_ORDER)
+        log_to(
+            LOG_FEDERATION, LOG_WARN,
+            "The link goes on with the upstream's queue '%s', because it cannot declare one with "
+            "this cluster's new name: %s",
+            queue->former, queue->refusal);
+    memcpy(queue->bound, queue->former, sizeof queue->bound);
+    queue->is_former_quiet = false;
+    finish(bridge);
+}
+
 /* After a rename of the cluster, the upstream has refused the queue with the new name. If that exists with other arguments,
  * the link uses it as it is, because it replaces only one queue at a time. */
 static void on_counted_after_rename(void *context, const struct end_reply *reply)
@@ -410,10 +426,12 @@ static void on_counted_after_rename(void *context, const struct end_reply *reply
     if (has_failed(bridge, reply, AMQP_NOT_FOUND))
         return;
     queue->lacks_room = reply->code != 0;
-    if (queue->lacks_room)
+    if (!queue->lacks_room)
+        bind_new_name(bridge);
+    else if (upstream_queue_awaits_rival(queue) || is_former_forbidden(queue))
         end_fail(bridge->mover.source, "%s", queue->refusal);
     else
-        bind_new_name(bridge);
+        bind_former_queue(bridge);
 }
 
 static void on_declared(void *bridge, const struct end_reply *reply)
@@ -442,6 +460,11 @@ static void declare_own_name(struct bridge *bridge)
 
 /* ---- the former queue ---- */
 
+static bool is_former_bound(const struct upstream_queue *queue)
+{
+    return strcmp(queue->bound, queue->former) == 0;
+}
+
 static void on_former_counted(void *context, const struct end_reply *reply)
 {
     struct bridge *bridge = context;
@@ -453,7 +476,7 @@ static void on_former_counted(void *context, const struct end_reply *reply)
     if (is_done && !(queue->is_renamed && federation_keeps_resources(&bridge->plan)))
         end_ask(bridge->mover.source, AMQP_QUEUE_DELETE,
                 &(struct amqp_queue_delete){.queue = str_from_c(queue->former)}, NULL);
-    if (reply->consumer_count == 0)
+    if (reply->consumer_count == 0 && !is_former_bound(queue))
         queue->attempts = 0;
     if (queue->is_renamed && former_queue_has_rival(bridge, reply->consumer_count)) {
         warn_of_rival(queue->former);
@@ -511,7 +534,7 @@ void upstream_queue_tick(struct bridge *bridge)
         ((queue->reads_former || mover->mode == ACK_NEVER) &&
          now_ms < MAX(queue->started_ms, queue->delivered_ms) + QUIET_MS))
         return;
-    queue->is_former_quiet |= queue->reads_former;
+    queue->is_former_quiet |= queue->reads_former && !is_former_bound(queue);
     queue->attempts++;
     bridge_stop(bridge, BRIDGE_SWITCHES);
 }

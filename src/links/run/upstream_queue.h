@@ -22,9 +22,9 @@ struct bridge_plan;
 struct upstream_queue {
     char cluster_name[CLUSTER_NAME_MAX + 1]; /* `name` was made with it. */
     char name[UPSTREAM_QUEUE_NAME_MAX + 1];  /* It is the name that RabbitMQ would use. */
-    char bound[256];                         /* `name` or its substitute */
-    char former[256];                        /* It is "" if no queue remains to be emptied. */
-    bool is_renamed; /* `former` has another cluster name, and collectors of its own. */
+    char bound[256];  /* `name`, its substitute, or `former` if `name` lacks room */
+    char former[256]; /* It is "" if no queue remains to be emptied. */
+    bool is_renamed;  /* `former` has another cluster name, and collectors of its own. */
     bool
         is_former_quiet; /* `former` has been unbound, and has then delivered nothing for a while. */
     bool reads_former;
