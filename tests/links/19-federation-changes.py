@@ -344,7 +344,8 @@ def also_if_its_upstream_gets_a_new_name_at_the_same_time():
         up.fill("k", numbers(20), "x")
         ctl(ours, "set_cluster_name", "renamed")
         down.set("federation-upstream", "new", uri=up.through_cable, reconnect_delay=1)
-        down.api.put(f"/policies/{down.vhost}/federate", {**FOLLOWS_UP, "definition": {"federation-upstream-set": "all"}})
+        follows_all = {**FOLLOWS_UP, "definition": {"federation-upstream-set": "all"}}
+        down.api.put(f"/policies/{down.vhost}/federate", follows_all)
         down.links(2, "error")
         down.api.delete(f"/parameters/federation-upstream/{down.vhost}/up")
         down.links(1, "error")
