@@ -112,6 +112,7 @@ torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated one
 	TOKKI_FAULT_ROUNDS=100 TOKKI_FAULT_SECONDS=$(or $(FAULT_SECONDS),600) TOKKI_TEST_PATIENCE=30 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 1000 -v 02-life 30-faults 56-replicas
 	TOKKI_SEED=$$(date +%s) TOKKI_ROUNDS=10 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 4 -v 39-catching-up
 	TOKKI_LONG_WAITS=1 tests/run --bin $(BUILD)/release/tokkimq --suite cluster -v 47-queues-of-an-absent 84-findings
+	TOKKI_LONG_WAITS=1 tests/run --bin $(BUILD)/release/tokkimq --suite all -v mqtt/16-retained
 	TOKKI_LONG_WAITS=1 tests/run --bin $(BUILD)/release/tokkimq --suite page -v 44-cluster
 	@tools/build-commit $$(cd tools && python3 -Bc "import test_steps; print(test_steps.LAST_RELEASE)") $(BUILD)/old
 	TOKKI_PAIRS='$(or $(PAIRS),.)' TOKKI_OLD_BIN=$(abspath $(BUILD))/old/tokkimq tests/run --bin $(BUILD)/release/tokkimq --suite cluster -v 70-pairs

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 240
+# timeout: 300
 # Clients retain messages while etcd is down. Afterwards all nodes have the latest one of each topic.
+import os
 import signal
 import time
+from pathlib import Path
 
 from harness import PATIENCE, check, eq, until
 from mqtt_brokers import MqttNode, retained_figure, run
@@ -136,4 +138,19 @@ def nothing_stays_pending():
         eq(retained(node).keys() & {"qos1", "last", "dead"}, set())
 
 
+def the_notes_of_deletions_go():
+    def has_notes():
+        """The snapshot of a stop has the cluster's metadata."""
+        eq(c.halt(), [])
+        found = b"t.gone-at" in Path(c.data, "cluster.state").read_bytes()
+        c.start()
+        return found
+
+    assert has_notes()
+    time.sleep(75)  # They stay for a minute after the last node's return.
+    assert not has_notes()
+
+
+if os.environ.get("TOKKI_LONG_WAITS"):
+    check(the_notes_of_deletions_go)
 run(c, b, a)
