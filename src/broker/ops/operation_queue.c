@@ -252,7 +252,7 @@ static bool can_be_ephemeral(const struct queue_declare *declare, const struct n
 {
     return declare->exclusive && declare->is_server_named && ephemeral_is_possible(node) &&
            declare->arguments.len <= EPHEMERAL_ARGUMENTS_MAX &&
-           (!has_queue_limit(declare, node) || agreed_is_alone(node->agreed));
+           (!has_queue_limit(declare, node) || agreed_lacks_majority(node));
 }
 
 static void declare_propose(struct operation *operation, struct broker_shard *here)
