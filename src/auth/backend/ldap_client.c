@@ -71,6 +71,7 @@ struct ldap_client {
     pthread_mutex_t mutex;
     struct ldap_line *idle[IDLE_MAX]; /* under the mutex */
     uint32_t idle_count;
+    _Atomic bool has_made_handle;
 };
 
 /* An open connection.
@@ -366,6 +367,22 @@ static int start_tls(struct ldap_link *link)
     return shake_hands(link->line) ? LDAP_SUCCESS : LDAP_CONNECT_ERROR;
 }
 
+/* libldap sets up its global state with its first handle, and no other thread may use it meanwhile. */
+static int make_handle(struct ldap_client *client, int fd, LDAP **out)
+{
+    bool may_be_first = !atomic_load(&client->has_made_handle);
+    int rc;
+
+    if (may_be_first)
+        pthread_mutex_lock(&client->mutex);
+    rc = client->ldap.initialize(fd, LDAP_PROTO_TCP, NO_SERVER, out);
+    if (may_be_first) {
+        atomic_store(&client->has_made_handle, true);
+        pthread_mutex_unlock(&client->mutex);
+    }
+    return rc;
+}
+
 /* Takes `fd`, which is connected to server number `host`. The TLS handshake gets `timeout_ms`. */
 static int open_link(struct ldap_link *link, int fd, size_t host, uint32_t timeout_ms)
 {
@@ -380,7 +397,7 @@ static int open_link(struct ldap_link *link, int fd, size_t host, uint32_t timeo
     fd = socket_make_blocking(fd, client->settings.timeout_ms);
     if (fd < 0)
         return fail(link, LDAP_SERVER_DOWN);
-    rc = ldap->initialize(fd, LDAP_PROTO_TCP, NO_SERVER, &handle);
+    rc = make_handle(client, fd, &handle);
     if (rc != LDAP_SUCCESS) {
         close(fd);
         return fail(link, rc);
