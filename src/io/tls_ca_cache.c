@@ -33,7 +33,7 @@ void tls_ca_cache_free(struct tls_ca_cache *cache)
     mem_free(cache);
 }
 
-/* A copy can keep the time of modification, but not that of the last change. */
+/* This compares ctime, because a file that `cp -p` has replaced can have the same mtime as before. */
 static bool is_unchanged(const struct stat *before, const struct stat *now)
 {
     return before->st_dev == now->st_dev && before->st_ino == now->st_ino &&

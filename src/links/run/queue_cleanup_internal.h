@@ -86,7 +86,7 @@ void cleanup_add_ended(const struct ended_link *ended);
 bool cleanup_is_for_queue(const struct queue_cleanup *self, const struct vhost *vhost,
                           struct str exchange, struct str upstream_exchange,
                           const char *upstream_vhost);
-/* Sets `successor` and `is_link_wanted`, and returns the former. */
+/* Looks for a link that may use the cleanup's queue, and returns what is known of it. Sets `successor` and `is_link_wanted`. */
 enum successor cleanup_find_successor(struct queue_cleanup *self);
 /* Does the same, and sets `keeps_queues` for good if another link is known to need the queues, even if that link ends. */
 void cleanup_look_at_other_links(struct queue_cleanup *self);

@@ -51,7 +51,8 @@ struct upstream_queue {
     end_replied *then;
 };
 
-/* While this is true, the link consumes nothing, and leaves `former` and its collectors alone. */
+/* Returns true while the queue with the cluster's former name has another consumer, which may be another cluster's link. This
+ * link then consumes nothing, and leaves that queue and its bindings alone. */
 static inline bool upstream_queue_awaits_rival(const struct upstream_queue *queue)
 {
     return queue->rival_seen_ms != 0;

@@ -5,7 +5,7 @@
 
 #include "proto/mqtt/conn/session.h"
 
-/* Without a majority no record can be written. A clean session has no messages that two nodes could disagree about, so its
+/* Without a majority no record can be agreed. A clean session has no messages that two nodes could disagree about, so its
  * client connects all the same, and the record follows when the majority is back. Of two nodes that have admitted the same
  * client id meanwhile, the one with the older connection then gives up.
  *

@@ -127,7 +127,7 @@ static uint64_t run_of(const struct node *node)
     return stored_run(node->run);
 }
 
-/* The caller frees the result. */
+/* Returns the value of the setting for one piece of a retained message. The caller frees it. */
 static struct str write_piece(struct broker_shard *here, const struct retained_facts *facts,
                               uint64_t time_ms, struct str data)
 {

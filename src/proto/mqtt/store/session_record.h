@@ -57,7 +57,8 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
 void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
                                   struct str session_key, const struct session_record *record,
                                   const struct operation *operation);
-/* Deletes the pending record if it no longer counts. Thread: the session's shard, so that no newer one is hit. */
+/* Deletes the pending record unless it is later than the cluster's record, and of the same home. Thread: the session's shard,
+ * so that the deletion cannot overtake a newer pending record. */
 void session_record_drop_outdated(struct broker_shard *here, const struct vhost *vhost,
                                   struct str session_key);
 /* Is the node in a cluster whose nodes all know guards (session_guard.h)? */
