@@ -78,10 +78,14 @@ static bool meets_burst(const struct flow *flow)
     return disk_budget_has_burst(flow_broker(flow)->node);
 }
 
+static bool is_protocol_congested(const struct flow *flow)
+{
+    return flow->ops->is_congested && flow->ops->is_congested(flow);
+}
+
 static bool is_congested(const struct flow *flow)
 {
-    return connection_is_congested(flow->connection) ||
-           (flow->ops->is_congested && flow->ops->is_congested(flow));
+    return connection_is_congested(flow->connection) || is_protocol_congested(flow);
 }
 
 /* Other connections have had their turn: go on with the input. */
@@ -183,11 +187,11 @@ uint32_t flow_alarms_for_rest(struct flow *flow)
 }
 
 /* A memory alarm blocks those who fill the memory first. Light publishers go on while the headroom lasts. */
-static uint32_t alarms_for(struct flow *flow)
+static uint32_t alarms_for(struct flow *flow, uint32_t passes)
 {
     const struct node *node = flow_broker(flow)->node;
     const struct limits *limits = node_limits(node);
-    uint32_t alarms = alarms_beyond(flow, flow->passes);
+    uint32_t alarms = alarms_beyond(flow, passes);
     uint64_t headroom = limits->alarm_headroom_bytes;
 
     if (UNLIKELY(headroom > 0) && recent_bytes(flow) < headroom / LIGHT_PART &&
@@ -204,7 +208,7 @@ bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
     if (flow->stops & STOP_ALARM)
         return true;
     flow->passes = (uint8_t)passes;
-    alarms = alarms_for(flow);
+    alarms = alarms_for(flow, passes);
     if (alarms == 0)
         return false;
     if (!flow->may_read_on)
@@ -217,7 +221,7 @@ bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
 
 static bool is_held_by_vhost_alone(struct flow *flow)
 {
-    uint32_t alarms = alarms_for(flow);
+    uint32_t alarms = alarms_for(flow, flow->passes);
 
     return alarms != 0 && !(alarms & ~ALARMS_OF_VHOST);
 }
@@ -318,6 +322,7 @@ void flow_check(struct flow *flow)
     count_for_disk(flow);
     if (flow->has_published || flow->may_be_congested) {
         flow->was_congested = is_congested(flow) || (flow->has_published && meets_burst(flow));
+        flow->is_paused_as_publisher = flow->was_congested && flow->has_published;
         if (UNLIKELY(flow->was_congested))
             flow_stop(flow, STOP_CONGESTION);
     }
@@ -337,6 +342,20 @@ void flow_check(struct flow *flow)
         rest(flow);
 }
 
+/* Returns true if an alarm of a node would hold any frame of this connection that brings a message. */
+static bool would_hold_every_publish(struct flow *flow)
+{
+    return UNLIKELY(flow_alarms(flow) != 0) && alarms_for(flow, ALARMS_OF_VHOST) != 0;
+}
+
+/* Congestion can last as long as an alarm, as when the store has no room to write. The alarm is then back-pressure enough
+ * for a publisher, and reading on lets the client acknowledge, learn that it is blocked, and be noticed when it leaves. */
+static bool alarm_replaces_pause(struct flow *flow)
+{
+    return flow->is_paused_as_publisher && !(flow->stops & STOP_ALARM) &&
+           would_hold_every_publish(flow) && !is_protocol_congested(flow);
+}
+
 void flow_unblock(struct flow *flow)
 {
     struct broker_shard *broker = flow_broker(flow);
@@ -350,8 +369,11 @@ void flow_unblock(struct flow *flow)
         tell_alarms(flow, 0);
         flow_go_on(flow, STOP_ALARM);
     }
-    if ((flow->stops & STOP_CONGESTION) && !is_congested(flow) && !meets_burst(flow))
+    if ((flow->stops & STOP_CONGESTION) &&
+        ((!is_congested(flow) && !meets_burst(flow)) || alarm_replaces_pause(flow))) {
+        flow->is_paused_as_publisher = false;
         flow_go_on(flow, STOP_CONGESTION);
+    }
     if (flow->may_read_on)
         review_reading_on(flow);
     if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
@@ -360,8 +382,10 @@ void flow_unblock(struct flow *flow)
 
 bool flow_postpones_read(struct flow *flow)
 {
-    if (flow->input_bytes < READ_MIN || flow->stops != 0 || LIKELY(!meets_burst(flow)))
+    if (flow->input_bytes < READ_MIN || flow->stops != 0 || LIKELY(!meets_burst(flow)) ||
+        would_hold_every_publish(flow))
         return false;
+    flow->is_paused_as_publisher = true;
     flow_stop(flow, STOP_CONGESTION);
     return true;
 }

@@ -78,6 +78,7 @@ struct flow {
     bool may_read_on;          /* past the frame that an alarm holds (flow_read_on) */
     bool is_resting;           /* `rest` is pending */
     bool is_publisher;         /* It has published at some time. */
+    bool is_paused_as_publisher; /* STOP_CONGESTION followed a read that brought a message. */
 
     /* The parser sets these for flow_check. */
     bool has_published;
