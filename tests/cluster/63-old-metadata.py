@@ -55,6 +55,7 @@ def refuses_and_keeps(node, queue, danger="would drop the messages"):
     os.remove(f"{node.data}/cluster.json")
     node.start()
     eq(node.take(queue), b"kept")
+    assert b"its cluster.json is gone" in node.log()[node.log_begin:]
 
 
 @check
@@ -196,6 +197,25 @@ def a_starting_node_notices_that_its_etcd_has_diverged():
 @check
 def so_does_a_running_node():
     diverge("mno", Node.freeze, Node.thaw)
+
+
+@check
+def a_node_warns_that_it_has_lost_its_message_store_but_not_after_a_reset():
+    a, b = map(Node, "pq")
+    b.join(a)
+    halt(b)
+    b.start()
+    assert b" is gone, so" not in b.log()
+    halt(b)
+    for name in os.listdir(b.data):
+        if name.startswith(("segment-", "checkpoint-", "newest-", "reserve-", "spare-", "tokkimq.format")):
+            os.remove(f"{b.data}/{name}")
+    b.start()
+    for command in "stop_app", "reset", "start_app":
+        b.ctl(command)
+    eq(b.log().count(b"its message store is gone"), 1)
+    assert b"its cluster.json is gone" not in b.log()
+    halt(b, a)
 
 
 main()

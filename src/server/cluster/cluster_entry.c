@@ -532,6 +532,7 @@ int cluster_life_enter(struct cluster_life *life, bool is_blank, bool (*goes_on)
 
     *seat = (struct cluster_seat){.cookie = life->door ? life->cookie : NULL};
     cluster_life_roll(life, &roll);
+    life_warn_of_lost_files(life, &roll, is_blank);
     if (!life->configuration->settings.node.is_witness) /* clients look in Consul, too */
         life->registration = registration_start(life_formation(life), life_name(life));
     if (roll.count == 0 && is_blank && life_formation(life)->backend) {

@@ -150,6 +150,9 @@ MUST_CHECK int life_put_founder(struct cluster_life *life, struct node *node);
 
 void life_warn_of_pair(const struct roll *roll);
 void life_warn_of_lone_witness(const struct cluster_life *life, const struct roll *roll);
+/* `is_blank` says that the data directory held no message store. */
+void life_warn_of_lost_files(const struct cluster_life *life, const struct roll *roll,
+                             bool is_blank);
 /* Give a "warning" to those of `nodes` (task_status) that an operator has to look at. `node` is NULL if it is stopped. */
 void life_add_warnings(struct cluster_life *life, const struct node *node, const struct roll *roll,
                        json_t *nodes);

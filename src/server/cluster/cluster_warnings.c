@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What cluster_status and the log warn of: a cluster of two nodes, a lone witness, a split cluster, an external etcd's outage, and sole copies. */
+/* What cluster_status and the log warn of: a cluster of two nodes, a lone witness, a split cluster, an external etcd's outage,
+ * lost files and sole copies. */
 #include "server/cluster/cluster_life_internal.h"
 
 #include "admin/api/node/unreplicated.h"
+#include "backup/directory.h"
 #include "base/log.h"
 #include "broker/metadata/agreed.h"
+#include "server/cluster/cluster_stamp.h"
 
 #include <string.h>
 
@@ -25,6 +28,26 @@ void life_warn_of_lone_witness(const struct cluster_life *life, const struct rol
         log_warn("this witness is in no cluster, and has no listeners for clients; let it join "
                  "one, or start it without --witness",
                  "%s", "");
+}
+
+/* A node writes its first stamp when it runs in a cluster, with its store and its roll, and only a reset removes it. */
+void life_warn_of_lost_files(const struct cluster_life *life, const struct roll *roll,
+                             bool is_blank)
+{
+    const char *directory = life_directory(life);
+
+    if (!directory_has(directory, CLUSTER_STAMP_FILE))
+        return;
+    if (roll->count == 0 && !is_blank)
+        log_warn("this node was in a cluster, but its cluster.json is gone, so it starts alone. "
+                 "Other nodes' queues look empty here, and what clients send here can be lost when "
+                 "it rejoins. Unless that is intended, stop it and put the file back",
+                 "path='%s'", directory);
+    else if (roll->count > 0 && is_blank)
+        log_warn("this node has its cluster's files, but its message store is gone, so its "
+                 "unreplicated queues start empty. If the store's files still exist, stop the node "
+                 "and restore the whole data directory",
+                 "path='%s'", directory);
 }
 
 /* It does not run in this cluster, whatever it says of itself. */
