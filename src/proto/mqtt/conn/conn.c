@@ -153,6 +153,18 @@ static COLD bool is_held(struct mqtt_conn *conn, const struct mqtt_packet *packe
                : flow_holds_publish(flow);
 }
 
+/* A SUBSCRIBE copies retained messages, so an alarm can hold it in the middle. */
+static size_t parse_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet,
+                              struct str input)
+{
+    int rc = handle(conn, packet);
+
+    if (rc == ERR_AGAIN && (conn->client.flow.stops & STOP_ALARM))
+        return overtake_held(conn, input);
+    conn->held_bytes = 0;
+    return rc == 0 ? packet->size : 0;
+}
+
 static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -178,6 +190,8 @@ static HOT size_t on_parse(struct client *client, struct str input)
         conn->held_bytes = 0;
         client->flow.has_published = true;
     }
+    if (UNLIKELY(packet.type == MQTT_SUBSCRIBE) && rc == 0)
+        return parse_subscribe(conn, &packet, input);
     if (rc == 0 && handle(conn, &packet) == 0)
         return packet.size;
     if (conn->retains_pending > 0)

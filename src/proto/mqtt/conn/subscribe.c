@@ -180,6 +180,14 @@ static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, size_t 
         usage->copied_in_alarm += bytes;
 }
 
+/* The copies themselves may have caused the alarm, so the client must get them while it waits. MQTT allows deliveries before
+ * the SUBACK, and the filter is complete by now. */
+static int deliver_during_alarm(struct mqtt_conn *conn)
+{
+    session_set_gate(&conn->channel, GATE_FLOW_STOPPED, false);
+    return ERR_AGAIN;
+}
+
 static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
     const struct queue_record *queue =
@@ -196,7 +204,7 @@ static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
         if (conn->client.flow.stops & (STOP_ALARM | STOP_CONGESTION))
             return ERR_AGAIN; /* the packet comes again when the connection is unblocked */
         if (!may_copy(conn, usage) && flow_holds_publish(&conn->client.flow))
-            return ERR_AGAIN;
+            return deliver_during_alarm(conn);
         if (bytes >= RETAINED_SLICE_BYTES)
             return mqtt_yield(conn);
         cost = RETAINED_COST + enqueue_one(conn, wish, &queue->ref, cursor_shortstr(&in));
@@ -207,6 +215,7 @@ static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
     mem_free(keys->data);
     *keys = (struct key_list){0};
     request->retained_sent = 0;
+    session_set_gate(&conn->channel, GATE_FLOW_STOPPED, true);
     return 0;
 }
 
@@ -418,6 +427,9 @@ int mqtt_on_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 
     if (!conn->request)
         return begin(conn, packet);
+    /* An acknowledgement that has overtaken this packet during an alarm may have begun a transaction. */
+    if (mqtt_qos2_has_transaction(conn->qos2))
+        return mqtt_yield(conn);
     cursor_bytes(&in, packet->body.len - conn->request->packet.filters.len);
     must_wait = read_wish(conn, &in, packet->type, &wish) == 0 &&
                 take_steps(conn, packet->type, &wish) == ERR_AGAIN;
