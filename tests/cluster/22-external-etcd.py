@@ -184,6 +184,7 @@ def an_etcd_that_starts_without_its_data_is_only_down():
         etcd.begin()
         for node in a, b:
             node.await_log("etcd has no data of this cluster")
+            node.await_log("start them all, and only then use force_boot")
             until(lambda: has_saved_metadata(node), "the saved metadata")
         status, _, answer = Api(a.http_port()).send("PUT", "/exchanges/%2F/later", {"type": "direct"})
         assert status == 503 and b"no data of this cluster" in answer, answer

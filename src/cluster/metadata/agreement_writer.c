@@ -314,8 +314,8 @@ static void note_trouble(struct agreement_etcd *agreement, int rc)
                  now.is_refusal ? refusal : etcd_error(agreement->writes));
     if (now.is_emptied)
         log_warn_rarely("etcd has no data of this cluster, so nothing can be declared or deleted. "
-                        "Bring its data back; if that is lost, stop all nodes, and start one after "
-                        "force_boot",
+                        "Bring its data back; if that is lost, stop all nodes, start them all, and "
+                        "only then use force_boot on one",
                         "prefix='%s'", agreement->settings.prefix);
     else if (now.is_refusal)
         log_warn_rarely("etcd refuses this node's requests: nothing can be declared or deleted; "

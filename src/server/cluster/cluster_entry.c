@@ -148,7 +148,8 @@ static void explain_missing_data(const struct cluster_life *life, char reason[ME
     snprintf(
         reason, MEMBER_ERROR_MAX,
         "etcd has no data of this cluster; %sif it has lost its data, start all nodes, and "
-        "use force_boot on one of them",
+        "use force_boot on one of them when all wait. Upgrade a node that exits instead, as "
+        "0.11.0 does, or the queues that only it knows are dropped",
         life_has_external_etcd(life)
             ? "check the endpoints, key_prefix and cluster_name of cluster_formation.etcd. Only "
             : "");
