@@ -16,13 +16,13 @@ void stop_guard_join(struct stop_guard *guard, const char *what, pthread_t threa
         return;
     if (!guard->process_ends(guard->context))
         log_warn("the node cannot stop yet, because some work does not end. Check whether its "
-                 "file system hangs; 'rabbitmqctl stop' ends the process without it",
+                 "file system or server hangs; 'rabbitmqctl stop' ends the process without it",
                  "work='%s'", what);
     while (!guard->process_ends(guard->context))
         if (thread_join_within(thread, LOOK_MS))
             return;
     log_warn("the node stops without some work that does not end; its own data is closed as "
-             "usual. Check whether the file system of that work hangs",
+             "usual. Check whether the file system or server of that work hangs",
              "work='%s'", what);
     pthread_detach(thread);
     guard->has_abandoned = true;

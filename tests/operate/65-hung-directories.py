@@ -124,6 +124,7 @@ def ask_aside(function, *arguments):
 def stop_with_tool(broker):
     broker.ctl("stop")
     eq(broker.await_end(STOP_PATIENCE), [])
+    assert b'node stopping reason="an administrator' in broker.log()
 
 
 @check
@@ -174,6 +175,29 @@ def a_node_stops_while_the_ca_file_of_a_backend_hangs():
         client.start_ok(user="app")
         until(lambda: count_hung_threads(broker) > 0, "the login hangs")
         eq(broker.halt(STOP_PATIENCE), [])
+
+
+@check
+def a_node_stops_while_a_request_waits_for_its_backend():
+    """A login gives up at once. The check of a permission cannot, and is abandoned."""
+    for hung_kind in "user", "vhost":
+        wake = threading.Event()
+
+        def answer(kind, _, hung_kind=hung_kind, wake=wake):
+            if kind == hung_kind:
+                wake.wait()
+            return "allow management" if kind == "user" else "allow"
+
+        service = LoginService(answer)
+        with Configured(starts=False) as broker:
+            conf = f"auth_backends.1 = internal\nauth_backends.2 = http\n{service.settings()}"
+            broker.write("rabbitmq.conf", f"{conf}auth_http.request_timeout = 600000\n")
+            broker.start()
+            ask_aside(Api(broker.http_port(), user="app").get, "/queues/%2F")
+            until(lambda service=service, hung_kind=hung_kind: hung_kind in dict(service.asked), "the question")
+            eq(broker.halt(STOP_PATIENCE), [])
+            assert hung_kind != "user" or b"stops without" not in broker.log()
+        wake.set()
 
 
 @check

@@ -4,6 +4,7 @@
 
 #include "admin/json/json.h"
 #include "auth/login/login.h"
+#include "base/err.h"
 #include "base/log.h"
 #include "base/logger/audit.h"
 #include "base/mem.h"
@@ -14,6 +15,8 @@
 
 /* The answer to a wrong password may wait for some seconds (auth/user/pace.h). */
 #define LOGIN_MS 60000U
+/* A login that waits for its backend looks at this interval whether the node is about to stop. */
+#define STOP_POLL_MS 200U
 
 /* ---- login ---- */
 
@@ -22,6 +25,7 @@ struct login_call {
     struct call call;
     struct node *node;
     struct login *login;
+    struct timer stop_poll; /* It runs while `login` does. */
     struct sockaddr_storage peer;
     struct str name; /* in `text` */
     struct str password;
@@ -59,11 +63,17 @@ static void audit_refusal(const struct node *node, const struct sockaddr_storage
                                        .outcome = AUDIT_REFUSED});
 }
 
+static struct shard *shard_of(const struct login_call *self)
+{
+    return self->node->brokers[CATALOG_SHARD]->shard;
+}
+
 static void on_login(void *context, struct str name, const struct identity *identity,
                      const char *reason)
 {
     struct login_call *self = context;
 
+    timer_stop(&shard_of(self)->timers, &self->stop_poll);
     if (identity) {
         self->identity = *identity;
         self->result = LOGIN_DONE;
@@ -80,6 +90,21 @@ static void on_login(void *context, struct str name, const struct identity *iden
     call_end(&self->call, 0);
 }
 
+/* The shards wait for this call before they end, but take no answer of a backend once they stop. So the call must end by
+ * itself. */
+static void on_stop_poll(struct timer *timer)
+{
+    struct login_call *self = CONTAINER_OF(timer, struct login_call, stop_poll);
+    struct shard *here = shard_of(self);
+
+    if (!atomic_load(&self->node->is_about_to_stop)) {
+        timer_start(&here->timers, timer, here->now_ms + STOP_POLL_MS);
+        return;
+    }
+    login_forget(self->login, "HTTP");
+    call_end(&self->call, ERR_STOPPED);
+}
+
 static void ask(struct call *call, struct shard *here)
 {
     struct login_call *self = CONTAINER_OF(call, struct login_call, call);
@@ -90,8 +115,9 @@ static void ask(struct call *call, struct shard *here)
                                           .is_over_http = true,
                                           .vhost = self->vhost};
 
-    /* The shard does not end before the call has, so nobody forgets the login. */
     self->login = login_start(self->node->logins, here, &request, on_login, self);
+    timer_init(&self->stop_poll, on_stop_poll);
+    timer_start(&here->timers, &self->stop_poll, here->now_ms + STOP_POLL_MS);
 }
 
 unsigned caller_tags_with_included(unsigned tags)
@@ -121,7 +147,7 @@ enum login_result caller_log_in(struct node *node, struct str name, struct str p
     self->name = str_place(name, &at);
     self->password = str_place(password, &at);
     self->vhost = str_place(vhost, &at);
-    rc = call_wait(&self->call, node->brokers[CATALOG_SHARD]->shard, ask, LOGIN_MS);
+    rc = call_wait(&self->call, shard_of(self), ask, LOGIN_MS);
     if (rc == -ETIMEDOUT)
         return LOGIN_IMPOSSIBLE; /* and `self` is the call's */
     if (rc == 0)

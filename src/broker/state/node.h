@@ -145,10 +145,11 @@ struct node {
      * whose queues are behind. */
     _Atomic uint64_t full_homes;
     _Atomic uint64_t homes_behind;
-    _Atomic uint32_t alarms;   /* enum alarm bits */
-    _Atomic bool has_failed;   /* the log: nothing is promised any more */
-    _Atomic bool is_drained;   /* under maintenance: no clients */
-    _Atomic bool ignores_disk; /* an administrator's wish: the alarm stays as it is */
+    _Atomic uint32_t alarms;       /* enum alarm bits */
+    _Atomic bool has_failed;       /* the log: nothing is promised any more */
+    _Atomic bool is_drained;       /* under maintenance: no clients */
+    _Atomic bool is_about_to_stop; /* Requests that wait for others are to give up. */
+    _Atomic bool ignores_disk;     /* an administrator's wish: the alarm stays as it is */
 };
 
 /* The last shard of a node with links. It has neither clients nor queues, but queues of other nodes look from here as if they

@@ -357,10 +357,11 @@ int served_node_start(const struct settings *settings, struct str name,
 
 void served_node_limit_waiting(const struct served_node *self)
 {
-    const struct node *node = self->node;
+    struct node *node = self->node;
 
     if (!node)
         return;
+    atomic_store(&node->is_about_to_stop, true);
     disk_limit_waiting(log_disk(node->log));
     disk_limit_waiting(log_disk(node->spill));
     if (node->settings.stream_disk)

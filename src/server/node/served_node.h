@@ -50,8 +50,8 @@ MUST_CHECK int served_node_start(const struct settings *settings, struct str nam
                                  const struct cluster_seat *seat, struct log *log,
                                  struct log *spill, const struct node_preparation *preparation,
                                  struct served_node *out, struct lines *errors);
-/* The node is about to stop, so its stores must not wait for descriptors without end: a request of an administrator that
- * waits for them would hold up the stop. It does nothing while no node runs. */
+/* The node is about to stop, so its stores must not wait for descriptors without end, nor HTTP logins for their backend: a
+ * request that waits for them would hold up the stop. It does nothing while no node runs. */
 void served_node_limit_waiting(const struct served_node *self);
 /* Returns the log's failure, or 0. If `guard` has abandoned a thread, the node's data is closed all the same, but its memory
  * and the lock of its directory stay until the process ends. */

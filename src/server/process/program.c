@@ -70,8 +70,9 @@ struct program {
     struct node_gate cluster_gate; /* counts the requests that use `cluster`'s etcd */
     struct certificate_watch certificates;
     struct stop_guard guard;
-    bool is_start_cancelled;   /* A signal has ended a wait of the start. */
-    _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
+    bool is_start_cancelled;     /* A signal has ended a wait of the start. */
+    _Atomic bool is_told_to_end; /* The next SIGTERM stands for an administrator's request. */
+    _Atomic bool must_restart;   /* the node cannot follow its cluster as it is */
     /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
     pthread_mutex_t http_mutex;
 
@@ -246,13 +247,15 @@ static _Noreturn void end_beside_abandoned(const struct program *program, int rc
 
 /* ---- wishes ---- */
 
-static int stop(struct program *program)
+#define ADMINISTRATORS_REQUEST "an administrator's request"
+
+static int stop(struct program *program, const char *reason)
 {
     int rc;
 
     if (!program->served.node)
         return 0;
-    log_info("node stopping", "reason=\"an administrator's request\"");
+    log_info("node stopping", "reason=\"%s\"", reason);
     rc = stop_node(program);
     if (program->guard.has_abandoned) { /* That happens only when a signal ends the process. */
         log_info("node stopped", "%s", "");
@@ -399,7 +402,7 @@ static int fulfil(struct program *program, enum node_wish wish, struct lines *re
     case WISH_DRILL:
         return promote(program, PROMOTION_DRILL, reasons);
     case WISH_STOP:
-        return stop(program);
+        return stop(program, ADMINISTRATORS_REQUEST);
     case WISH_START:
         return start(program, reasons);
     case WISH_RESET:
@@ -533,7 +536,7 @@ static void restart(struct program *program)
     struct lines reasons = {0};
 
     log_warn("restarting the node to reload the cluster's metadata from etcd", "%s", "");
-    if (stop(program) != 0 || start(program, &reasons) != 0)
+    if (stop(program, "outdated metadata") != 0 || start(program, &reasons) != 0)
         tell_failure(program, WISH_START, &reasons);
     lines_fini(&reasons);
 }
@@ -626,7 +629,7 @@ static bool hash_cookie(void *context, char hash[COOKIE_HASH_MAX])
 
 static void end_program(void *context)
 {
-    (void)context;
+    atomic_store(&((struct program *)context)->is_told_to_end, true);
     if (kill(getpid(), SIGTERM) != 0)
         log_error("cannot stop the program; stop its process yourself", "errno=%d", errno);
 }
@@ -714,6 +717,8 @@ static int serve(struct program *program)
     const char *reason = answer_signals(program);
     int rc = 0;
 
+    if (atomic_load(&program->is_told_to_end))
+        reason = ADMINISTRATORS_REQUEST;
     if (program->served.node && atomic_load(&program->served.node->has_failed))
         reason = "a storage failure"; /* node_fail has sent the signal. */
     log_info("node stopping", "reason=\"%s\"", reason);
