@@ -23,7 +23,7 @@ void client_describe(const struct connection *base, struct connection_descriptio
         .channels = base->session_count,
     };
     if (client->state == CLIENT_OPEN)
-        flow_describe(&client->flow, out);
+        flow_describe(&client->flow, false, out);
     client->ops->describe(client, out);
 }
 

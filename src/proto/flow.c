@@ -417,9 +417,9 @@ uint32_t flow_read_limit(const struct flow *flow)
                      : INPUT_READ_MAX;
 }
 
-void flow_describe(const struct flow *flow, struct connection_description *out)
+void flow_describe(const struct flow *flow, bool is_held, struct connection_description *out)
 {
-    if ((flow->stops & STOP_ALARM) || flow->may_read_on) {
+    if (is_held || (flow->stops & STOP_ALARM) || flow->may_read_on) {
         out->state = "blocked";
         out->blocked_ms = flow->blocked_ms;
     } else if (flow_alarms(flow) != 0) {

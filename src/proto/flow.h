@@ -188,8 +188,8 @@ void flow_set_output_full(struct flow *flow, bool is_full);
 MUST_CHECK bool flow_postpones_read(struct flow *flow);
 /* How many bytes the next read may take. */
 uint32_t flow_read_limit(const struct flow *flow);
-/* Fill `state` and `blocked_ms` of an open connection. */
-void flow_describe(const struct flow *flow, struct connection_description *out);
+/* Fill `state` and `blocked_ms` of an open connection. `is_held` says that an alarm holds a message that was already read. */
+void flow_describe(const struct flow *flow, bool is_held, struct connection_description *out);
 
 /* After each delivery. */
 static inline void flow_note_output(struct flow *flow, const struct stream *stream)

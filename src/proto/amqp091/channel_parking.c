@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/state/names.h"
+#include "proto/amqp091/conn_internal.h"
 #include "proto/amqp091/publish.h"
 
 /* An operation counts so much towards CONN_WORK_MAX. One read can hold 20,000 declarations. */
@@ -187,7 +188,11 @@ void channel_ask(struct amqp_channel *channel)
 
 static void on_pause_timer(struct timer *timer)
 {
-    on_known(CONTAINER_OF(timer, struct amqp_channel, pause_timer));
+    struct amqp_channel *channel = CONTAINER_OF(timer, struct amqp_channel, pause_timer);
+    struct amqp_conn *conn = channel->conn; /* The channel may end. */
+
+    on_known(channel);
+    conn_review_wait_for_room(conn);
 }
 
 void channel_await_resume(struct amqp_channel *channel)
@@ -218,6 +223,7 @@ void channel_stop_asking(struct amqp_channel *channel)
     channel->inquiry = NULL;
     channel->busy--;
     publish_postponed_drop(channel);
+    conn_review_wait_for_room(channel->conn);
 }
 
 /* ---- operations ---- */

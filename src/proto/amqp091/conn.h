@@ -94,6 +94,7 @@ struct amqp_conn {
     uint64_t received_seen;
     bool wants_cancel_notify; /* client capabilities */
     bool wants_blocked;
+    bool is_blocked; /* An alarm holds its messages; it was told so if it wants that. */
     bool wants_auth_close;
     bool takes_large_headers; /* even if they exceed frame_max */
     bool is_settled;          /* a queue operation was done: it stays on this shard */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What AMQP adds to flow control: connection.blocked, parked frames, gets under way. */
+#include "base/clock.h"
 #include "broker/limits/alarm.h"
 #include "broker/stats/sampler.h"
 #include "broker/limits/throttle.h"
@@ -38,8 +39,10 @@ static bool is_congested(const struct flow *flow)
 static void tell_alarms(struct flow *flow, uint32_t alarms)
 {
     struct amqp_conn *conn = CONTAINER_OF(flow, struct amqp_conn, flow);
+    bool is_news = conn->is_blocked != (alarms != 0);
 
-    if (!conn->wants_blocked)
+    conn->is_blocked = alarms != 0;
+    if (!is_news || !conn->wants_blocked)
         return;
     if (alarms != 0) {
         struct amqp_connection_blocked args = {.reason = str_from_c(alarm_reason(alarms))};
@@ -47,6 +50,20 @@ static void tell_alarms(struct flow *flow, uint32_t alarms)
     } else {
         conn_send(conn, 0, AMQP_CONNECTION_UNBLOCKED, NULL);
     }
+}
+
+void conn_review_wait_for_room(struct amqp_conn *conn)
+{
+    uint32_t alarms;
+    bool is_held;
+
+    if (conn->state != CONN_OPEN || (conn->flow.stops & STOP_ALARM))
+        return;
+    alarms = flow_alarms(&conn->flow);
+    is_held = (alarms & (ALARMS_OF_DISK | ALARM_FAR_DISK)) && conn_awaits_room(conn);
+    if (is_held && !conn->is_blocked)
+        conn->flow.blocked_ms = clock_wall_ms();
+    tell_alarms(&conn->flow, is_held ? alarms : 0);
 }
 
 static void output_has_room(struct flow *flow)

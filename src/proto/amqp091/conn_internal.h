@@ -55,5 +55,7 @@ void conn_move_now(struct amqp_conn *conn);
 
 /* Does a message or a commit wait for room on the disk? */
 bool conn_awaits_room(const struct amqp_conn *conn);
+/* During a disk alarm such a connection counts as blocked. Call this whenever a wait goes on or ends. */
+void conn_review_wait_for_room(struct amqp_conn *conn);
 
 #endif

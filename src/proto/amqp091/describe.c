@@ -36,7 +36,7 @@ void conn_describe(const struct connection *base, struct connection_description 
                         conn->channel_count * sizeof(struct amqp_channel),
     };
     if (conn->state == CONN_OPEN)
-        flow_describe(&conn->flow, out);
+        flow_describe(&conn->flow, conn->is_blocked, out);
 }
 
 void channel_describe(const struct session *session, struct session_description *out)
