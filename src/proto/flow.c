@@ -16,6 +16,8 @@
  * (bench/README.md). */
 #define READ_WHEN_BEHIND 128U
 #define READ_MIN (4U * 1024U)
+/* The reserve of the smallest message store takes a read of this size from each of some dozen publishers. */
+#define READ_NEAR_FULL_DISK (32U * 1024U)
 /* Of a connection that finishes its message (share_buffers.h). What it reads of the next one is too little to count. */
 #define READ_IN_TURN (SHARE_INCOMING_MIN / 2)
 
@@ -413,6 +415,8 @@ uint32_t flow_read_limit(const struct flow *flow)
         return has_turn(flow) || flow->pass != 0 ? READ_IN_TURN : READ_MIN;
     if (UNLIKELY(meets_burst(flow)))
         return READ_MIN;
+    if (UNLIKELY(queues->is_disk_nearly_full) && flow->is_publisher)
+        return READ_NEAR_FULL_DISK;
     return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
                      : INPUT_READ_MAX;
 }

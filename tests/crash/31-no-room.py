@@ -438,6 +438,58 @@ def large_writes_that_fit_take_turns():
         eq([one.body == large for one in take(site.ch, "work")], [True] * 4)
 
 
+@contextlib.contextmanager
+def flooding(site, size):
+    """Eight publishers send to the queue "work" as fast as the node takes it. Yields their channels."""
+    channels = [site.amqp() for _ in range(8)]
+    frames = codec.method_frame(1, "basic.publish", routing_key="work")
+    frames += codec.content_frames(1, bytes(size), PERSISTENT)
+
+    def publish(ch):
+        with contextlib.suppress(OSError):
+            while True:
+                ch.c.sock.sendall(frames)
+
+    threads = [threading.Thread(target=publish, args=(ch,), daemon=True) for ch in channels]
+    for thread in threads:
+        thread.start()
+    try:
+        yield channels
+    finally:
+        for ch, thread in zip(channels, threads, strict=True):
+            ch.c.sock.shutdown(2)
+            thread.join()
+
+
+@check
+def publishers_whose_large_messages_wait_for_room_are_told_of_the_alarm():
+    with Mount("tmpfs", "size=120m") as mount, Site(mount) as site:
+        with flooding(site, 8_000_000) as channels:
+            for ch in channels:
+                eq(ch.c.wait(0, "connection.blocked").reason, "low on disk")
+            until(lambda: site.ctl("list_connections", "state").count("blocked") == 8, "their state")
+            site.ch.rpc("queue.delete", queue="work")
+            for ch in channels:
+                ch.c.wait(0, "connection.unblocked")
+
+
+@check
+def a_flood_that_fills_the_disk_again_and_again_leaves_room_for_acknowledgements():
+    """The limit is so low that only the store's reserve helps. Once the consumer has caught up, writes are deferred."""
+    with small_volume("disk_free_limit.absolute = 1MB", options="size=80m") as site:
+        for _ in range(3):
+            with flooding(site, 100_000):
+                until(site.has_alarm, "the alarm", 4 * PATIENCE)
+                reader = site.amqp()
+                reader.rpc("basic.qos", prefetch_count=200)
+                reader.consume("work")
+                for _ in range(2000):
+                    reader.ack(reader.delivery().delivery_tag)
+            reader.c.end()
+            until(lambda: site.ch.rpc("queue.purge", queue="work").message_count == 0, "the last messages")
+            site.is_served_again()
+
+
 @check
 def a_close_does_not_overtake_a_message_that_waits_for_room():
     with small_volume("disk_free_limit.absolute = 0", "max_message_size = 100000000", options="size=96m") as site:

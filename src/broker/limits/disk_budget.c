@@ -18,6 +18,8 @@
 #define READ_BYTES MEBIBYTE
 /* The store's reserve takes the reads of fewer connections. */
 #define CROWD_CONNECTIONS 32U
+/* Publishers wait while the store has more to write than this part of its remaining room. */
+#define UNWRITTEN_PART 4U
 /* The disk is tight when it is this close to its alarm: the log needs a checkpoint before it gives files back. */
 #define MARGIN_BYTES (768 * MEBIBYTE)
 /* On a small volume the margin is this part of it, since the log's files are smaller there. */
@@ -118,12 +120,40 @@ void disk_budget_count_input(struct node *node, uint64_t bytes)
         budget_of(node)->input_bytes += MIN(bytes, READ_BYTES);
 }
 
+/* Returns the room that is left after the writes since the last measurement. */
+static uint64_t room_left(const struct node *node)
+{
+    const struct disk_budget *budget = budget_of(node);
+    uint64_t room_bytes = budget->room_bytes;
+    uint64_t written = log_write_counts(node->log).bytes - budget->written_bytes;
+
+    return room_bytes - MIN(room_bytes, written);
+}
+
+bool disk_budget_is_nearly_used_up(const struct node *node)
+{
+    return UNLIKELY(budget_of(node)->room_bytes < PLENTY_BYTES) &&
+           room_left(node) < CROWD_CONNECTIONS * READ_BYTES;
+}
+
+/* If the disk filled up now, the reserve would have to take all that is unwritten, and still have room for acknowledgements. */
+static bool outruns_room(const struct node *node)
+{
+    uint64_t unwritten = log_unwritten_bytes(node->log);
+
+    return unwritten > DISK_BUDGET_SMALL_BYTES && unwritten > room_left(node) / UNWRITTEN_PART;
+}
+
 bool disk_budget_has_burst(const struct node *node)
 {
     const struct disk_budget *budget = budget_of(node);
     uint64_t bytes;
 
-    if (LIKELY(!is_crowded(node)))
+    if (LIKELY(budget->room_bytes >= PLENTY_BYTES))
+        return false;
+    if (outruns_room(node))
+        return true;
+    if (!is_crowded(node))
         return false;
     bytes = budget->input_bytes + log_unwritten_bytes(node->log);
     return bytes > READ_BYTES && bytes > budget->room_bytes / 2;

@@ -46,9 +46,13 @@ uint64_t disk_budget_least_room(const struct node *node);
 
 /* Small writes need no grant, but those of hundreds of connections can together fill a small disk before its alarm.
  * So connections count what they publish, and wait while a burst has taken half of the room. A burst ends within two
- * measurements, unless the store is behind. Any thread. */
+ * measurements, unless the store is behind. Any number of connections also waits while the store is far behind for the
+ * room that it has left. Any thread. */
 void disk_budget_count_input(struct node *node, uint64_t bytes);
 bool disk_budget_has_burst(const struct node *node);
+/* Deferred writes, and what the shards read in one turn, count as unwritten only when they reach the store all at once.
+ * Returns true if they could take its remaining room. Any thread. */
+bool disk_budget_is_nearly_used_up(const struct node *node);
 
 /* The free space was measured, or is DISK_BUDGET_UNLIMITED. Thread: the disk watch's. */
 void disk_budget_renew(struct node *node, uint64_t free_bytes);

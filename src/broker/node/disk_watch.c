@@ -21,6 +21,10 @@
 
 /* RabbitMQ looks every 10 s, oftener when little is left. A disk takes gigabytes in that time. */
 #define LOOK_MS 500
+/* Between two looks the free space is checked so often that a disk of this speed cannot pass the limit unnoticed. */
+#define FAST_BYTES_PER_MS (2U * 1024U * 1024U)
+/* Two such glances are at least this far apart. */
+#define GLANCE_MIN_MS 10U
 /* This thread also counts open files, so often, but for a hundredth of its time at most. */
 #define COUNT_MS 5000U
 /* After this time the leaders of replicated queues give up on the disk, too. */
@@ -36,6 +40,9 @@ struct disk_watch {
     bool was_hung;
     bool were_streams_hung;
     uint64_t count_at_ms;
+    uint64_t look_at_ms;
+    /* The data directory had so much at the last look or glance. UINT64_MAX means unknown. */
+    uint64_t free_bytes;
     struct forecast forecast;
     struct memory_meter memory;
 };
@@ -83,10 +90,12 @@ static void look(struct disk_watch *watch)
                      "disk",
                      "path=%s error='%s'", watch->paths.data, err_text(rc));
         watch->has_complained = true;
+        watch->free_bytes = UINT64_MAX;
         disk_budget_renew(watch->node, DISK_BUDGET_UNLIMITED);
         return;
     }
     atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
+    watch->free_bytes = is_watched && volume.is_counted ? volume.free_bytes : UINT64_MAX;
     if (is_watched)
         set_alarm(watch, &volume);
     disk_budget_renew(watch->node,
@@ -157,11 +166,9 @@ static void count_files(struct disk_watch *watch)
     watch->count_at_ms = began_ms + MAX(COUNT_MS, 100 * (clock_mono_ms() - began_ms));
 }
 
-static uint32_t look_at_all(void *arg)
+static void look_at_all(struct disk_watch *watch)
 {
-    struct disk_watch *watch = arg;
-    uint64_t began_ms = clock_mono_ms();
-
+    watch->look_at_ms = clock_mono_ms() + LOOK_MS;
     report_hang(watch);
     report_hang_of_streams(watch);
     look(watch);
@@ -172,7 +179,46 @@ static uint32_t look_at_all(void *arg)
         archive_retry_threads(watch->node->archive);
     undo_adapt_window(watch->node);
     forecast_sample(&watch->forecast, watch->node);
-    return LOOK_MS - (uint32_t)MIN(clock_mono_ms() - began_ms, (uint64_t)LOOK_MS);
+}
+
+/* A glance only raises the alarm. Grants and forecasts count in looks, so those keep their interval. */
+static void glance(struct disk_watch *watch)
+{
+    struct volume_state volume;
+
+    if (atomic_load(&watch->node->ignores_disk) ||
+        volumes_look(watch->node, &watch->paths, &volume) != 0)
+        return;
+    watch->free_bytes = volume.is_counted ? volume.free_bytes : UINT64_MAX;
+    if (volume.lack == VOLUME_LACKS_NOTHING)
+        return;
+    atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
+    set_alarm(watch, &volume);
+    tell_stores(watch->node);
+}
+
+static uint64_t time_to_limit_ms(const struct disk_watch *watch)
+{
+    uint64_t limit_bytes = node_limits(watch->node)->disk_free_bytes;
+    uint64_t headroom_bytes = watch->free_bytes - MIN(watch->free_bytes, limit_bytes);
+
+    if (node_alarms(watch->node) & ALARMS_OF_DISK)
+        return UINT64_MAX;
+    return MAX(headroom_bytes / FAST_BYTES_PER_MS, (uint64_t)GLANCE_MIN_MS);
+}
+
+static uint32_t watch_once(void *arg)
+{
+    struct disk_watch *watch = arg;
+    uint64_t now_ms;
+
+    if (clock_mono_ms() >= watch->look_at_ms)
+        look_at_all(watch);
+    else
+        glance(watch);
+    now_ms = clock_mono_ms();
+    return (uint32_t)MIN(watch->look_at_ms - MIN(watch->look_at_ms, now_ms),
+                         time_to_limit_ms(watch));
 }
 
 int disk_watch_start(struct node *node, struct volume_paths paths, struct disk_watch **out)
@@ -183,7 +229,7 @@ int disk_watch_start(struct node *node, struct volume_paths paths, struct disk_w
     *watch = (struct disk_watch){.node = node, .paths = paths};
     look(watch); /* before the first publisher */
     look_at_memory(watch);
-    watch->chore = (struct chore){.name = "disk-watch", .run = look_at_all, .context = watch};
+    watch->chore = (struct chore){.name = "disk-watch", .run = watch_once, .context = watch};
     rc = chore_start(&watch->chore);
     if (rc != 0) {
         mem_free(watch);

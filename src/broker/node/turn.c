@@ -4,6 +4,7 @@
 
 #include "broker/commit/durable.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/disk_budget.h"
 #include "broker/metadata/agreed.h"
 #include "broker/node/catalog_turn.h"
 #include "broker/node/clock_watch.h"
@@ -23,6 +24,7 @@ static void on_awake(struct shard *shard)
     else
         reclaim_reader_online(broker->node->reclaim, shard->id);
     broker->is_reading = true;
+    broker->queues.is_disk_nearly_full = disk_budget_is_nearly_used_up(broker->node);
     clock_watch_look(broker);
     if (broker->node->agreed)
         agreed_catch_up(broker, catalog_turn);

@@ -118,14 +118,15 @@ static void set_space(struct log *log, int error)
     pthread_mutex_unlock(&log->mutex);
     if (!changed)
         return;
+    if (events
+            ->space) /* This comes first, because the writer may already be using up the reserve. */
+        events->space(events->context, is_low);
     if (is_low)
         log_warn("cannot preallocate the next segment of the message store: publishers are blocked "
                  "until this succeeds. Check the free disk space",
                  "error='%s'", err_text(error));
     else
         log_warn("the next segment of the message store is preallocated again", "%s", "");
-    if (events->space)
-        events->space(events->context, is_low);
     if (!is_low)
         checkpoint_copy_request(log);
 }

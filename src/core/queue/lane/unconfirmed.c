@@ -199,7 +199,7 @@ bool lane_take_ticket(struct lane *lane, uint64_t position, const struct message
     lane->queue->ticket = NULL;
     if (deferral_arrives(&all->deferral, position, now_ns) && ticket->may_defer &&
         has_one_lane(lane->queue) && all->deferred_bytes < DEFERRED_BYTES_MAX &&
-        all->items.count < ITEMS_MAX) {
+        all->items.count < ITEMS_MAX && !lane->host->is_disk_nearly_full) {
         *RING_PUSH(&all->items, struct awaited) = (struct awaited){*ticket, position, 0, now_ns};
         all->deferred_bytes += message->body_bytes;
         if (lane->deferred_from == NOTHING_DEFERRED)

@@ -147,10 +147,11 @@ struct queue_host {
     uint64_t dead_behind_changes; /* it rises whenever that list changes */
     uint32_t
         queues_behind; /* not 0: the streams are behind with their files, and all publishers wait */
-    struct list unmoved;     /* queues with entries in receive blocks, longest waiting first */
-    struct list unconfirmed; /* lanes that keep tickets (lane/unconfirmed.h) ... */
-    struct list on_disk;     /* ... and those of them that wait for the log, ... */
-    lsn_t confirmed_lsn;     /* ... which was durable up to here when they last looked */
+    struct list unmoved;      /* queues with entries in receive blocks, longest waiting first */
+    struct list unconfirmed;  /* lanes that keep tickets (lane/unconfirmed.h) ... */
+    struct list on_disk;      /* ... and those of them that wait for the log, ... */
+    lsn_t confirmed_lsn;      /* ... which was durable up to here when they last looked */
+    bool is_disk_nearly_full; /* The broker sets it each turn. It stops deferral of writes. */
     struct timer relocate_timer;
     struct {
         struct list backlogs;
