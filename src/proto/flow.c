@@ -16,7 +16,8 @@
  * (bench/README.md). */
 #define READ_WHEN_BEHIND 128U
 #define READ_MIN (4U * 1024U)
-/* The reserve of the smallest message store takes a read of this size from each of some dozen publishers. */
+/* On a nearly full disk, publishers are read in parts of this size. One such read from each of a few dozen publishers still
+ * fits into the files that the message store has preallocated (storage/log/reserve.h). */
 #define READ_NEAR_FULL_DISK (32U * 1024U)
 /* Of a connection that finishes its message (share_buffers.h). What it reads of the next one is too little to count. */
 #define READ_IN_TURN (SHARE_INCOMING_MIN / 2)
@@ -344,7 +345,8 @@ void flow_check(struct flow *flow)
         rest(flow);
 }
 
-/* Returns true if an alarm of a node would hold any frame of this connection that brings a message. */
+/* Returns true if a memory or disk alarm would block this connection at its next publish. A vhost's max-bytes does not
+ * count, because it lets transactions pass. */
 static bool would_hold_every_publish(struct flow *flow)
 {
     return UNLIKELY(flow_alarms(flow) != 0) && alarms_for(flow, ALARMS_OF_VHOST) != 0;

@@ -188,7 +188,8 @@ void flow_set_output_full(struct flow *flow, bool is_full);
 MUST_CHECK bool flow_postpones_read(struct flow *flow);
 /* How many bytes the next read may take. */
 uint32_t flow_read_limit(const struct flow *flow);
-/* Fill `state` and `blocked_ms` of an open connection. `is_held` says that an alarm holds a message that was already read. */
+/* Fills `state` and `blocked_ms` for listings. With `is_held`, the state is "blocked" although the socket is still read: the
+ * protocol keeps a message that waits for the end of a disk alarm. */
 void flow_describe(const struct flow *flow, bool is_held, struct connection_description *out);
 
 /* After each delivery. */

@@ -136,7 +136,8 @@ bool disk_budget_is_nearly_used_up(const struct node *node)
            room_left(node) < CROWD_CONNECTIONS * READ_BYTES;
 }
 
-/* If the disk filled up now, the reserve would have to take all that is unwritten, and still have room for acknowledgements. */
+/* Returns true if the store has too much left to write for its remaining room. Acknowledgements are written behind those
+ * messages, so nothing could free the disk if the messages did not fit. */
 static bool outruns_room(const struct node *node)
 {
     uint64_t unwritten = log_unwritten_bytes(node->log);

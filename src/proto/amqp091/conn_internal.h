@@ -55,7 +55,8 @@ void conn_move_now(struct amqp_conn *conn);
 
 /* Does a message or a commit wait for room on the disk? */
 bool conn_awaits_room(const struct amqp_conn *conn);
-/* During a disk alarm such a connection counts as blocked. Call this whenever a wait goes on or ends. */
+/* Sends connection.blocked if a message or commit waits for room during a disk alarm, and connection.unblocked afterwards.
+ * Call this after each retry of that message or commit, and when its channel ends. */
 void conn_review_wait_for_room(struct amqp_conn *conn);
 
 #endif

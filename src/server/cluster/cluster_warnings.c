@@ -30,7 +30,8 @@ void life_warn_of_lone_witness(const struct cluster_life *life, const struct rol
                  "%s", "");
 }
 
-/* A node writes its first stamp when it runs in a cluster, with its store and its roll, and only a reset removes it. */
+/* The file cluster.stamp proves that this directory once had both a message store and cluster.json: only a running member
+ * writes it, and a reset removes all three. */
 void life_warn_of_lost_files(const struct cluster_life *life, const struct roll *roll,
                              bool is_blank)
 {
