@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 # Users, vhosts, permissions, TLS, settings, listings and the plugin's switch.
-import itertools
-
 from certificates import Authority
 from login_service import LoginService
 from mqtt_brokers import *
@@ -308,23 +306,6 @@ def a_stop_publishes_the_wills_that_wait_for_max_bytes():
     heir = node.lasting("heir")
     eq(heir.receive().topic, "filler")
     eq({heir.receive().payload for _ in range(2)}, {b"leaving", b"staying"})
-    eq(node.halt(), [])
-
-
-@check
-def a_subscriber_gets_the_retained_copies_that_have_filled_its_vhost():
-    node = MqttNode(name="r")
-    publisher, topics = node.client(), sorted(f"{side}/{i}" for side in "ab" for i in range(60))
-    for topic in topics:
-        publisher.publish(topic, bytes(50_000), 2, retain=True)
-    node.api.put("/vhost-limits/%2F/max-bytes", {"value": 7_000_000})
-    for make_client, qos in itertools.product((node.client, node.lasting), range(3)):
-        reader = make_client()
-        reader.write(reader.subscribe_packet({"a/#": qos, "b/#": qos}))
-        eq(sorted(reader.receive().topic for _ in topics), topics)
-        eq(list(reader.wait(SUBACK).payload), [qos, qos])
-        reader.disconnect()
-        assert publisher.publish("elsewhere", "free again") < 0x80
     eq(node.halt(), [])
 
 

@@ -139,6 +139,14 @@ uint64_t share_allowance(const struct share *share)
     return MAX(memory_limit(share), ALLOWANCE_MIN);
 }
 
+uint64_t share_room(const struct share *share)
+{
+    uint64_t used_bytes = share->firm_bytes + share->bytes[SHARE_INCOMING];
+    uint64_t limit_bytes = share->limit_bytes;
+
+    return limit_bytes - MIN(used_bytes, limit_bytes);
+}
+
 /* Is a limit reached with so many more bytes in memory? */
 static bool is_full_with(const struct share *share, uint64_t bytes)
 {

@@ -25,6 +25,7 @@ sources += files(
   'conn/queues.c',
   'conn/request.c',
   'conn/resend.c',
+  'conn/retained_copies.c',
   'conn/session.c',
   'conn/session_majority.c',
   'conn/session_steps.c',

@@ -153,18 +153,6 @@ static COLD bool is_held(struct mqtt_conn *conn, const struct mqtt_packet *packe
                : flow_holds_publish(flow);
 }
 
-/* A SUBSCRIBE copies retained messages, so an alarm can hold it in the middle. */
-static size_t parse_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet,
-                              struct str input)
-{
-    int rc = handle(conn, packet);
-
-    if (rc == ERR_AGAIN && (conn->client.flow.stops & STOP_ALARM))
-        return overtake_held(conn, input);
-    conn->held_bytes = 0;
-    return rc == 0 ? packet->size : 0;
-}
-
 static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -190,8 +178,6 @@ static HOT size_t on_parse(struct client *client, struct str input)
         conn->held_bytes = 0;
         client->flow.has_published = true;
     }
-    if (UNLIKELY(packet.type == MQTT_SUBSCRIBE) && rc == 0)
-        return parse_subscribe(conn, &packet, input);
     if (rc == 0 && handle(conn, &packet) == 0)
         return packet.size;
     if (conn->retains_pending > 0)
@@ -210,6 +196,8 @@ static void flush(struct client *client)
         mqtt_outbox_flush(conn);
     }
     mqtt_qos2_commit(conn);
+    if (UNLIKELY(conn->copies != NULL) && client->state == CLIENT_OPEN)
+        mqtt_copies_continue(conn);
 }
 
 static void on_work(struct deferred *work, struct shard *shard)
@@ -319,14 +307,21 @@ static bool is_behind(const struct client *client)
 
 /* ---- begin and end ---- */
 
+static void end_subscribing(struct mqtt_conn *conn)
+{
+    mqtt_sys_end(conn);
+    mqtt_request_end(conn);
+    if (conn->copies)
+        mqtt_copies_end(conn);
+}
+
 /* The connection keeps its session, and so its will, until another one asks for the client id (session_steps.c): a
  * DISCONNECT may follow the publishes that wait. */
 static void stop_consuming(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
-    mqtt_sys_end(conn);
-    mqtt_request_end(conn);
+    end_subscribing(conn);
     client_stop_session(client, &conn->channel);
 }
 
@@ -334,8 +329,7 @@ static void on_end(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
-    mqtt_sys_end(conn);
-    mqtt_request_end(conn);
+    end_subscribing(conn);
     if (client->base.session_count > 0)
         client_close_session(client, &conn->channel);
 }

@@ -9,6 +9,7 @@
 #include "proto/mqtt/conn/acks.h"
 #include "proto/mqtt/conn/outbox.h"
 #include "proto/mqtt/conn/qos2.h"
+#include "proto/mqtt/conn/retained_copies.h"
 #include "proto/mqtt/conn/session.h"
 #include "proto/mqtt/store/filters.h"
 #include "proto/mqtt/store/quota.h"
@@ -32,10 +33,9 @@ struct mqtt_request {
 
     /* SUBSCRIBE, UNSUBSCRIBE */
     struct mqtt_subscribe
-        packet;               /* of `filters` only the length is valid: the bytes that are left */
-    struct key_list retained; /* for the filter in work ... */
-    size_t retained_sent;     /* ... and the bytes of this list that are done */
+        packet; /* of `filters` only the length is valid: the bytes that are left */
     bool was_subscribed;
+    bool wants_copies;   /* A filter has asked for retained messages. */
     bool has_met_outage; /* A filter was refused because a majority or a queue is down. */
     uint32_t answered;
     uint8_t reasons[];
@@ -76,7 +76,7 @@ struct mqtt_conn {
     uint16_t retained_ahead;   /* stored retained messages behind the PUBLISH in work */
     uint32_t held_bytes;       /* whole packets of the input that wait for an alarm to end */
     uint64_t retains_until_ms; /* Until then, more packets may wait behind a retained message. */
-    size_t copied_in_alarm;    /* bytes of retained messages */
+    struct mqtt_copy_pace copy_pace;
     struct mqtt_filters filters;
     struct mqtt_aliases received_aliases;
     struct mqtt_aliases sent_aliases;
@@ -84,6 +84,7 @@ struct mqtt_conn {
     struct mqtt_outbox *outbox; /* heap; NULL until mqtt_outbox_open */
     struct mqtt_qos2 *qos2;     /* heap; NULL until mqtt_qos2_open */
     struct mqtt_resend *resend; /* heap; NULL until mqtt_resend_ask */
+    struct mqtt_copies *copies; /* It is on the heap while retained messages are left to copy. */
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct client *client)

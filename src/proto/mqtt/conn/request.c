@@ -17,7 +17,6 @@ void mqtt_request_end(struct mqtt_conn *conn)
     if (!conn->request)
         return;
     str_free(conn->request->will);
-    mem_free(conn->request->retained.data);
     mem_free(conn->request);
     conn->request = NULL;
     session_set_gate(&conn->channel, GATE_FLOW_STOPPED, false);

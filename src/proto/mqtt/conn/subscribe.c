@@ -8,16 +8,7 @@
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/conn/sys.h"
-#include "proto/mqtt/store/message.h"
-#include "proto/mqtt/store/quota.h"
 
-/* Retained messages are copied for so many bytes in a turn; each counts at least RETAINED_COST. */
-#define RETAINED_SLICE_BYTES (256U * 1024U)
-#define RETAINED_COST 512U
-/* During an alarm a connection gets this much of them. Then it is blocked like a publisher. */
-#define RETAINED_ALARM_BYTES (1024U * 1024U)
-/* Copies for lasting sessions outlive the connection, so those of a vhost also have a limit together. */
-#define RETAINED_ALARM_VHOST_BYTES (8U * 1024U * 1024U)
 /* Of a SUBACK without its properties and reason codes. */
 #define SUBACK_BYTES 12U
 
@@ -101,122 +92,31 @@ static int unbind_queue(struct mqtt_conn *conn, const struct wish *wish)
     return set_binding(conn, wish, NULL);
 }
 
-/* ---- retained messages ----
- *
- * They go through the session's queue, so they get its flow control and durability. A subscriber binds and then reads
- * them; a publisher stores and then routes. So the subscriber never misses the newest one. */
+/* ---- retained messages ---- */
 
-static void on_found(struct operation *operation, struct broker_shard *here)
+static int check_copies(struct mqtt_conn *conn, const struct wish *wish)
 {
-    (void)here;
-    mqtt_conn_of(operation->context)->request->retained =
-        CONTAINER_OF(operation, struct retained_search, operation)->found;
-    client_go_on(operation->context);
+    (void)wish;
+    return mqtt_copies_check_room(conn, &conn->request->refusal);
 }
 
-static int find_retained(struct mqtt_conn *conn, const struct wish *wish)
+static int ask_for_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
-    struct retained_search search = {
-        .index = &conn->shard->service->retained,
-        .cursor = {.vhost = conn->channel.vhost, .pattern = wish->key}};
     uint8_t handling = wish->options.retain_handling;
 
     if (handling == MQTT_RETAINED_NEVER ||
         (handling == MQTT_RETAINED_IF_NEW && conn->request->was_subscribed) ||
         !conn->shard->settings->keeps_retained)
         return 0;
-    search.operation = client_operation(&conn->client, on_found);
-    retained_search_start(conn->client.broker, &search);
+    mqtt_copies_add(conn, wish->key, wish->spelling, wish->options.qos);
+    conn->request->wants_copies = true;
     return 0;
 }
 
-static bool matches_topic(const struct wish *wish, struct str topic, struct str key)
+static int copy_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
-    struct str long_key = mqtt_long_key(topic, key);
-    bool matches = mqtt_key_matches(wish->key, long_key.data ? long_key : key);
-
-    str_free(long_key);
-    return matches;
-}
-
-/* Returns its size. */
-static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
-                          const struct queue_ref *queue, struct str key)
-{
-    uint64_t ttl_ms;
-    struct str packed = retained_get(conn->client.broker, conn->channel.vhost, key, &ttl_ms);
-    struct mqtt_message message;
-
-    if (mqtt_message_unpack(packed, &message) && matches_topic(wish, message.topic, key)) {
-        struct message image = mqtt_message_image(conn->shard, &message, key,
-                                                  &(struct mqtt_marks){.retained_for = wish->key});
-        image.expires_ms = ttl_ms > 0 ? conn->client.broker->shard->now_ms + ttl_ms : 0;
-        conn->channel.is_confirming = false;
-        session_publish_to(&conn->channel, queue, 1, &image);
-    }
-    str_free(packed);
-    return packed.len;
-}
-
-/* Each SUBSCRIBE makes new copies, so a subscriber can fill memory and disk, too. */
-static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
-{
-    if (flow_alarms(&conn->client.flow) == 0) {
-        conn->copied_in_alarm = 0;
-        usage->copied_in_alarm = 0;
-    }
-    return conn->copied_in_alarm <= RETAINED_ALARM_BYTES &&
-           (conn->session->record.expiry_s == 0 ||
-            usage->copied_in_alarm <= RETAINED_ALARM_VHOST_BYTES);
-}
-
-static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, size_t bytes)
-{
-    conn->client.flow.may_be_congested = true;
-    if (flow_alarms(&conn->client.flow) == 0)
-        return;
-    conn->copied_in_alarm += bytes;
-    if (conn->session->record.expiry_s > 0)
-        usage->copied_in_alarm += bytes;
-}
-
-/* The copies themselves may have caused the alarm, so the client must get them while it waits. MQTT allows deliveries before
- * the SUBACK, and the filter is complete by now. */
-static int deliver_during_alarm(struct mqtt_conn *conn)
-{
-    session_set_gate(&conn->channel, GATE_FLOW_STOPPED, false);
-    return ERR_AGAIN;
-}
-
-static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
-{
-    const struct queue_record *queue =
-        mqtt_queue_find(conn->session, mqtt_queue_for(wish->options.qos));
-    struct mqtt_request *request = conn->request;
-    struct key_list *keys = &request->retained;
-    struct mqtt_usage *usage = mqtt_usage_of(conn->shard->service, conn->channel.vhost);
-    size_t bytes = 0;
-
-    while (queue && request->retained_sent < keys->len) {
-        struct cursor in =
-            cursor_of(keys->data + request->retained_sent, keys->len - request->retained_sent);
-        size_t cost;
-        if (conn->client.flow.stops & (STOP_ALARM | STOP_CONGESTION))
-            return ERR_AGAIN; /* the packet comes again when the connection is unblocked */
-        if (!may_copy(conn, usage) && flow_holds_publish(&conn->client.flow))
-            return deliver_during_alarm(conn);
-        if (bytes >= RETAINED_SLICE_BYTES)
-            return mqtt_yield(conn);
-        cost = RETAINED_COST + enqueue_one(conn, wish, &queue->ref, cursor_shortstr(&in));
-        request->retained_sent = keys->len - cursor_left(&in);
-        bytes += cost;
-        count_copy(conn, usage, cost);
-    }
-    mem_free(keys->data);
-    *keys = (struct key_list){0};
-    request->retained_sent = 0;
-    session_set_gate(&conn->channel, GATE_FLOW_STOPPED, true);
-    return 0;
+    (void)wish;
+    return mqtt_copies_make(conn);
 }
 
 /* ---- shared subscriptions ---- */
@@ -310,9 +210,9 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
 
 static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
 {
-    static wish_step *const subscribe[] = {check_filter, record_dots,   consume_queue,
-                                           bind_queue,   find_retained, enqueue_retained,
-                                           NULL};
+    static wish_step *const subscribe[] = {check_filter,  check_copies, record_dots,
+                                           consume_queue, bind_queue,   ask_for_retained,
+                                           copy_retained, NULL};
     static wish_step *const unsubscribe[] = {unbind_queue, NULL};
     static wish_step *const join[] = {check_filter, check_share, record_share, join_share, NULL};
     static wish_step *const leave[] = {cancel_share, leave_share, forget_share, NULL};
@@ -370,18 +270,30 @@ static void finish_wish(struct mqtt_conn *conn, enum mqtt_type type, const struc
     request->step = 0;
 }
 
-static void write_answer(struct mqtt_conn *conn, enum mqtt_type type)
+/* The copies of retained messages that are not made yet end with the connection. A persistent session that resumes does
+ * not subscribe again, so its SUBACK waits until all are in its queue. Deliveries before a SUBACK are allowed. */
+static bool awaits_copies(const struct mqtt_conn *conn)
+{
+    return conn->copies && conn->request->wants_copies && conn->session->record.expiry_s > 0;
+}
+
+static void write_answer(struct mqtt_conn *conn, enum mqtt_type type, bool may_wait)
 {
     const struct mqtt_request *request = conn->request;
     struct mqtt_ack ack = {.id = request->packet.id};
     size_t bytes = SUBACK_BYTES + request->answered;
     char room[MQTT_REASON_ROOM];
-    struct writer w = mqtt_output_begin(conn, bytes + sizeof room);
+    bool must_wait = may_wait && awaits_copies(conn);
+    struct writer w = must_wait ? writer_of(mem_alloc(bytes + sizeof room), bytes + sizeof room)
+                                : mqtt_output_begin(conn, bytes + sizeof room);
 
     if (conn->wants_reasons)
         ack.properties = mqtt_reason_string(conn, request->refusal.text, bytes, room);
     mqtt_write_suback(&w, conn->version, type, &ack, str_of(request->reasons, request->answered));
-    mqtt_output_end(conn, &w);
+    if (must_wait)
+        mqtt_copies_hold_answer(conn, str_of(w.start, writer_len(&w)));
+    else
+        mqtt_output_end(conn, &w);
 }
 
 /* Most clients subscribe once for each connection and never read the answer. So an outage ends the connection,
@@ -390,14 +302,15 @@ static void answer(struct mqtt_conn *conn, enum mqtt_type type)
 {
     const struct mqtt_request *request = conn->request;
     bool has_failed = request->has_met_outage && (type == MQTT_SUBACK || conn->version != MQTT_5);
+    bool is_unauthorized = memchr(request->reasons, MQTT_NOT_AUTHORIZED, request->answered) &&
+                           conn->shard->settings->disconnects_unauthorized;
 
     if (type == MQTT_SUBACK || !has_failed)
-        write_answer(conn, type);
+        write_answer(conn, type, !has_failed && !is_unauthorized);
     if (request->refusal.text[0])
         client_log(&conn->client, LOG_ERROR, "a topic filter is refused: %s",
                    request->refusal.text);
-    if (memchr(request->reasons, MQTT_NOT_AUTHORIZED, request->answered) &&
-        conn->shard->settings->disconnects_unauthorized)
+    if (is_unauthorized)
         mqtt_fail(conn, MQTT_NOT_AUTHORIZED, "a topic filter is not authorized");
     else if (has_failed)
         mqtt_fail(conn, MQTT_UNAVAILABLE, "a subscription cannot be changed now");
@@ -427,9 +340,6 @@ int mqtt_on_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 
     if (!conn->request)
         return begin(conn, packet);
-    /* An acknowledgement that has overtaken this packet during an alarm may have begun a transaction. */
-    if (mqtt_qos2_has_transaction(conn->qos2))
-        return mqtt_yield(conn);
     cursor_bytes(&in, packet->body.len - conn->request->packet.filters.len);
     must_wait = read_wish(conn, &in, packet->type, &wish) == 0 &&
                 take_steps(conn, packet->type, &wish) == ERR_AGAIN;

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# A subscriber's copies of retained messages do not fill max-bytes, and its connection goes on while they wait.
+import itertools
+
+from mqtt_brokers import *
+
+b = MqttNode()
+publisher = b.client()
+TOPICS = sorted(f"{side}/{i}" for side in "ab" for i in range(60))
+for one in TOPICS:
+    publisher.publish(one, bytes(50_000), 2, retain=True)
+b.api.put("/vhost-limits/%2F/max-bytes", {"value": 7_000_000})
+
+
+def read_topics(reader, count):
+    return sorted(reader.receive().topic for _ in range(count))
+
+
+def leave(reader):
+    reader.disconnect()
+    b.client(reader.id).disconnect()
+
+
+@check
+def every_kind_of_subscriber_gets_them_all():
+    for make_client, qos in itertools.product((b.client, b.lasting), range(3)):
+        reader = make_client()
+        reader.write(reader.subscribe_packet({"a/#": qos, "b/#": qos}))
+        eq(read_topics(reader, len(TOPICS)), TOPICS)
+        eq(list(reader.wait(SUBACK).payload), [qos, qos])
+        leave(reader)
+
+
+@check
+def a_subscriber_may_publish_much_before_it_acknowledges():
+    for make_client, filters in itertools.product((b.client, b.lasting), (["a/#", "b/#"], TOPICS)):
+        reader = make_client()
+        reader.write(reader.subscribe_packet(dict.fromkeys(filters, 1)))
+        for _ in range(50):
+            reader.publish("elsewhere", bytes(20_000))
+        publisher.publish("elsewhere", "The vhost is not blocked.")
+        eq(read_topics(reader, len(TOPICS)), TOPICS)
+        eq(list(reader.wait(SUBACK).payload), [1] * len(filters))
+        leave(reader)
+
+
+@check
+def only_a_persistent_session_waits_for_its_suback():
+    leave(b.client().subscribe("+/+"))
+    reader, seen = b.lasting(), set()
+    reader.write(reader.subscribe_packet({"+/+": 1}))
+    reader.ping()
+    assert SUBACK not in [packet.kind for packet in reader.kept]
+    while SUBACK not in [packet.kind for packet in reader.kept]:
+        reader.ping()
+        if reader.kept and reader.kept[0].kind == PUBLISH:
+            seen.add(reader.receive().topic)
+    reader.disconnect()
+    reader = b.lasting(reader.id)
+    while len(seen) < len(TOPICS):
+        seen.add(reader.receive().topic)
+    leave(reader)
+
+
+@check
+def an_unsubscribe_ends_the_copies_of_its_filter():
+    reader = b.client().subscribe("a/#").subscribe("b/0")
+    eq(reader.unsubscribe("a/#"), [0])
+    topics = list(itertools.takewhile(lambda topic: topic != "b/0", iter(lambda: reader.receive().topic, None)))
+    assert 0 < len(topics) < 20, topics
+    reader.quiet()
+    leave(reader)
+
+
+@check
+def a_subscriber_that_waits_gets_the_newest_value():
+    reader = b.client().subscribe("a/#").subscribe("late")
+    publisher.publish("late", "new", retain=True)
+    messages = [reader.receive() for _ in range(62)]
+    eq([(one.payload, one.retain) for one in messages if one.topic == "late"], [(b"new", False), (b"new", True)])
+    leave(reader)
+
+
+@check
+def the_filters_that_wait_have_a_limit():
+    reader, long = b.client().subscribe("a/#"), "x" * 50_000
+    reasons = []
+    for _ in range(100):
+        reader.write(reader.subscribe_packet({long: 1}))
+        reasons.append(reader.wait(SUBACK).payload[0])
+    eq((reasons[0], reasons[-1]), (1, 0x97))
+    eq(len(read_topics(reader, 60)), 60)
+    until(lambda: reader.write(reader.subscribe_packet({long: 1})) or reader.wait(SUBACK).payload[0] == 1, "room")
+    leave(reader)
+
+
+run(b)
