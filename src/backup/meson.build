@@ -9,6 +9,7 @@ sources += files(
   'damage.c',
   'directory.c',
   'failure.c',
+  'given_up.c',
   'leaders.c',
   'letters.c',
   'lineage.c',

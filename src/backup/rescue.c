@@ -121,7 +121,7 @@ static int write_file(struct rescue *rescue, const char *data_dir, char path[PAT
     int rc;
 
     if (snprintf(path, PATH_MAX, "%s/" RESCUE_FILE_PREFIX "%08x", data_dir,
-                 load_u32(content.data + content.len - 4)) >= PATH_MAX)
+                 rescue_file_checksum(content)) >= PATH_MAX)
         return -ENAMETOOLONG;
     do
         rc = file_replace(path, content, 0600);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The file holds what one write of the message store would have added, so it is written and read in one piece. */
+/* A file is written and read in one piece, so its writers must limit its size. */
 #include "backup/rescue_file.h"
 
 #include "base/array.h"
@@ -84,6 +84,11 @@ void rescue_writer_fini(struct rescue_writer *writer)
 {
     mem_free(writer->data);
     *writer = (struct rescue_writer){0};
+}
+
+uint32_t rescue_file_checksum(struct str content)
+{
+    return load_u32(content.data + content.len - CRC_BYTES);
 }
 
 /* ---- reading ---- */

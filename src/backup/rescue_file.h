@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A rescue file holds the whole messages of an incomplete last write (rescue.h), by queue. `restore --queue` reads it.
+/* A rescue file holds messages that a start leaves out (rescue.h, given_up.h), by queue. `restore --queue` reads it.
  *
  *     file      "TOKKIRSC" format:32 queue ... crc:32
  *     queue     vhost name arguments exchange auto-delete:8 (1:8 item) ... 0:8
@@ -30,6 +30,8 @@ void rescue_writer_add_chunk(struct rescue_writer *writer, const struct stored_q
 /* Ends the file, which has at least one item. The result borrows from the writer. */
 struct str rescue_writer_end(struct rescue_writer *writer);
 void rescue_writer_fini(struct rescue_writer *writer);
+/* Returns the checksum that a whole file ends with. */
+uint32_t rescue_file_checksum(struct str content);
 
 struct rescued_queue {
     struct stored_queue stored; /* It has no incarnation and no tape. */

@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
 # Waiting nodes name the node that stopped last.
-# force_boot takes the newest metadata that it reaches, and losses are logged.
+# force_boot takes the newest metadata that it reaches, and the messages of the queues that it lacks are saved.
+from pathlib import Path
+
+import streams
 from cluster import Node
 from harness import TOKKI, check, eq, main, skip
-from replicated import send
+from replicated import bodies, empty, fill, send
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 a, b, c = (Node(letter, options=["--shards", "1"]) for letter in "abc")
 QUORUM = {"x-queue-type": "quorum"}
+BACKLOG = [b"%d" % i + bytes(1 << 20) for i in range(36)]  # These need two files.
 
 
 def force(node):
@@ -31,6 +35,9 @@ def waiting_nodes_name_the_one_that_stopped_last():
     send(b, "without-a", [b"kept"])
     eq(b.halt(), [])
     c.declare("only-on-c")
+    fill(c, "only-on-c", BACKLOG)
+    c.declare("stream-on-c", {"x-queue-type": "stream", "x-initial-cluster-size": 1})
+    send(c, "stream-on-c", [b"first", b"second"])
     eq(c.halt(), [])
     a.start(wait=False)
     a.await_log(f"waits_for='{b.name}, {c.name}'")
@@ -49,13 +56,22 @@ def a_forced_node_takes_the_snapshot_of_one_that_stopped_later():
         node.wait_ready()
     eq(a.take("without-a"), b"kept")
     eq(given_up(a) + given_up(b), [])
+    eq([file for node in (a, b) for file in Path(node.data).glob("given-up-*")], [])
 
 
 @check
-def a_node_that_was_not_reached_names_what_it_gives_up():
+def a_node_that_was_not_reached_saves_what_it_gives_up():
     c.start()
-    eq(given_up(c), ["only-on-c"])
+    eq(sorted(given_up(c)), ["only-on-c", "stream-on-c"])
     eq(c.queues(), ["without-a"])
+    files = sorted(Path(c.data).glob("given-up-*"))
+    eq(len(files), 2)
+    for file in files:
+        assert f"file='{file}'" in c.log().decode()
+        a.ctl("restore", str(file), "--queue", ".")
+    assert bodies(empty(a, "only-on-c")) == BACKLOG
+    with b.visit() as channel:
+        eq([body for _, body in streams.read(channel, "stream-on-c", "first", 2)], [b"first", b"second"])
 
 
 @check

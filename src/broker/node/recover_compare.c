@@ -137,17 +137,25 @@ static void check_kept(void *context, const struct catalog_command *command)
     self->rc = ERR_EXISTS;
 }
 
+bool recover_is_agreed(const struct node *node, struct str vhost, struct str name,
+                       uint64_t incarnation)
+{
+    const struct catalog_queue_declare declare = {.name = name, .incarnation = incarnation};
+
+    return find_agreed(catalog_find_working_vhost(agreed_first(node->agreed), vhost), &declare) !=
+           NULL;
+}
+
 static void report_if_given_up(void *context, const struct catalog_command *command)
 {
     const struct comparison *self = context;
-    const struct catalog *agreed = agreed_first(self->node->agreed);
     const struct catalog_queue_declare *declare = &command->queue_declare;
 
     if (command->kind != CATALOG_QUEUE_DECLARE ||
-        find_agreed(catalog_find_working_vhost(agreed, command->vhost), declare))
+        recover_is_agreed(self->node, command->vhost, declare->name, declare->incarnation))
         return;
-    log_warn("a queue is given up with its messages, because the metadata lacks it after "
-             "force_boot; declare it again if you need it",
+    log_warn("a queue is given up, because the metadata lacks it after force_boot; declare and "
+             "bind it again if you need it",
              "vhost='%.*s' queue='%.*s'", STR_ARG(command->vhost), STR_ARG(declare->name));
 }
 

@@ -14,6 +14,8 @@
 /* With this file beside it, as with RabbitMQ's, a start does not wait for others. Each line of it is the home of a node that was
  * forgotten offline. */
 #define CLUSTER_FORCE_FILE "force_load"
+/* A node notes here how far it has seen the metadata (server/cluster/cluster_stamp.h). */
+#define CLUSTER_STAMP_FILE "cluster.stamp"
 /* More than a cluster can have. */
 #define ROLL_MAX 256U
 

@@ -270,13 +270,12 @@ void cluster_life_refuse_past(const struct cluster_life *life, struct lines *err
         lines_add(errors,
                   "only if this node was not restored: to go on with its metadata, stop all nodes, "
                   "delete the keys below %s in etcd, and start this node first, after 'rabbitmqctl "
-                  "force_boot'. That drops the queues that it does not know, with their messages",
+                  "force_boot'. " GIVES_UP_QUEUES,
                   life_formation(life)->etcd.prefix);
     else if (cluster_state_exists(directory) || member_has_kept(directory))
         lines_add(errors,
                   "only if this node was not restored: to go on with its metadata, stop all nodes, "
-                  "and start this node first, after 'rabbitmqctl force_boot'. That drops the "
-                  "queues that it does not know, with their messages");
+                  "and start this node first, after 'rabbitmqctl force_boot'. " GIVES_UP_QUEUES);
     else
         lines_add(
             errors,

@@ -184,11 +184,11 @@ static int pass_order_on(struct cluster_life *life, const struct neighbour *newe
 static int refuse_older(const struct cluster_life *life, const char *other, struct lines *errors)
 {
     (void)life_take_force(life);
-    lines_add(errors,
-              "force_boot is cancelled: this node has no usable copy of its metadata, "
-              "and that of node %s is older. Restore etcd's data, or force that node, which drops "
-              "the queues that it does not know, with their messages",
-              other);
+    lines_add(
+        errors,
+        "force_boot is cancelled: this node has no usable copy of its metadata, "
+        "and that of node %s is older. Restore etcd's data, or force that node. " GIVES_UP_QUEUES,
+        other);
     return ERR_REFUSED;
 }
 

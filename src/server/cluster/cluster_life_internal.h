@@ -12,6 +12,9 @@
 /* Timeout of a simple question to another node. */
 #define ASK_MS 5000U
 
+/* This ends each advice to force a node. */
+#define GIVES_UP_QUEUES                                                                            \
+    "That gives up the queues that it does not know; their nodes save the messages in files"
 /* Such nodes may have formed a second cluster, beside which the one with the data looks like the odd one out. */
 #define WITHOUT_DATA_ADVICE                                                                        \
     "do not reset this node. Restart them with their disks. If those are lost, run force_boot "    \

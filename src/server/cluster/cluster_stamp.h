@@ -5,8 +5,6 @@
 
 #include "server/cluster/cluster_life.h"
 
-#define CLUSTER_STAMP_FILE "cluster.stamp"
-
 /* Compares the file with etcd, and replaces `seat->check`. Nothing can be checked if the node has not stamped this generation of the
  * cluster yet. ERR_REFUSED: etcd does not answer, and `error` says why. ERR_EXISTS: the node has since run with a
  * new data directory. */

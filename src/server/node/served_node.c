@@ -3,6 +3,7 @@
 #include "server/node/served_node.h"
 
 #include "auth/login/login.h"
+#include "backup/given_up.h"
 #include "backup/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
@@ -14,6 +15,7 @@
 #include "broker/metadata/agreed.h"
 #include "broker/node/life.h"
 #include "broker/node/recover.h"
+#include "cluster/etcd/roll.h"
 #include "io/tls_trust_store.h"
 #include "links/run/bridges.h"
 #include "proto/peer/peers.h"
@@ -151,14 +153,35 @@ static void fini_protocols(struct node *node)
             protocol_modules[i]->fini(node);
 }
 
+static int save_given_up(const struct node *node, const char *data_dir, struct lines *errors)
+{
+    struct backup_failure failure;
+    int rc = given_up_save(node, data_dir, &failure);
+
+    if (rc == 0)
+        return 0;
+    lines_add(errors,
+              "the cluster's metadata lacks queues of this node after force_boot, and their "
+              "messages cannot be saved: %s",
+              failure.text);
+    lines_add(errors,
+              "the messages are untouched. Make room for a copy of them, and start again. To drop "
+              "them instead, remove %s/" CLUSTER_STAMP_FILE,
+              data_dir);
+    return rc;
+}
+
 /* What the data directory holds becomes the node's state, and the log goes on behind it. */
 static int load(struct node *node, const struct settings *settings, const struct cluster_seat *seat,
                 struct lines *errors)
 {
     struct log_error error = {0};
     struct log_events events;
-    int rc = node_recover_checked(node, &seat->check, &error);
+    int rc;
 
+    if (seat->check.is_after_force && (rc = save_given_up(node, settings->data_dir, errors)) != 0)
+        return rc;
+    rc = node_recover_checked(node, &seat->check, &error);
     if (rc == 0)
         rc = lineage_check(settings->data_dir, node->log);
     if (rc == 0) {
