@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
+#include "proto/mqtt/conn/held.h"
 #include "proto/mqtt/conn/resend.h"
 #include "proto/mqtt/conn/sys.h"
 
@@ -14,8 +15,6 @@
 /* Of packets other than PUBLISH. An alarm blocks an unfinished one only when it is large: consumers must go on. */
 #define CONTROL_MAX_BYTES (1024U * 1024U)
 #define CONTROL_ALARM_BYTES (64U * 1024U)
-/* So much of a subscriber's input may wait for max-bytes while its acknowledgements are still read. */
-#define HELD_MAX_BYTES (256U * 1024U)
 
 /* ---- packets ---- */
 
@@ -65,23 +64,18 @@ static int on_ping(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     return 0;
 }
 
-static unsigned qos_of(const struct mqtt_packet *publish)
-{
-    return publish->flags >> 1 & 3U;
-}
-
 /* Which packets of a departed client still count? A client with a persistent session sends an unacknowledged message of
  * QoS 2 again when it comes back. Once another connection has that session, the copy here would be a duplicate. */
 static bool counts_after_departure(const struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
-    bool is_qos2 = qos_of(packet) == 2;
+    bool is_qos2 = mqtt_qos_of(packet) == 2;
 
     if (packet->type == MQTT_PUBLISH)
         return conn->session || !conn->had_lasting_session || !is_qos2;
     return conn->session && (packet->type == MQTT_DISCONNECT || packet->type == MQTT_PUBREL);
 }
 
-static int handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
+int mqtt_handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
     static int (*const handlers[MQTT_AUTH + 1])(struct mqtt_conn *, const struct mqtt_packet *) = {
         [MQTT_PUBLISH] = mqtt_on_publish,
@@ -104,55 +98,6 @@ static int handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     return handlers[packet->type](conn, packet);
 }
 
-static bool may_overtake(const struct mqtt_packet *packet)
-{
-    return packet->type == MQTT_PUBACK || packet->type == MQTT_PUBREC ||
-           packet->type == MQTT_PUBCOMP || packet->type == MQTT_PINGREQ;
-}
-
-/* An alarm holds the first packet of `input`. A session has only this connection, so if max-bytes is the reason, the
- * acknowledgements behind that packet must still be handled: nothing else empties the session's queue. The packets that wait
- * are moved to the end of `input`, in their order. Returns the number of bytes before them. */
-static COLD size_t overtake_held(struct mqtt_conn *conn, struct str input)
-{
-    struct client *client = &conn->client;
-    char *bytes = (char *)(uintptr_t)input.data; /* nobody else points at unparsed input */
-    bool is_subscriber = conn->is_connected && conn->channel.subscription_count > 0;
-    size_t at = conn->held_bytes;
-    struct mqtt_packet packet;
-    size_t handled;
-
-    if (!flow_read_on(&client->flow,
-                      is_subscriber && input.len <= HELD_MAX_BYTES && client_may_send_more(client)))
-        return 0;
-    while (client->state == CLIENT_OPEN &&
-           mqtt_read_packet(str_of(bytes + at, input.len - at), &packet) == 0) {
-        if (!may_overtake(&packet)) {
-            memmove(bytes + conn->held_bytes, bytes + at, packet.size);
-            conn->held_bytes += packet.size;
-        } else if (handle(conn, &packet) != 0) {
-            break;
-        }
-        at += packet.size;
-    }
-    handled = at - conn->held_bytes;
-    if (handled > 0)
-        memmove(bytes + handled, bytes, conn->held_bytes);
-    return handled;
-}
-
-/* Nothing else frees what retained messages take of max-bytes, so their deletion passes that limit like a commit. */
-static COLD bool is_held(struct mqtt_conn *conn, const struct mqtt_packet *packet, bool is_complete)
-{
-    struct flow *flow = &conn->client.flow;
-
-    if (packet->type == MQTT_PUBLISH && qos_of(packet) > 0)
-        mqtt_session_note_use(conn->session); /* The client must keep a message that is held. */
-    return is_complete && conn->client.state == CLIENT_OPEN && mqtt_deletes_retained(conn, packet)
-               ? flow_holds_transaction(flow)
-               : flow_holds_publish(flow);
-}
-
 static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -173,12 +118,12 @@ static HOT size_t on_parse(struct client *client, struct str input)
     /* An unfinished packet takes memory, too. */
     if (packet.type == MQTT_PUBLISH || (rc != 0 && input.len > CONTROL_ALARM_BYTES)) {
         if (client->state <= CLIENT_OPEN && UNLIKELY(flow_may_hold(&client->flow)) &&
-            is_held(conn, &packet, rc == 0))
-            return overtake_held(conn, input);
+            mqtt_is_held(conn, &packet, input, rc == 0))
+            return mqtt_overtake_held(conn, input);
         conn->held_bytes = 0;
         client->flow.has_published = true;
     }
-    if (rc == 0 && handle(conn, &packet) == 0)
+    if (rc == 0 && mqtt_handle(conn, &packet) == 0)
         return packet.size;
     if (conn->retains_pending > 0)
         mqtt_retain_ahead(conn, str_of(input.data + packet.size, input.len - packet.size));

@@ -97,8 +97,15 @@ static inline struct mqtt_conn *mqtt_conn_of_channel(struct session *channel)
     return CONTAINER_OF(channel, struct mqtt_conn, channel);
 }
 
+static inline unsigned mqtt_qos_of(const struct mqtt_packet *publish)
+{
+    return publish->flags >> 1 & 3U;
+}
+
 /* ---- conn.c ---- */
 
+/* Passes a complete packet to its handler. */
+int mqtt_handle(struct mqtt_conn *conn, const struct mqtt_packet *packet);
 /* Send what has become ready, at the end of this turn. For callbacks, which must not settle or publish. */
 void mqtt_schedule(struct mqtt_conn *conn);
 
