@@ -145,6 +145,44 @@ def an_mqtt_subscriber_that_publishes_still_empties_its_queue():
         eq(publisher.drain(answers), [str(number) for number in range(40)])
 
 
+def resume_with_a_backlog(tenant):
+    """Returns an MQTT client whose 24 messages of 50 KiB fill its vhost."""
+    options = {"login": (f"{tenant.name}:guest", "guest"), "clean": False, "session_expiry": 1000}
+    mqtt_wire.Client(MQTT).connect("worker", **options).subscribe("in").disconnect()
+    sender = mqtt_wire.Client(MQTT).connect(login=options["login"])
+    tenant.set_limit(8 * MIB)
+    for number in range(24):
+        sender.publish("in", bytes([number]) * 50 * KIB)
+    tenant.set_limit(MIB)
+    tenant.await_usage(limit_reached=True)
+    return mqtt_wire.Client(MQTT).connect("worker", **options)
+
+
+@check
+def an_mqtt_subscriber_may_send_much_before_its_first_acknowledgement():
+    for count, size in (30, 20 * KIB), (1, 600 * KIB):
+        client = resume_with_a_backlog(Tenant(broker))
+        client.write(client.publish_packet("out", bytes(size)) * count)
+        eq([client.receive().payload[0] for _ in range(24)], list(range(24)))
+        client.publish("out", "The vhost is free again.")
+
+
+@check
+def but_no_more_than_the_allowance_passes():
+    tenant = Tenant(broker)
+    channel, answers = tenant.channel(None), tenant.queue()
+    channel.bind(answers, "amq.topic", "out")
+    client = resume_with_a_backlog(tenant)
+    writer = threading.Thread(target=client.write, args=[client.publish_packet("out", bytes(100 * KIB)) * 20])
+    writer.start()
+    until(lambda: channel.count(answers) == 10, "the messages that fit into the allowance")
+    eq(offer(tenant.channel(), "", "nowhere", b""), "blocked")
+    eq(channel.count(answers), 10)
+    tenant.set_limit(8 * MIB)
+    writer.join()
+    until(lambda: channel.count(answers) == 20, "the other messages")
+
+
 @check
 def what_an_mqtt_subscriber_publishes_at_the_limit_waits_for_room():
     for count, size, leaves in (3, 10, False), (3, 10, True), (20, 16 * KIB, False):

@@ -11,8 +11,6 @@
 #define PASSING_ALLOWANCES 2U
 /* What an offset takes beside its name: a chunk of its own, or an entry in memory. */
 #define OFFSET_BYTES 128U
-/* What a message takes in a queue that shares its bytes, or in the mail to that queue. */
-#define QUEUE_ENTRY_BYTES 64U
 
 /* ---- copies ---- */
 

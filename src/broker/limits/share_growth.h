@@ -6,6 +6,9 @@
 #include "broker/limits/share.h"
 #include "core/message.h"
 
+/* What a message takes in a queue that shares its bytes, or in the mail to that queue. */
+#define QUEUE_ENTRY_BYTES 64U
+
 #define COPIES_DO_NOT_FIT                                                                          \
     "the copies of the message for streams, replicated and remote queues do not fit into "         \
     "max-bytes of the vhost"

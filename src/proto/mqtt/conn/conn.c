@@ -123,8 +123,10 @@ static HOT size_t on_parse(struct client *client, struct str input)
         conn->held_bytes = 0;
         client->flow.has_published = true;
     }
-    if (rc == 0 && mqtt_handle(conn, &packet) == 0)
+    if (rc == 0 && mqtt_handle(conn, &packet) == 0) {
+        conn->is_in_transit = false;
         return packet.size;
+    }
     if (conn->retains_pending > 0)
         mqtt_retain_ahead(conn, str_of(input.data + packet.size, input.len - packet.size));
     return 0;

@@ -70,6 +70,7 @@ struct mqtt_conn {
     bool
         had_lasting_session; /* its client has departed, and another connection has taken the session */
     bool has_retained;       /* the PUBLISH in work is stored, and not routed yet */
+    bool is_in_transit;      /* The PUBLISH in work may pass max-bytes (held.c). */
     bool met_full_queue;     /* with the publish whose acknowledgement is added next */
 
     uint16_t retains_pending;  /* retained messages that the catalog has not answered yet */

@@ -2,6 +2,8 @@
 /* The held packets stay in the connection's input, so they count for the limits like any unfinished message. */
 #include "proto/mqtt/conn/held.h"
 
+#include "broker/limits/in_transit.h"
+#include "broker/limits/share_growth.h"
 #include "proto/mqtt/conn/conn.h"
 
 /* So much of a subscriber's input may wait for max-bytes while its acknowledgements are still read. */
@@ -53,9 +55,34 @@ static bool meets_alarm(struct mqtt_conn *conn, const struct mqtt_packet *packet
                : flow_holds_publish(flow);
 }
 
+/* When no more input may wait, the acknowledgements behind it cannot be read, and the vhost might stay full for ever. So
+ * the oldest PUBLISH counts as a message in transit, as long as the vhost's allowance for those lasts. */
+static bool passes_for_acks(struct mqtt_conn *conn, const struct mqtt_packet *packet,
+                            struct str input)
+{
+    struct client *client = &conn->client;
+    uint64_t own_bytes =
+        0; /* This counts only during an alarm of the node, which lets nothing pass. */
+
+    if (packet->type != MQTT_PUBLISH || (flow_alarms(&client->flow) & ~ALARMS_OF_VHOST))
+        return false;
+    if (!conn->is_in_transit && input.len > HELD_MAX_BYTES && conn->channel.ledger.total > 0 &&
+        client_may_send_more(client))
+        conn->is_in_transit = in_transit_admit(client->broker->node, conn->channel.vhost,
+                                               &own_bytes, packet->size + QUEUE_ENTRY_BYTES);
+    return conn->is_in_transit && flow_read_on(&client->flow, true);
+}
+
 bool mqtt_is_held(struct mqtt_conn *conn, const struct mqtt_packet *packet, struct str input,
                   bool is_complete)
 {
-    (void)input;
-    return meets_alarm(conn, packet, is_complete);
+    return meets_alarm(conn, packet, is_complete) && !passes_for_acks(conn, packet, input);
+}
+
+void mqtt_count_passed(struct mqtt_conn *conn, uint64_t bytes, uint32_t queues)
+{
+    uint64_t own_bytes = 0;
+
+    in_transit_count(conn->client.broker->node, conn->channel.vhost, &own_bytes,
+                     (bytes + QUEUE_ENTRY_BYTES) * (queues - 1));
 }

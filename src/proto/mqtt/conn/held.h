@@ -14,5 +14,7 @@ COLD bool mqtt_is_held(struct mqtt_conn *conn, const struct mqtt_packet *packet,
  * acknowledgements behind that packet must still be handled: nothing else empties the session's queue. The packets that wait
  * are moved to the end of `input`, in their order. Returns the number of bytes before them. */
 COLD size_t mqtt_overtake_held(struct mqtt_conn *conn, struct str input);
+/* A message of this size has passed max-bytes (conn->is_in_transit). This counts its copies for further queues. */
+COLD void mqtt_count_passed(struct mqtt_conn *conn, uint64_t bytes, uint32_t queues);
 
 #endif

@@ -235,6 +235,9 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
 
     if (shared)
         source = *shared;
+    /* Its acknowledgement would wait behind held publishes, which may pass for that reason (held.c). */
+    if (UNLIKELY(conn->client.flow.stops & STOP_ALARM) && !subscription->no_ack)
+        client_schedule(&conn->client);
     mqtt_delivery_read(conn, &source, message, &delivery);
     if (subscription->no_ack) {
         mqtt_delivery_send(conn, &delivery);

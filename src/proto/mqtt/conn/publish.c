@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "broker/commit/late_publish.h"
 #include "broker/state/hidden_headers.h"
+#include "proto/mqtt/conn/held.h"
 #include "proto/mqtt/conn/resend.h"
 #include "proto/mqtt/store/message.h"
 
@@ -217,6 +218,8 @@ static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, stru
     conn->has_retained = false;
     if (queues < 0)
         return reject(conn, publish, &refusal);
+    if (UNLIKELY(conn->is_in_transit) && queues > 1)
+        mqtt_count_passed(conn, publish->message.payload.len + key.len, (uint32_t)queues);
     if (publish->message.qos == 2)
         mqtt_qos2_note_published(conn, publish->id);
     mqtt_count(conn->counts, MQTT_RECEIVED, 1);
