@@ -23,6 +23,11 @@ uint64_t str_hash(struct str s, uint64_t seed)
     return XXH3_64bits_withSeed(s.data ? s.data : "", s.len, seed);
 }
 
+uint64_t str_hash_pair(struct str s, uint64_t number)
+{
+    return str_hash(s, XXH3_64bits(&number, sizeof number));
+}
+
 void str_free(struct str s)
 {
     mem_free((void *)(uintptr_t)s.data);

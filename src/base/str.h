@@ -49,6 +49,9 @@ int str_compare(struct str a, struct str b);
 
 /* 64-bit hash of the bytes (XXH3); `seed` keeps tables of one process independent. */
 uint64_t str_hash(struct str s, uint64_t seed);
+/* Returns a hash that identifies the pair. A number is no good seed for that: with seeds that differ in a few bits, XXH3 gives
+ * short strings that differ in the same bits equal hashes. */
+uint64_t str_hash_pair(struct str s, uint64_t number);
 
 /* A heap copy with a NUL behind it; the caller frees `.data` with free(). */
 MUST_CHECK struct str str_dup(struct str s);

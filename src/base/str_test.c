@@ -118,6 +118,20 @@ static void prefixes_are_found(void **state)
     assert_false(str_starts_with(STR("xamq."), STR("amq.")));
 }
 
+static void similar_pairs_have_different_hashes(void **state)
+{
+    (void)state;
+    for (size_t len = 1; len <= 17; len++)
+        for (size_t at = 0; at < len; at++)
+            for (uint64_t number = 0; number < 64; number++) {
+                char text[] = "00000000000000000";
+                uint64_t hash = str_hash_pair(str_of(text, len), number);
+
+                text[at] = '1';
+                assert_true(str_hash_pair(str_of(text, len), number + 1) != hash);
+            }
+}
+
 static void hashes_depend_on_bytes_and_seed_only(void **state)
 {
     char copy[] = "queue";
@@ -159,6 +173,7 @@ int main(void)
         cmocka_unit_test(a_cut_keeps_whole_characters),
         cmocka_unit_test(comparing_orders_by_bytes_then_by_length),
         cmocka_unit_test(prefixes_are_found),
+        cmocka_unit_test(similar_pairs_have_different_hashes),
         cmocka_unit_test(hashes_depend_on_bytes_and_seed_only),
         cmocka_unit_test(a_copy_is_its_own_and_ends_in_nul),
     };

@@ -317,6 +317,21 @@ def equal_messages_with_one_packet_id_are_no_duplicates():
 
 
 @check
+def equal_messages_to_similar_topics_are_no_duplicates():
+    topics = [form.format(digit) for form in ("d/{}", "dev{}/on", "device/{}/state") for digit in range(10)]
+    for make_client in b.client, b.lasting:
+        reader, writer = a.client(), make_client()
+        for pattern in "d/+", "+/on", "device/+/state":
+            reader.subscribe(pattern, 2)
+        for topic in topics:
+            writer.publish(topic, "on", 2)
+        writer.publish("d/end", "", 2)
+        eq(list(iter(lambda reader=reader: reader.receive().topic, "d/end")), topics)
+        for client in reader, writer:
+            client.disconnect()
+
+
+@check
 def an_mqtt_3_publisher_resends_only_when_the_absent_queue_is_back():
     if "classic" not in SETTINGS:
         skip("a quorum queue outlives its node")

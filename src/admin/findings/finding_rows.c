@@ -92,7 +92,7 @@ static json_t *group_of(json_t *groups, const struct symptom *symptom)
     struct str owner = rule->object == ABOUT_USER         ? symptom->name
                        : rule->object == ABOUT_CONNECTION ? symptom->note
                                                           : symptom->vhost;
-    uint64_t key = str_hash(owner.data ? owner : STR(""), (uint64_t)(rule - finding_rules));
+    uint64_t key = str_hash_pair(owner.data ? owner : STR(""), (uint64_t)(rule - finding_rules));
     json_t *group = json_object_getn(groups, (const char *)&key, sizeof key);
 
     if (!group) {

@@ -27,7 +27,7 @@ bool pipeline_takes_more(const struct pipeline *pipeline)
 bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject subject,
                        struct str name)
 {
-    uint64_t hash = str_hash(name, subject);
+    uint64_t hash = str_hash_pair(name, subject);
 
     for (uint32_t i = pipeline->entries.count; i > 0; i--)
         if (entry_at(pipeline, i - 1)->subject_hash == hash)
@@ -42,8 +42,8 @@ void pipeline_add(struct pipeline *pipeline, struct operation *request,
 
     request->pipeline = pipeline;
     request->number = count > 0 ? entry_at(pipeline, 0)->number + count : 0;
-    *RING_PUSH(&pipeline->entries, struct pipeline_entry) =
-        (struct pipeline_entry){.subject_hash = str_hash(name, subject), .number = request->number};
+    *RING_PUSH(&pipeline->entries, struct pipeline_entry) = (struct pipeline_entry){
+        .subject_hash = str_hash_pair(name, subject), .number = request->number};
     pipeline->is_promised = false;
 }
 

@@ -44,7 +44,7 @@ struct overdue {
 
 static uint64_t key_of(struct queue_ref source, uint64_t position)
 {
-    return str_hash(str_of(&position, sizeof position), source.incarnation);
+    return str_hash_pair(str_of(&position, sizeof position), source.incarnation);
 }
 
 void overdue_free(struct overdue *overdue)

@@ -91,8 +91,10 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     mqtt_delivery_read(conn, &outgoing->source, &outgoing->message, &delivery);
     flight.token = delivery.marks.qos2_token;
     if (delivery.publish.message.qos == 2 && mqtt_is_in_cluster(conn->shard)) {
-        flight.fingerprint = repeats_fingerprint(&outgoing->message, flight.token);
-        outgoing->is_repeat = repeats_have(&mqtt_qos2_open(conn)->repeats, flight.fingerprint);
+        struct fingerprints fingerprints = repeats_fingerprints(&outgoing->message, flight.token);
+
+        flight.fingerprint = fingerprints.current;
+        outgoing->is_repeat = repeats_have(&mqtt_qos2_open(conn)->repeats, fingerprints);
         outgoing->commit = mqtt_qos2_needed(conn->qos2);
         if (outgoing->is_repeat || flights_have_fingerprint(flights, flight.fingerprint))
             return outgoing->is_repeat;

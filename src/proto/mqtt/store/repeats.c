@@ -19,21 +19,26 @@ struct received_message {
 };
 
 /* A CRC does not depend on how the body is cut into parts. */
-uint64_t repeats_fingerprint(const struct message *message, uint64_t token)
+struct fingerprints repeats_fingerprints(const struct message *message, uint64_t token)
 {
     uint64_t hash = str_hash(message_routing_key(message), token | TOKEN_BEGINS_BATCH);
     struct body_reader reader = {.message = message};
+    uint8_t bytes[sizeof hash];
     struct str part;
 
     while (body_next(&reader, &part))
         hash = crc64_ecma_refl(hash, (const unsigned char *)part.data, part.len);
-    return hash;
+    store_u64(bytes, hash);
+    return (struct fingerprints){
+        .current = str_hash_pair(str_of(bytes, sizeof bytes), token | TOKEN_BEGINS_BATCH),
+        .former = hash};
 }
 
-bool repeats_have(const struct repeats *repeats, uint64_t fingerprint)
+bool repeats_have(const struct repeats *repeats, struct fingerprints fingerprints)
 {
     for (uint32_t i = 0; i < repeats->count; i++)
-        if (repeats->all[i].fingerprint == fingerprint)
+        if (repeats->all[i].fingerprint == fingerprints.current ||
+            repeats->all[i].fingerprint == fingerprints.former)
             return true;
     return false;
 }

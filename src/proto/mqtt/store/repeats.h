@@ -17,9 +17,16 @@ struct repeats {
     uint32_t count;
 };
 
-/* It covers key and body, too: an AMQP worker may publish another message with the headers of the first. */
-uint64_t repeats_fingerprint(const struct message *message, uint64_t token);
-bool repeats_have(const struct repeats *repeats, uint64_t fingerprint);
+/* Releases before 0.12.0 store the former kind of fingerprint, so it is still looked up. It is not stored any more, because
+ * equal bodies with similar tokens and keys often share it. */
+struct fingerprints {
+    uint64_t current;
+    uint64_t former;
+};
+
+/* They cover key and body, too: an AMQP worker may publish another message with the headers of the first. */
+struct fingerprints repeats_fingerprints(const struct message *message, uint64_t token);
+bool repeats_have(const struct repeats *repeats, struct fingerprints fingerprints);
 /* The `recent` newest stay in any case: a crash may undo their acknowledgements. */
 void repeats_add(struct repeats *repeats, uint64_t fingerprint, uint64_t token, uint32_t recent);
 
