@@ -9,6 +9,7 @@ import time
 import codec
 from crash import *
 from durable import PERSISTENT, Node, Publisher, Stream, account, bodies
+from flood import flooding
 from harness import *
 from mount import Mount
 
@@ -363,25 +364,6 @@ def taking_makes_room():
         eq(bodies(node.up(), "kept"), [*map(str, range(20))])
 
 
-def flood_until_blocked(node, size):
-    channels = [node.channel() for _ in range(8)]
-    message = codec.method_frame(1, "basic.publish", routing_key="q") + codec.content_frames(1, b"x" * size, PERSISTENT)
-
-    def flood(ch):
-        with contextlib.suppress(OSError):
-            while True:
-                ch.c.sock.sendall(message)
-
-    floods = [threading.Thread(target=flood, args=(ch,), daemon=True) for ch in channels]
-    for thread in floods:
-        thread.start()
-    for ch in channels:
-        eq(ch.c.wait(0, "connection.blocked").reason, "low on disk")
-    node.broker.kill()
-    for thread in floods:
-        thread.join()
-
-
 @check
 def publishers_that_flow_control_has_paused_are_told_of_the_full_disk():
     """The store cannot catch up while the disk is full. It falls behind before its alarm only in some runs."""
@@ -389,7 +371,10 @@ def publishers_that_flow_control_has_paused_are_told_of_the_full_disk():
         with Mount("tmpfs", "size=8m") as mount, FaultyNode(mount) as node:
             node.up().queue("q", exclusive=False, durable=True)
             mount.fill(1 << 20)
-            flood_until_blocked(node, size)
+            with flooding(node.channel, "q", size) as channels:
+                for ch in channels:
+                    eq(ch.c.wait(0, "connection.blocked").reason, "low on disk")
+                node.broker.kill()
 
 
 @on_full_disk

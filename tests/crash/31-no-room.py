@@ -18,6 +18,7 @@ import streams
 from amqp10_codec import message
 from broker import TokkiMQ, free_port, rss_kib
 from durable import FILLER, PERSISTENT, take
+from flood import flooding
 from harness import PATIENCE, TOKKI, Closed, check, eq, main, memory_below, skip, until
 from management import Api
 from mount import Mount
@@ -438,33 +439,10 @@ def large_writes_that_fit_take_turns():
         eq([one.body == large for one in take(site.ch, "work")], [True] * 4)
 
 
-@contextlib.contextmanager
-def flooding(site, size):
-    """Eight publishers send to the queue "work" as fast as the node takes it. Yields their channels."""
-    channels = [site.amqp() for _ in range(8)]
-    frames = codec.method_frame(1, "basic.publish", routing_key="work")
-    frames += codec.content_frames(1, bytes(size), PERSISTENT)
-
-    def publish(ch):
-        with contextlib.suppress(OSError):
-            while True:
-                ch.c.sock.sendall(frames)
-
-    threads = [threading.Thread(target=publish, args=(ch,), daemon=True) for ch in channels]
-    for thread in threads:
-        thread.start()
-    try:
-        yield channels
-    finally:
-        for ch, thread in zip(channels, threads, strict=True):
-            ch.c.sock.shutdown(2)
-            thread.join()
-
-
 @check
 def publishers_whose_large_messages_wait_for_room_are_told_of_the_alarm():
     with Mount("tmpfs", "size=120m") as mount, Site(mount) as site:
-        with flooding(site, 8_000_000) as channels:
+        with flooding(site.amqp, "work", 8_000_000) as channels:
             for ch in channels:
                 eq(ch.c.wait(0, "connection.blocked").reason, "low on disk")
             until(lambda: site.ctl("list_connections", "state").count("blocked") == 8, "their state")
@@ -478,7 +456,7 @@ def a_flood_that_fills_the_disk_again_and_again_leaves_room_for_acknowledgements
     """The limit is so low that only the store's reserve helps. Once the consumer has caught up, writes are deferred."""
     with small_volume("disk_free_limit.absolute = 1MB", options="size=80m") as site:
         for _ in range(3):
-            with flooding(site, 100_000):
+            with flooding(site.amqp, "work", 100_000):
                 until(site.has_alarm, "the alarm", 4 * PATIENCE)
                 reader = site.amqp()
                 reader.rpc("basic.qos", prefetch_count=200)
