@@ -36,6 +36,12 @@ static bool has_failed(struct bridge *bridge, const struct end_reply *reply, int
     return true;
 }
 
+/* If the link's user has no permission for the substitute's name, the link cannot have declared one. So 403 counts as 404. */
+static bool has_search_failed(struct bridge *bridge, const struct end_reply *reply)
+{
+    return reply->code != AMQP_ACCESS_REFUSED && has_failed(bridge, reply, AMQP_NOT_FOUND);
+}
+
 static void finish(struct bridge *bridge)
 {
     end_then(bridge->mover.source, queue_of(bridge)->then);
@@ -161,29 +167,53 @@ static void on_counted_before_rename(void *bridge, const struct end_reply *reply
         adopt_cluster_name(bridge, reply->code == 0);
 }
 
-/* The link goes on under the former name, as if it had never stopped, and then follows the rename. But its node may be a copy
- * of a data directory whose original consumes from the queue, so the link never joins another consumer. */
-static void on_counted_after_recall(void *context, const struct end_reply *reply)
+/* An unfinished replacement must go on under the former name, so the link cannot bind a queue with the new one yet. */
+static void await_other_consumer(struct bridge *bridge)
 {
-    struct bridge *bridge = context;
     struct upstream_queue *queue = queue_of(bridge);
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
-    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
-        return;
     if (queue->awaits_rival_ms == 0)
         queue->awaits_rival_ms = now_ms + FORMER_QUEUE_LINGER_MS;
-    if (reply->code != 0 && queue->former[0] == '\0')
-        adopt_cluster_name(bridge, false);
-    else if (reply->consumer_count == 0)
-        finish(bridge);
-    else if (now_ms < queue->awaits_rival_ms)
+    if (now_ms < queue->awaits_rival_ms)
         end_fail(bridge->mover.source,
                  "the queue with this cluster's former name has another consumer; the link waits "
                  "%u s for that consumer to go",
                  FORMER_QUEUE_LINGER_MS / 1000);
     else
         leave_to_other_consumer(bridge);
+}
+
+/* If the other consumer is another cluster's link, only a queue with the new name collects for this one during the wait. */
+static void on_substitute_counted_after_recall(void *bridge, const struct end_reply *reply)
+{
+    if (has_search_failed(bridge, reply))
+        return;
+    if (reply->code == 0)
+        await_other_consumer(bridge);
+    else
+        adopt_cluster_name(bridge, true);
+}
+
+/* The link goes on under the former name, as if it had never stopped, and then follows the rename. But its node may be a copy
+ * of a data directory whose original consumes from the queue, so the link never joins another consumer. */
+static void on_counted_after_recall(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+    struct upstream_queue *queue = queue_of(bridge);
+    char substitute[256];
+
+    if (has_failed(bridge, reply, AMQP_NOT_FOUND))
+        return;
+    if (reply->code != 0 && queue->former[0] == '\0')
+        adopt_cluster_name(bridge, false);
+    else if (reply->consumer_count == 0)
+        finish(bridge);
+    else if (queue->former[0] != '\0')
+        await_other_consumer(bridge);
+    else
+        try_counting(bridge, upstream_queue_substitute(queue, substitute),
+                     on_substitute_counted_after_recall);
 }
 
 void upstream_queue_name(struct bridge *bridge, end_replied *then)
@@ -331,12 +361,6 @@ static void begin_replacement(struct bridge *bridge)
         keep_arguments(bridge, STR("it has another consumer"));
     else
         keep_arguments(bridge, STR("it is replaced when its backlog has been forwarded"));
-}
-
-/* If the link's user has no permission for the substitute's name, the link cannot have declared one. So 403 counts as 404. */
-static bool has_search_failed(struct bridge *bridge, const struct end_reply *reply)
-{
-    return reply->code != AMQP_ACCESS_REFUSED && has_failed(bridge, reply, AMQP_NOT_FOUND);
 }
 
 static void on_substitute_counted_after_refusal(void *context, const struct end_reply *reply)
