@@ -150,6 +150,19 @@ def a_shovel_follows_a_source_that_changes_between_stream_and_queue():
 
 
 @check
+def a_shovel_with_an_offset_puts_no_classic_queue_in_place_of_its_stream():
+    source = {"src_queue": "in", "src_consumer_args": {"x-stream-offset": "first"}, "reconnect_delay": 1}
+    here, there, _, _ = shovel("stream", source)
+    move(here, there, numbers(3), 3)
+    begin = len(ours.log())
+    there.ch.rpc("queue.delete", queue="in")
+    until(lambda: b"NOT_FOUND" in ours.log()[begin:], "an attempt to reconnect")
+    time.sleep(2.5)  # These are two further attempts.
+    there.queue("in", x_queue_type="stream")
+    move(here, there, numbers(2, 3), 2)
+
+
+@check
 def a_shovel_keeps_a_position_for_each_cluster_of_its_uris():
     here, sources = Site(ours), [(Site(broker), Cable(broker.port)) for broker in (ours, other)]
     definition = dict(src_uri=[site.uri_at(cable.port) for site, cable in sources], dest_uri=here.local,

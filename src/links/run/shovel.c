@@ -335,6 +335,16 @@ static void declare_queue(struct end *end, struct str name, struct str arguments
         end_ensure(end, AMQP_QUEUE_DECLARE, &declare, NULL);
 }
 
+/* A classic queue in place of a missing stream would refuse the shovel's offset, and keep the application from declaring
+ * the stream again. So a shovel that has asked for an offset waits for its source, unless it has arguments to declare it with. */
+static bool awaits_stream(const struct bridge *bridge)
+{
+    struct str definition = bridge->plan.definition;
+
+    return bridge->redelivery.reads_stream && stream_offset_is_given(definition) &&
+           definition_bytes(definition, "src-queue-args").len == 0;
+}
+
 static void prepare_source(struct bridge *bridge)
 {
     struct end *source = bridge->mover.source;
@@ -350,7 +360,8 @@ static void prepare_source(struct bridge *bridge)
     source->urgency = source->owns_queue ? END_URGENT_ALL : END_URGENT_CHANNEL_CLOSE;
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),
-                  expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge));
+                  expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge) ||
+                      awaits_stream(bridge));
     if (bind.exchange.data) {
         end_ask(source, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){.exclusive = true},
                 on_source_declared);

@@ -609,6 +609,11 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
 
 /* ---- following the messages ---- */
 
+bool stream_offset_is_given(struct str definition)
+{
+    return has_offset(definition_bytes(definition, "src-consumer-args"));
+}
+
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)
 {
     struct str given = definition_bytes(bridge->plan.definition, "src-consumer-args");

@@ -57,6 +57,8 @@ struct stream_offset {
 /* Returns how long a new bridge waits, so that a predecessor on another node can store its last offset. Nodes do not
  * tell each other when a bridge has stopped. If the predecessor takes longer, messages repeat, but none is lost. */
 uint32_t stream_offset_handover_ms(const struct node *node, const struct bridge_plan *plan);
+/* Returns whether a shovel's definition has x-stream-offset. */
+bool stream_offset_is_given(struct str definition);
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge);
 /* An owner that sets `detects_streams` calls this with the reply to each new consumer. It returns true if the source has
