@@ -8,13 +8,13 @@
 #include "base/file_replace.h"
 #include "base/log.h"
 #include "broker/node/recover_compare.h"
-#include "storage/log/erase.h"
 #include "storage/stream/chunk.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <unistd.h>
 
+#define FILE_PREFIX "given-up-"
 /* A file ends with the message that brings it to this size. */
 #define FILE_BYTES (32U << 20)
 
@@ -38,8 +38,8 @@ struct saving {
 /* The checksum in the name keeps a file from replacing another one, and a repeated start finds its own files again. */
 static bool name_file(const struct saving *saving, size_t index, char path[PATH_MAX])
 {
-    return snprintf(path, PATH_MAX, "%s/" GIVEN_UP_FILE_PREFIX "%06zu-%08x", saving->data_dir,
-                    index + 1, saving->files[index].checksum) < PATH_MAX;
+    return snprintf(path, PATH_MAX, "%s/" FILE_PREFIX "%06zu-%08x", saving->data_dir, index + 1,
+                    saving->files[index].checksum) < PATH_MAX;
 }
 
 static int write_file(struct saving *saving)
@@ -89,21 +89,34 @@ static int save_chunk(void *context, const uint8_t *chunk)
     return count_messages(saving, header.records);
 }
 
+static int save_if_in_danger(struct saving *saving, const struct node *node,
+                             struct contents *contents, const struct stored_queue *queue)
+{
+    const struct catalog_queue_declare declare = {
+        .name = queue->name, .arguments = queue->arguments, .incarnation = queue->incarnation};
+    uint64_t messages = stored_queue_has_messages(queue) ? contents_messages(contents, queue) : 0;
+    const char *danger =
+        messages > 0 ? recover_find_danger(node, &contents->recovery, queue->vhost, &declare)
+                     : NULL;
+
+    if (!danger)
+        return 0;
+    log_warn("messages may be dropped after force_boot, so this node saves them in a file",
+             "vhost='%.*s' %s='%.*s' messages=%llu reason='%s'", STR_ARG(queue->vhost),
+             stored_queue_kind(queue), STR_ARG(stored_queue_name(queue)),
+             (unsigned long long)messages, danger);
+    saving->queue = queue;
+    return queue->tape ? read_chunks(contents, queue, save_chunk, saving, saving->failure)
+                       : read_messages(contents, queue, save_message, saving, saving->failure);
+}
+
 static int save_queues(struct saving *saving, const struct node *node, struct contents *contents)
 {
     int rc = 0;
 
     contents->skips_damage = true;
-    for (size_t i = 0; i < contents->count && rc == 0; i++) {
-        const struct stored_queue *queue = &contents->queues[i];
-
-        if (!stored_queue_has_messages(queue) ||
-            recover_is_agreed(node, queue->vhost, queue->name, queue->incarnation))
-            continue;
-        saving->queue = queue;
-        rc = queue->tape ? read_chunks(contents, queue, save_chunk, saving, saving->failure)
-                         : read_messages(contents, queue, save_message, saving, saving->failure);
-    }
+    for (size_t i = 0; i < contents->count && rc == 0; i++)
+        rc = save_if_in_danger(saving, node, contents, &contents->queues[i]);
     return rc == 0 && saving->writer.len > 0 ? write_file(saving) : rc;
 }
 
@@ -115,10 +128,12 @@ static void end_saving(struct saving *saving, bool has_failed)
 
         (void)name_file(saving, i, path);
         if (!has_failed)
-            log_warn("the messages of queues that are given up after force_boot were saved. To get "
-                     "them back, run 'rabbitmqctl restore FILE --queue .' for each such file, in "
-                     "the order of their names",
-                     "file='%s' messages=%llu", path, (unsigned long long)file->messages);
+            log_warn(
+                "messages were saved after force_boot. To add those that are missing, run "
+                "'rabbitmqctl restore FILE --queue PATTERN' for this node's files, in the order "
+                "of their names. Each replica saves its own copy, so restore a queue from one "
+                "node only",
+                "file='%s' messages=%llu", path, (unsigned long long)file->messages);
         else if (file->is_new)
             (void)unlink(path);
     }

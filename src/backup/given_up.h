@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Saves the messages of the queues that a node gives up after a forced start of its cluster.
+/* Saves the messages that a node may give up after a forced start of its cluster.
  *
- * The forced metadata lacks a queue either because it was declared without the forced node, or because it was deleted while this
- * node was away. Only the operator can tell which. So the messages go into rescue files, which `restore --queue` reads. */
+ * The forced metadata may lack a queue, place it elsewhere, or give it lower limits. Either that metadata is outdated, or this
+ * node has missed the change. Only the operator can tell which. So the messages go into rescue files, which `restore --queue`
+ * reads. Only the operator deletes those, and a reset leaves them. */
 #ifndef TOKKI_BACKUP_GIVEN_UP_H
 #define TOKKI_BACKUP_GIVEN_UP_H
 

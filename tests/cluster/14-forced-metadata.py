@@ -30,10 +30,14 @@ def given_up(node):
 def waiting_nodes_name_the_one_that_stopped_last():
     b.join(a)
     c.join(a)
+    c.declare("capped")
+    a.ctl("set_policy", "cap", "^capped$", '{"max-length": 1}')
     eq(a.halt(), [])
     b.declare("without-a", QUORUM)
     send(b, "without-a", [b"kept"])
     eq(b.halt(), [])
+    c.ctl("clear_policy", "cap")
+    send(c, "capped", [b"first", b"second"])
     c.declare("only-on-c")
     fill(c, "only-on-c", BACKLOG)
     c.declare("stream-on-c", {"x-queue-type": "stream", "x-initial-cluster-size": 1})
@@ -63,13 +67,16 @@ def a_forced_node_takes_the_snapshot_of_one_that_stopped_later():
 def a_node_that_was_not_reached_saves_what_it_gives_up():
     c.start()
     eq(sorted(given_up(c)), ["only-on-c", "stream-on-c"])
-    eq(c.queues(), ["without-a"])
+    eq(c.queues(), ["capped", "without-a"])
+    eq(bodies(empty(a, "capped")), [b"second"])
     files = sorted(Path(c.data).glob("given-up-*"))
     eq(len(files), 2)
+    a.ctl("clear_policy", "cap")
     for file in files:
         assert f"file='{file}'" in c.log().decode()
         a.ctl("restore", str(file), "--queue", ".")
     assert bodies(empty(a, "only-on-c")) == BACKLOG
+    eq(bodies(empty(a, "capped")), [b"first", b"second"])
     with b.visit() as channel:
         eq([body for _, body in streams.read(channel, "stream-on-c", "first", 2)], [b"first", b"second"])
 

@@ -4,10 +4,11 @@
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 from cluster import Node
 from harness import check, eq, main, until
-from replicated import send
+from replicated import in_sync, send, tool
 
 LIMITS = "lower limits could drop messages"
 
@@ -156,6 +157,31 @@ def nor_does_one_without_a_dead_letter_exchange():
     a, b = go_back_to_an_older_policy("PQ", '{"max-length": 100}', newer)
     refuses_and_keeps(b, "limited", LIMITS)
     assert not os.path.exists(f"{b.data}/etcd/data.kept"), "a later force_boot would return to it"
+    eq(b.stop() + a.stop(), [])
+
+
+@check
+def a_queue_that_has_moved_since_the_forced_metadata_is_saved_and_a_reset_keeps_the_file():
+    a, b, c = map(Node, "xyz")
+    b.join(a)
+    c.join(a)
+    b.declare("moved", {"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
+    send(b, "moved", [b"kept"])
+    halt(a)
+    tool(b, "queues", "add_member", "moved", c.name)
+    until(lambda: len(in_sync(b, "moved")) == 2, "the new member")
+    tool(b, "queues", "delete_member", "moved", b.name)
+    halt(c, b)
+    a.ctl("--data-dir", a.data, "force_boot")
+    for node in a, b, c:
+        node.start()
+    assert b"places the queue on other nodes" in c.log()
+    c.ctl("stop_app")
+    c.ctl("reset")
+    (file,) = Path(c.data).glob("given-up-*")
+    a.ctl("restore", str(file), "--queue", "moved")
+    eq(a.take("moved"), b"kept")
+    c.kill()
     eq(b.stop() + a.stop(), [])
 
 

@@ -137,22 +137,14 @@ static void check_kept(void *context, const struct catalog_command *command)
     self->rc = ERR_EXISTS;
 }
 
-bool recover_is_agreed(const struct node *node, struct str vhost, struct str name,
-                       uint64_t incarnation)
-{
-    const struct catalog_queue_declare declare = {.name = name, .incarnation = incarnation};
-
-    return find_agreed(catalog_find_working_vhost(agreed_first(node->agreed), vhost), &declare) !=
-           NULL;
-}
-
 static void report_if_given_up(void *context, const struct catalog_command *command)
 {
     const struct comparison *self = context;
+    const struct catalog *agreed = agreed_first(self->node->agreed);
     const struct catalog_queue_declare *declare = &command->queue_declare;
 
     if (command->kind != CATALOG_QUEUE_DECLARE ||
-        recover_is_agreed(self->node, command->vhost, declare->name, declare->incarnation))
+        find_agreed(catalog_find_working_vhost(agreed, command->vhost), declare))
         return;
     log_warn("a queue is given up, because the metadata lacks it after force_boot; declare and "
              "bind it again if you need it",
@@ -171,4 +163,24 @@ int recover_compare_metadata(const struct node *node, const struct metadata_chec
     policy_cache_fini(&self.own_policies);
     policy_cache_fini(&self.agreed_policies);
     return self.rc;
+}
+
+/* ---- after a forced start ---- */
+
+const char *recover_find_danger(const struct node *node, const struct recovery *recovery,
+                                struct str vhost_name, const struct catalog_queue_declare *declare)
+{
+    const struct vhost *vhost = catalog_find_working_vhost(agreed_first(node->agreed), vhost_name);
+    const struct queue_record *queue = find_agreed(vhost, declare);
+    struct comparison self = {.node = node, .recovery = recovery};
+    bool has_lower_limits;
+
+    if (!queue)
+        return "the metadata lacks the queue";
+    if (!is_placed_here(node, vhost, queue))
+        return "the metadata places the queue on other nodes";
+    has_lower_limits = gets_lower_limits(&self, vhost_name, declare);
+    policy_cache_fini(&self.own_policies);
+    policy_cache_fini(&self.agreed_policies);
+    return has_lower_limits ? "the metadata gives the queue lower limits" : NULL;
 }

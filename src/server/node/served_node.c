@@ -161,8 +161,8 @@ static int save_given_up(const struct node *node, const char *data_dir, struct l
     if (rc == 0)
         return 0;
     lines_add(errors,
-              "the cluster's metadata lacks queues of this node after force_boot, and their "
-              "messages cannot be saved: %s",
+              "after force_boot, the cluster's metadata would drop messages of this node, and they "
+              "cannot be saved: %s",
               failure.text);
     lines_add(errors,
               "the messages are untouched. Make room for a copy of them, and start again. To drop "

@@ -51,10 +51,10 @@ int log_directory_erase(struct disk *disk)
 {
     static const char *const first[] = {NEWEST_PREFIX, CHECKPOINT_COPY_PREFIX,
                                         RESTORED_DEFINITIONS_FILE, NULL};
-    static const char *const ours[] = {
-        "segment-",           "cold-",   "spare-",   "checkpoint-",      "damaged-",
-        "recover-report",     "stream-", "reserve-", DROPPED_WRITE_FILE, RESCUE_FILE_PREFIX,
-        GIVEN_UP_FILE_PREFIX, NULL};
+    static const char *const ours[] = {"segment-",         "cold-",    "spare-",
+                                       "checkpoint-",      "damaged-", "recover-report",
+                                       "stream-",          "reserve-", DROPPED_WRITE_FILE,
+                                       RESCUE_FILE_PREFIX, NULL};
     int rc = log_directory_remove(disk, first, "");
 
     if (rc == 0)

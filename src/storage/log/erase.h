@@ -5,9 +5,6 @@
 
 #include "storage/disk/disk.h"
 
-/* These files are erased with the log, because they hold its messages (backup/given_up.h). */
-#define GIVEN_UP_FILE_PREFIX "given-up-"
-
 /* Keep others out until disk_free, as an open log does. ERR_IN_USE: another has it. */
 MUST_CHECK int log_directory_lock(struct disk *disk);
 /* Remove the log with all that it holds. One that is left half removed is refused as damaged. */
