@@ -32,6 +32,20 @@ def sessions_retained_messages_and_wills():
 
 
 @check
+def the_retained_messages_before_a_suback():
+    publisher, topics = b.client(), [f"before/{number}" for number in range(100)]
+    for topic in topics:
+        publisher.publish(topic, bytes(2000), retain=True)
+    for _ in range(3):
+        reader = b.lasting(receive_max=1).subscribe("before/#")
+        b.kill()
+        b.start()
+        reader = b.lasting(reader.id)
+        eq(sorted(reader.receive().topic for _ in topics), sorted(topics))
+        reader.disconnect()
+
+
+@check
 def the_retry_of_a_refused_message_is_no_duplicate():
     """The first commit had the packet id, and a second one took it back. This leaves only the first stored state, as a
     crash between the two would. Clients and queues are on all shards."""

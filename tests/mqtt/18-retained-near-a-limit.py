@@ -94,4 +94,43 @@ def the_filters_that_wait_have_a_limit():
     leave(reader)
 
 
+@check
+def stalled_and_departed_subscribers_do_not_block_the_vhost():
+    for number in range(300):
+        publisher.publish(f"small/{number}", bytes(1000), retain=True)
+    stalled = [b.client().subscribe("small/#") for _ in range(40)]
+    for _ in range(8):
+        reader = b.lasting()
+        reader.write(reader.subscribe_packet({"small/#": 1}))
+        reader.wait(PUBLISH)
+        reader.drop()
+    publisher.publish("elsewhere", "The vhost is not blocked.")
+    for reader in stalled:
+        reader.drop()
+
+
+@check
+def they_can_be_read_although_they_fill_the_limit_by_themselves():
+    b.api.put("/vhost-limits/%2F/max-bytes", {"value": 2_000_000})
+    for make_client, qos in itertools.product((b.client, b.lasting), range(2)):
+        reader = make_client()
+        reader.write(reader.subscribe_packet({"a/#": qos}))
+        eq(read_topics(reader, 60), TOPICS[:60])
+        reader.wait(SUBACK)
+        leave(reader)
+
+
+@check
+def but_new_persistent_sessions_cannot_multiply_them():
+    b.api.put("/vhost-limits/%2F/max-bytes", {"value": 20_000_000})
+    publisher.publish("large", bytes(3 << 20), retain=True)
+    b.api.put("/vhost-limits/%2F/max-bytes", {"value": 2_000_000})
+    for number in range(6):
+        reader = b.lasting(f"greedy{number}")
+        reader.write(reader.subscribe_packet({"large": 1}))
+        reader.ping()
+        reader.drop()
+    until(lambda: sum(queue["messages"] for queue in b.queues_with("greedy").values()) == 3, "three copies")
+
+
 run(b)

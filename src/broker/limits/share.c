@@ -17,6 +17,8 @@
 #define WATERMARK_PART 4U
 /* The excess is rounded down to this part of the allowance, because the other nodes are told of each change. */
 #define EXCESS_STEP_PART 4U
+/* Once half of the room is gone, a subscriber's copies of retained messages may take this part of the rest. */
+#define COPIES_PART 64U
 #define ALLOWANCE_MIN ((uint64_t)1 << 20)
 /* Definitions count beyond this size, so that the ordinary ones of an application never meet a small limit. */
 #define DEFINITIONS_FREE_BYTES ((uint64_t)1 << 20)
@@ -139,12 +141,15 @@ uint64_t share_allowance(const struct share *share)
     return MAX(memory_limit(share), ALLOWANCE_MIN);
 }
 
-uint64_t share_room(const struct share *share)
+uint64_t share_room_for_copies(const struct share *share)
 {
-    uint64_t used_bytes = share->firm_bytes + share->bytes[SHARE_INCOMING];
     uint64_t limit_bytes = share->limit_bytes;
+    uint64_t retained_bytes = share->bytes[SHARE_RETAINED];
+    uint64_t used_bytes = share->firm_bytes + share->bytes[SHARE_INCOMING];
+    uint64_t room_bytes = limit_bytes - MIN(used_bytes, limit_bytes);
+    uint64_t kept_bytes = (limit_bytes - MIN(retained_bytes, limit_bytes)) / 2;
 
-    return limit_bytes - MIN(used_bytes, limit_bytes);
+    return MAX(room_bytes - MIN(kept_bytes, room_bytes), room_bytes / COPIES_PART);
 }
 
 /* Is a limit reached with so many more bytes in memory? */

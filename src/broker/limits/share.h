@@ -104,8 +104,9 @@ void share_recount_kind(struct share *share, enum share_kind kind, uint64_t old_
 void share_follow_limit(struct node *node, const struct vhost *vhost);
 /* What may go beyond the limit, in each of the few ways that there are: the lower of both limits, and at least 1 MiB. */
 uint64_t share_allowance(const struct share *share);
-/* Returns how many bytes the vhost's queues can still take before max-bytes is reached. Thread: any. */
-uint64_t share_room(const struct share *share);
+/* Returns how many bytes of retained messages a subscriber may have copied now. Half of the room that those messages leave
+ * is kept for publishers, so that even dozens of stalled subscribers do not block them. Thread: any. */
+uint64_t share_room_for_copies(const struct share *share);
 /* The memory watermark has changed. Thread: any. */
 void shares_follow_watermark(const struct node *node);
 /* May max-bytes get this value? ERR_REFUSED: the cluster has an older node, which would not keep to it. */

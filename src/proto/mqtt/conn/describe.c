@@ -36,7 +36,7 @@ void mqtt_describe(const struct client *client, struct connection_description *o
         out->protocol = names[client->base.port->protocol == &web_mqtt_protocol][conn->version];
     if (conn->session)
         out->details = write_details(conn, &conn->session->record);
-    if (conn->copies && client->state == CLIENT_OPEN && flow_alarms(&client->flow) != 0)
+    if (conn->copies && client->state == CLIENT_OPEN && mqtt_copies_meet_alarm(conn))
         out->state = "blocked"; /* Its retained messages wait for the end of the alarm. */
     out->client_properties = conn->client_properties;
     out->has_mqtt_events = true;

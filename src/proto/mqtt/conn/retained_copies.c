@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/limits/share.h"
 #include "broker/ops/congestion.h"
+#include "broker/ops/transaction.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/store/message.h"
@@ -13,7 +14,9 @@
 /* So many bytes are copied in one turn. A message counts with MESSAGE_COST more than its size. */
 #define SLICE_BYTES (256U * 1024U)
 #define MESSAGE_COST 512U
-/* During an alarm, a connection's SUBSCRIBE packets may copy this much. */
+/* However full its vhost is, a subscriber that has caught up gets this much, or one larger message. */
+#define BUDGET_MIN_BYTES 4096U
+/* During an alarm of the node, a connection's SUBSCRIBE packets may copy this much. */
 #define ALARM_BYTES (1024U * 1024U)
 /* Copies for persistent sessions outlive the connection, so those of a vhost also have a limit together. */
 #define ALARM_VHOST_BYTES (8U * 1024U * 1024U)
@@ -124,34 +127,61 @@ static bool has_caught_up(const struct mqtt_conn *conn)
            conn->client.broker->shard->now_ms >= pace->copied_ms + DELIVERY_MS;
 }
 
-static void renew_budget(struct mqtt_conn *conn)
-{
-    if (share_if_limited(conn->channel.vhost) && !has_caught_up(conn))
-        return;
-    conn->copy_pace.budget_bytes = UINT64_MAX;
-    conn->copy_pace.last_tag = 0;
-}
-
-/* Each SUBSCRIBE makes new copies, so a subscriber could fill memory and disk in spite of an alarm. */
-static bool may_copy_in_alarm(const struct mqtt_conn *conn, const struct mqtt_usage *usage)
-{
-    return conn->request && conn->copy_pace.alarm_bytes <= ALARM_BYTES &&
-           (conn->session->record.expiry_s == 0 || usage->copied_in_alarm <= ALARM_VHOST_BYTES);
-}
-
-/* The budget follows the room at each message, because other subscribers may be copying, too. */
-static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
+/* Returns UINT64_MAX for a vhost without max-bytes. The vhost may also be full on another node only. */
+static uint64_t budget_now(const struct mqtt_conn *conn)
 {
     const struct share *share = share_if_limited(conn->channel.vhost);
+
+    if (!share)
+        return UINT64_MAX;
+    if (flow_alarms(&conn->client.flow) & ALARMS_OF_VHOST)
+        return BUDGET_MIN_BYTES;
+    return MAX(share_room_for_copies(share), (uint64_t)BUDGET_MIN_BYTES);
+}
+
+bool mqtt_copies_meet_alarm(const struct mqtt_conn *conn)
+{
+    return (flow_alarms(&conn->client.flow) & ~ALARMS_OF_VHOST) != 0;
+}
+
+static bool is_persistent(const struct mqtt_conn *conn)
+{
+    return conn->session->record.expiry_s > 0;
+}
+
+/* Copies that the client has acknowledged take nothing of max-bytes any more. */
+static void renew_budget(struct mqtt_conn *conn)
+{
+    struct mqtt_usage *usage = mqtt_usage_of(conn->shard->service, conn->channel.vhost);
+    struct mqtt_copy_pace *pace = &conn->copy_pace;
+    uint64_t vhost_bytes = usage->copied_in_alarm;
+
+    if (budget_now(conn) != UINT64_MAX && !has_caught_up(conn))
+        return;
+    pace->budget_bytes = UINT64_MAX;
+    pace->last_tag = 0;
+    if (pace->alarm_bytes == 0 || mqtt_copies_meet_alarm(conn))
+        return;
+    if (is_persistent(conn))
+        usage->copied_in_alarm = vhost_bytes - MIN(vhost_bytes, pace->alarm_bytes);
+    pace->alarm_bytes = 0;
+}
+
+/* The budget follows the room at each message, because other subscribers may be copying, too. Each SUBSCRIBE makes new
+ * copies, so alarms need limits of their own. */
+static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
+{
     struct mqtt_copy_pace *pace = &conn->copy_pace;
 
-    if (flow_alarms(&conn->client.flow) != 0)
-        return may_copy_in_alarm(conn, usage);
-    pace->alarm_bytes = 0;
-    usage->copied_in_alarm = 0;
-    if (share)
-        pace->budget_bytes = MIN(pace->budget_bytes, share_room(share) / 2 + 1);
-    return pace->budget_bytes > 0;
+    pace->budget_bytes = MIN(pace->budget_bytes, budget_now(conn));
+    if (flow_alarms(&conn->client.flow) == 0) {
+        pace->alarm_bytes = 0;
+        usage->copied_in_alarm = 0;
+    }
+    if (mqtt_copies_meet_alarm(conn) && (!conn->request || pace->alarm_bytes > ALARM_BYTES))
+        return false;
+    return pace->budget_bytes > 0 &&
+           (!is_persistent(conn) || usage->copied_in_alarm <= ALARM_VHOST_BYTES);
 }
 
 static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, uint64_t bytes)
@@ -164,7 +194,7 @@ static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, uint64_
     if (flow_alarms(&conn->client.flow) == 0)
         return;
     pace->alarm_bytes += bytes;
-    if (conn->session->record.expiry_s > 0)
+    if (is_persistent(conn))
         usage->copied_in_alarm += bytes;
 }
 
@@ -221,39 +251,75 @@ static size_t copy_message(struct mqtt_conn *conn, struct str pattern,
 
 enum progress {
     PROGRESS_DONE,
-    PROGRESS_SEARCHING, /* The connection waits for the catalog. */
+    PROGRESS_WAITING, /* The connection waits for a search or a commit. */
     PROGRESS_TURN_OVER,
     PROGRESS_NO_ROOM,
 };
+
+static bool has_keys_left(const struct mqtt_copies *copies)
+{
+    return copies->keys_done < copies->keys.len;
+}
+
+/* The caller has found room for the first message. */
+static void copy_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, struct str pattern,
+                       const struct queue_ref *queue)
+{
+    struct mqtt_copies *copies = conn->copies;
+    size_t bytes = 0;
+
+    do {
+        struct cursor in =
+            cursor_of(copies->keys.data + copies->keys_done, copies->keys.len - copies->keys_done);
+        size_t cost = MESSAGE_COST + copy_message(conn, pattern, queue, cursor_shortstr(&in));
+
+        copies->keys_done = copies->keys.len - cursor_left(&in);
+        bytes += cost;
+        count_copy(conn, usage, cost);
+    } while (has_keys_left(copies) && bytes < SLICE_BYTES && may_copy(conn, usage));
+}
+
+/* A queue that is full refuses copies like other messages, and the loss of a queue ends the connection by itself. */
+static void on_stored(struct operation *operation, struct broker_shard *here)
+{
+    (void)here;
+    client_go_on(operation->context);
+}
+
+/* The connection waits for the commit, so that a SUBACK behind these copies does not promise what a crash would undo. */
+static void store_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, struct str pattern,
+                        const struct queue_ref *queue)
+{
+    struct barrier barrier = {.operation = client_operation(&conn->client, on_stored),
+                              .session = &conn->channel};
+
+    transaction_begin(&conn->channel);
+    copy_slice(conn, usage, pattern, queue);
+    transaction_end(&conn->channel, &barrier);
+    barrier_start(conn->client.broker, &barrier);
+}
 
 static enum progress copy_for_filter(struct mqtt_conn *conn, const struct job *job)
 {
     const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(job->qos));
     struct mqtt_usage *usage = mqtt_usage_of(conn->shard->service, conn->channel.vhost);
-    struct mqtt_copies *copies = conn->copies;
-    size_t bytes = 0;
 
     if (!queue || !mqtt_filters_have(&conn->filters, job->text, job->spelling))
         return PROGRESS_DONE;
-    if (!copies->has_keys) {
+    if (!conn->copies->has_keys) {
         find_keys(conn, job->text);
-        return PROGRESS_SEARCHING;
+        return PROGRESS_WAITING;
     }
-    while (copies->keys_done < copies->keys.len) {
-        struct cursor in =
-            cursor_of(copies->keys.data + copies->keys_done, copies->keys.len - copies->keys_done);
-        size_t cost;
-
-        if (!may_copy(conn, usage))
-            return PROGRESS_NO_ROOM;
-        if (bytes >= SLICE_BYTES)
-            return PROGRESS_TURN_OVER;
-        cost = MESSAGE_COST + copy_message(conn, job->text, &queue->ref, cursor_shortstr(&in));
-        copies->keys_done = copies->keys.len - cursor_left(&in);
-        bytes += cost;
-        count_copy(conn, usage, cost);
+    if (!has_keys_left(conn->copies))
+        return PROGRESS_DONE;
+    if (!may_copy(conn, usage))
+        return PROGRESS_NO_ROOM;
+    if (is_persistent(conn) && job->qos > 0) {
+        store_slice(conn, usage, job->text, &queue->ref);
+        return PROGRESS_WAITING;
     }
-    return PROGRESS_DONE;
+    copy_slice(conn, usage, job->text, &queue->ref);
+    return has_keys_left(conn->copies) ? PROGRESS_TURN_OVER : PROGRESS_DONE;
 }
 
 /* After PROGRESS_DONE the connection has no line any more. */
@@ -286,13 +352,13 @@ int mqtt_copies_make(struct mqtt_conn *conn)
     progress = advance(conn);
     if (progress == PROGRESS_TURN_OVER)
         return mqtt_yield(conn);
-    return progress == PROGRESS_SEARCHING ? ERR_AGAIN : 0;
+    return progress == PROGRESS_WAITING ? ERR_AGAIN : 0;
 }
 
 void mqtt_copies_continue(struct mqtt_conn *conn)
 {
     struct shard *shard = conn->client.broker->shard;
-    bool is_wait_long = flow_alarms(&conn->client.flow) != 0 || conn->channel.ledger.total > 0 ||
+    bool is_wait_long = mqtt_copies_meet_alarm(conn) || conn->channel.ledger.total > 0 ||
                         conn->client.flow.is_output_full;
 
     timer_start(&shard->timers, &conn->copies->timer,

@@ -12,8 +12,8 @@
  * the messages; a publisher stores and then routes. So the subscriber never misses the newest one.
  *
  * Usually all copies are made while the SUBSCRIBE is handled. But they must not fill the vhost's max-bytes: that would block
- * the subscriber's own publishes, and the acknowledgements behind them. So they take at most half of the free room at a
- * time. The rest is copied in the background, whenever the client has acknowledged the earlier copies and no alarm is on.
+ * the subscriber's own publishes, and the acknowledgements behind them. So they take only a part of the free room at a
+ * time. The rest is copied in the background, whenever the client has acknowledged the earlier copies and the node has no alarm.
  * The connection handles its later packets meanwhile.
  *
  * Thread: the connection's shard. */
@@ -34,6 +34,9 @@ MUST_CHECK int mqtt_copies_check_room(const struct mqtt_conn *conn, struct refus
 void mqtt_copies_add(struct mqtt_conn *conn, struct str key, uint64_t spelling, uint8_t qos);
 /* This is a step (conn.h). It ends when all is copied, or when the rest must be left to the background. */
 MUST_CHECK int mqtt_copies_make(struct mqtt_conn *conn);
+
+/* Returns whether the node has an alarm that pauses the copies. A full vhost only slows them down. */
+bool mqtt_copies_meet_alarm(const struct mqtt_conn *conn);
 
 /* The functions below need a connection that has copies left, so conn->copies is not NULL. */
 
