@@ -318,6 +318,8 @@ static void count_for_disk(struct flow *flow)
     if (flow->has_published && taken > flow->taken_bytes)
         disk_budget_count_input(flow_broker(flow)->node, taken - flow->taken_bytes);
     flow->taken_bytes = taken;
+    if (flow_broker(flow)->copied_bytes != 0)
+        disk_budget_count_copies(flow_broker(flow));
 }
 
 void flow_check(struct flow *flow)

@@ -6,10 +6,12 @@ import os
 import re
 import signal
 import ssl
+import time
 import urllib.request
 from pathlib import Path
 
 from cluster import Node
+from flood import flooding
 from harness import PATIENCE, TOKKI, check, eq, main, skip, unique, until
 from mount import Mount
 
@@ -72,6 +74,24 @@ def the_dead_letters_of_a_tenant_s_broadcast_raise_no_alarm_on_another_node():
         consumer.consume("letters", no_ack=True)
         assert all(consumer.delivery(patience=4 * PATIENCE).body == body for _ in names)
         assert b"disk resource limit alarm" not in b.log()
+
+
+@check
+def a_flood_through_another_node_leaves_room_for_acknowledgements():
+    with b_on_a_small_disk("240m") as (a, b, mount), b.visit() as ch:
+        b.ctl("set_disk_free_limit", "1MB")
+        b.declare("work")
+        b.declare("other")
+        mount.fill(10 << 20)
+        time.sleep(1.5)  # The other node hears of that within a second.
+        b.freeze()
+        with flooding(lambda: a.connect().channel(), "work", 200_000, publishers=24) as channels:
+            time.sleep(0.5)  # A short stall lets the messages pile up on their way.
+            b.thaw()
+            for one in channels:
+                one.c.wait(0, "connection.blocked", patience=4 * PATIENCE)
+        assert ch.rpc("queue.delete", queue="work").message_count > 0
+        a.publish("other", b"again")
 
 
 @check

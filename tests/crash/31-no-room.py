@@ -469,6 +469,21 @@ def a_flood_that_fills_the_disk_again_and_again_leaves_room_for_acknowledgements
 
 
 @check
+def so_does_a_flood_of_small_broadcasts():
+    with small_volume("disk_free_limit.absolute = 1MB", options="size=80m") as site:
+        for size, publishers in (1000, 60), (200, 30), (20, 30):
+            names = [site.ch.queue(f"copy{index}", exclusive=False, durable=True) for index in range(200)]
+            for name in names:
+                site.ch.bind(name, "amq.fanout", "")
+            with flooding(site.amqp, "", size, publishers, exchange="amq.fanout") as channels:
+                for ch in channels:
+                    ch.c.wait(0, "connection.blocked", patience=8 * PATIENCE)
+            for name in names:
+                site.ch.rpc("queue.delete", queue=name)
+            site.is_served_again()
+
+
+@check
 def a_close_does_not_overtake_a_message_that_waits_for_room():
     with small_volume("disk_free_limit.absolute = 0", "max_message_size = 100000000", options="size=96m") as site:
         ch = site.amqp()

@@ -9,10 +9,10 @@ import codec
 
 
 @contextlib.contextmanager
-def flooding(open_channel, queue, size):
-    """Yields the channels of eight such publishers, each with a connection of its own."""
-    channels = [open_channel() for _ in range(8)]
-    frames = codec.method_frame(1, "basic.publish", routing_key=queue)
+def flooding(open_channel, key, size, publishers=8, exchange=""):
+    """Yields the channels of the publishers, each with a connection of its own."""
+    channels = [open_channel() for _ in range(publishers)]
+    frames = codec.method_frame(1, "basic.publish", exchange=exchange, routing_key=key)
     frames += codec.content_frames(1, bytes(size), {"delivery_mode": 2})
 
     def publish(ch):

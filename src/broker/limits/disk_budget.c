@@ -10,8 +10,6 @@
 #define MEBIBYTE (1024ULL * 1024)
 /* More room than this is not reported, so that idle links stay quiet. */
 #define PLENTY_BYTES (4096 * MEBIBYTE)
-/* Each queue writes about so much for a message, besides the message itself. */
-#define ENTRY_OVERHEAD_BYTES 64U
 /* Grants and alarms count for so many more measurements, since mail and the reports of other nodes take time. */
 #define REMEMBERED_LOOKS 2U
 /* One read of a connection publishes less than this without a grant. */
@@ -67,10 +65,23 @@ static void expire_grants(struct disk_budget *budget)
     budget->grants[REMEMBERED_LOOKS - 1] = newest;
 }
 
-void disk_budget_renew(struct node *node, uint64_t free_bytes)
+void disk_budget_measure(struct node *node, uint64_t free_bytes)
 {
     struct disk_budget *budget = budget_of(node);
     uint64_t written_bytes;
+
+    if (!node->log)
+        return;
+    written_bytes = log_write_counts(node->log).bytes;
+    budget->room_bytes =
+        free_bytes == DISK_BUDGET_UNLIMITED ? free_bytes : log_room_bytes(node->log, free_bytes);
+    budget->written_bytes = written_bytes;
+    budget->spilled_bytes = node->spill ? log_write_counts(node->spill).bytes : 0;
+}
+
+void disk_budget_renew(struct node *node, uint64_t free_bytes)
+{
+    struct disk_budget *budget = budget_of(node);
 
     if (!node->log)
         return;
@@ -78,11 +89,7 @@ void disk_budget_renew(struct node *node, uint64_t free_bytes)
         budget->alarm_looks = REMEMBERED_LOOKS;
     else if (budget->alarm_looks > 0)
         budget->alarm_looks--;
-    written_bytes = log_write_counts(node->log).bytes;
-    budget->room_bytes =
-        free_bytes == DISK_BUDGET_UNLIMITED ? free_bytes : log_room_bytes(node->log, free_bytes);
-    budget->written_bytes = written_bytes;
-    budget->spilled_bytes = node->spill ? log_write_counts(node->spill).bytes : 0;
+    disk_budget_measure(node, free_bytes);
     expire_grants(budget);
     budget->older_input_bytes = atomic_fetch_sub(&budget->input_bytes, budget->older_input_bytes) -
                                 budget->older_input_bytes;
@@ -116,8 +123,17 @@ static bool is_crowded(const struct node *node)
 
 void disk_budget_count_input(struct node *node, uint64_t bytes)
 {
-    if (UNLIKELY(is_crowded(node)))
+    if (UNLIKELY(is_crowded(node) || budget_of(node)->remote_mebibytes != 0))
         budget_of(node)->input_bytes += MIN(bytes, READ_BYTES);
+}
+
+void disk_budget_count_copies(struct broker_shard *here)
+{
+    struct disk_budget *budget = budget_of(here->node);
+
+    if (UNLIKELY(budget->room_bytes < PLENTY_BYTES || budget->remote_mebibytes != 0))
+        budget->input_bytes += here->copied_bytes;
+    here->copied_bytes = 0;
 }
 
 /* Returns the room that is left after the writes since the last measurement. */
@@ -132,17 +148,33 @@ static uint64_t room_left(const struct node *node)
 
 bool disk_budget_is_nearly_used_up(const struct node *node)
 {
+    uint64_t remote_bytes = budget_of(node)->remote_mebibytes * MEBIBYTE;
+
+    if (UNLIKELY(remote_bytes != 0) && remote_bytes < CROWD_CONNECTIONS * READ_BYTES)
+        return true;
     return UNLIKELY(budget_of(node)->room_bytes < PLENTY_BYTES) &&
            room_left(node) < CROWD_CONNECTIONS * READ_BYTES;
 }
 
-/* Returns true if the store has too much left to write for its remaining room. Acknowledgements are written behind those
- * messages, so nothing could free the disk if the messages did not fit. */
-static bool outruns_room(const struct node *node)
+bool disk_budget_is_outrun(const struct node *node)
 {
-    uint64_t unwritten = log_unwritten_bytes(node->log);
+    uint64_t unwritten;
 
+    if (LIKELY(budget_of(node)->room_bytes >= PLENTY_BYTES))
+        return false;
+    unwritten = log_unwritten_bytes(node->log);
     return unwritten > DISK_BUDGET_SMALL_BYTES && unwritten > room_left(node) / UNWRITTEN_PART;
+}
+
+/* The alarm of another node comes too late for what is in the network by then. So all nodes together send at most half of
+ * its reported room before they hear of it again. */
+static bool outruns_remote_room(const struct node *node)
+{
+    const struct disk_budget *budget = budget_of(node);
+    uint64_t remote_bytes = budget->remote_mebibytes * MEBIBYTE;
+
+    return remote_bytes != 0 && budget->input_bytes > DISK_BUDGET_SMALL_BYTES &&
+           budget->input_bytes > remote_bytes / (2 * (uint64_t)MAX(node->peers.count, 1U));
 }
 
 bool disk_budget_has_burst(const struct node *node)
@@ -150,14 +182,12 @@ bool disk_budget_has_burst(const struct node *node)
     const struct disk_budget *budget = budget_of(node);
     uint64_t bytes;
 
+    if (UNLIKELY(outruns_remote_room(node)))
+        return true;
     if (LIKELY(budget->room_bytes >= PLENTY_BYTES))
         return false;
-    if (outruns_room(node))
-        return true;
-    if (!is_crowded(node))
-        return false;
     bytes = budget->input_bytes + log_unwritten_bytes(node->log);
-    return bytes > READ_BYTES && bytes > budget->room_bytes / 2;
+    return disk_budget_is_outrun(node) || (bytes > READ_BYTES && bytes > budget->room_bytes / 2);
 }
 
 /* ---- publishers ---- */

@@ -44,18 +44,24 @@ bool disk_budget_is_remote_tight(const struct node *node);
 /* Returns how many bytes the fullest message store of the cluster can still take. Any thread. */
 uint64_t disk_budget_least_room(const struct node *node);
 
-/* Small writes need no grant, but those of hundreds of connections can together fill a small disk before its alarm.
- * So connections count what they publish, and wait while a burst has taken half of the room. A burst ends within two
- * measurements, unless the store is behind. Any number of connections also waits while the store is far behind for the
- * room that it has left. Any thread. */
+/* Small writes need no grant, but they can together fill a small disk before its alarm acts: those of hundreds of connections,
+ * of broadcasts, and of other nodes. So connections count what they publish, and wait while
+ * a burst has taken half of the room. A burst ends within two measurements, unless the store is outrun. Any thread. */
 void disk_budget_count_input(struct node *node, uint64_t bytes);
 bool disk_budget_has_burst(const struct node *node);
+/* Counts the shard's copied_bytes likewise, and clears them. Call this after a parse. */
+void disk_budget_count_copies(struct broker_shard *here);
+/* Returns true if the store has too much left to write for its remaining room. Acknowledgements are written behind those
+ * messages, so nothing could free the disk if the messages did not fit. Any thread. */
+bool disk_budget_is_outrun(const struct node *node);
 /* Deferred writes, and what the shards read in one turn, count as unwritten only when they reach the store all at once.
- * Returns true if they could take its remaining room. Any thread. */
+ * Returns true if they could take its remaining room, or that of another node. Any thread. */
 bool disk_budget_is_nearly_used_up(const struct node *node);
 
 /* The free space was measured, or is DISK_BUDGET_UNLIMITED. Thread: the disk watch's. */
 void disk_budget_renew(struct node *node, uint64_t free_bytes);
+/* Updates only the room, between two such measurements. Grants and bursts do not age by it. */
+void disk_budget_measure(struct node *node, uint64_t free_bytes);
 /* The room that this node reports to others, in MiB. 0 stands for plenty, and is what older versions send. */
 uint32_t disk_budget_report(const struct node *node);
 /* Returns true if the other nodes are to be told that this disk is nearly tight. */

@@ -181,7 +181,7 @@ static void look_at_all(struct disk_watch *watch)
     forecast_sample(&watch->forecast, watch->node);
 }
 
-/* A glance only raises the alarm. Grants and forecasts count in looks, so those keep their interval. */
+/* A glance only raises the alarm and updates the room. Grants and forecasts count in looks, so those keep their interval. */
 static void glance(struct disk_watch *watch)
 {
     struct volume_state volume;
@@ -190,9 +190,11 @@ static void glance(struct disk_watch *watch)
         volumes_look(watch->node, &watch->paths, &volume) != 0)
         return;
     watch->free_bytes = volume.is_counted ? volume.free_bytes : UINT64_MAX;
+    atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
+    if (volume.is_counted)
+        disk_budget_measure(watch->node, volume.free_bytes);
     if (volume.lack == VOLUME_LACKS_NOTHING)
         return;
-    atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
     set_alarm(watch, &volume);
     tell_stores(watch->node);
 }

@@ -28,10 +28,12 @@ static bool homes_are_behind(const struct session *session)
             atomic_load_explicit(&session->broker->node->homes_behind, memory_order_relaxed));
 }
 
-static bool outruns_max_bytes(const struct session *session)
+/* Mail counts neither for max-bytes nor for the room on a disk. */
+static bool outruns_limits(const struct session *session)
 {
-    return mail_is_behind(session->broker, session->touched) && session->vhost &&
-           share_if_limited(session->vhost);
+    return mail_is_behind(session->broker, session->touched) &&
+           (session->broker->queues.is_disk_nearly_full ||
+            (session->vhost && share_if_limited(session->vhost)));
 }
 
 bool session_is_congested(const struct session *session)
@@ -39,7 +41,7 @@ bool session_is_congested(const struct session *session)
     return UNLIKELY(logs_are_behind(session) || dead_letters_are_behind(session) ||
                     homes_are_behind(session) || failover_is_behind(session) ||
                     memories_are_behind(session) || delayed_entry_is_behind(session) ||
-                    outruns_max_bytes(session) ||
+                    outruns_limits(session) ||
                     session->over_quota_until_ms > session->broker->shard->now_ms) ||
            session_fills_rings(session);
 }

@@ -224,6 +224,18 @@ static void publish_many(struct session *session, const struct route_cache *cach
         session_answered(session, part.seq, 1, false);
 }
 
+/* The copies also count as work, so that one parse stores a few megabytes at most, and far less on a nearly full disk. */
+static void count_copies(struct broker_shard *here, const struct route_cache *cache,
+                         const struct message *message)
+{
+    uint64_t unshared_bytes = cache->unshared * entry_bytes(message);
+    uint64_t bytes = unshared_bytes + (uint64_t)cache->count * ENTRY_OVERHEAD_BYTES;
+
+    here->copied_bytes += bytes;
+    here->work +=
+        UNLIKELY(here->queues.is_disk_nearly_full) ? bytes : unshared_bytes / ENTRY_OVERHEAD_BYTES;
+}
+
 /* True: it is a client's message, and some queue stores it. */
 static inline __attribute__((always_inline)) bool count_publish(struct session *session,
                                                                 struct route_cache *cache,
@@ -239,6 +251,8 @@ static inline __attribute__((always_inline)) bool count_publish(struct session *
     if (kept_on == 0 || !is_client(session))
         return false;
     client_note_publish(session, kept_on, cache->has_stream);
+    if (cache->count > 1)
+        count_copies(session->broker, cache, message);
     return true;
 }
 

@@ -164,6 +164,9 @@ struct places {
     struct places_patience *patience; /* bounds the wait of `awaited`; or NULL */
 };
 
+/* Each queue writes about so much for a message, besides the message itself. */
+#define ENTRY_OVERHEAD_BYTES 64U
+
 /* Where one publish goes, kept from the last one: valid as long as nothing that it was computed from
  * has changed. Holds the permission verdict too: only permitted routes are kept, and permissions are settings of the
  * vhost, so a change of them is a new version of its view. */
@@ -190,6 +193,8 @@ struct route_cache {
     uint8_t key_len;
     uint32_t count;
     uint32_t copies; /* route_count_copies, if the vhost has max-bytes; else 1 */
+    uint32_t
+        unshared; /* So many targets are no classic queues, and each of those stores its own copy. */
     uint32_t capacity;
     struct queue_ref *targets; /* heap, or &single */
     struct queue_ref single;

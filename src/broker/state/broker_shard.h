@@ -64,6 +64,8 @@ struct broker_shard {
     struct list confirming;                  /* sessions with confirms to send this turn */
     struct list sharing; /* sessions whose places are looked at before the next dispatch */
     uint64_t work; /* messages enqueued, over all their queues: bounds what one parse may do */
+    /* Clients' messages for several queues store this much beyond their own bytes (disk_budget_count_copies). */
+    uint64_t copied_bytes;
     size_t chunks_in_work; /* of the queues' pool, which `work` has counted */
     uint64_t other_bytes;  /* unfinished contents and parked frames */
 

@@ -420,8 +420,8 @@ void server_begin(struct call *call, struct shard *shard)
 static uint32_t state_of(const struct peer_server *server)
 {
     uint32_t alarms = node_alarms(server->node);
-    bool is_behind =
-        dead_letters_are_behind(&server->session) || memories_are_behind(&server->session);
+    bool is_behind = dead_letters_are_behind(&server->session) ||
+                     memories_are_behind(&server->session) || disk_budget_is_outrun(server->node);
     bool has_excess = server->wire.version >= PEER_VERSION_0_12 &&
                       unread_output_own_pause(server->node) != PAUSE_NONE;
     bool exempts_links = (alarms & ALARM_MEMORY) && server->wire.version >= PEER_VERSION_0_12 &&
