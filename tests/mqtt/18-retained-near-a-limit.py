@@ -2,7 +2,9 @@
 # A subscriber's copies of retained messages do not fill max-bytes, and its connection goes on while they wait.
 import itertools
 
-from mqtt_brokers import *
+from harness import check, eq, until
+from mqtt_brokers import MqttNode, run
+from mqtt_wire import PUBLISH, SUBACK
 
 b = MqttNode()
 publisher = b.client()

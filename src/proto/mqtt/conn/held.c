@@ -61,8 +61,7 @@ static bool passes_for_acks(struct mqtt_conn *conn, const struct mqtt_packet *pa
                             struct str input)
 {
     struct client *client = &conn->client;
-    uint64_t own_bytes =
-        0; /* This counts only during an alarm of the node, which lets nothing pass. */
+    uint64_t own_bytes = 0; /* Only an alarm of the node would count this. */
 
     if (packet->type != MQTT_PUBLISH || (flow_alarms(&client->flow) & ~ALARMS_OF_VHOST))
         return false;
