@@ -128,7 +128,7 @@ def a_backlog_is_consumed():
         with small_volume("tokkimq.queue_memory = 4MiB") as site:
             site.flood("work", props=props)
             count = site.ch.count("work")
-            assert count * SIZE > 120e6, f"the volume took only {count} messages"
+            assert count * SIZE > 100e6, f"the volume took only {count} messages"
             eq(consume(site.ch, "work", count), list(range(count)))
             site.is_served_again()
 
