@@ -14,6 +14,8 @@
 #define REMEMBERED_LOOKS 2U
 /* One read of a connection publishes less than this without a grant. */
 #define READ_BYTES MEBIBYTE
+/* One parse of broadcasts stores about this much at most (CONN_WORK_MAX). */
+#define PARSE_COPIES_BYTES (4 * MEBIBYTE)
 /* The store's reserve takes the reads of fewer connections. */
 #define CROWD_CONNECTIONS 32U
 /* Publishers wait while the store has more to write than this part of its remaining room. */
@@ -121,18 +123,38 @@ static bool is_crowded(const struct node *node)
            room_bytes < MIN(connections * READ_BYTES, PLENTY_BYTES);
 }
 
+/* Returns true if the room would not take what all connections may publish before they are stopped. */
+static bool is_scarce(const struct node *node, uint64_t room_bytes, uint64_t bytes_of_each)
+{
+    uint64_t connections = MAX((uint64_t)node->open_connections, (uint64_t)CROWD_CONNECTIONS);
+
+    return room_bytes < MIN(connections * bytes_of_each, PLENTY_BYTES);
+}
+
+/* Returns this node's part of the least room of another node, or 0 if that is enough. */
+static uint64_t scarce_remote_room(const struct node *node)
+{
+    uint64_t bytes = budget_of(node)->remote_mebibytes * MEBIBYTE;
+
+    if (LIKELY(bytes == 0))
+        return 0;
+    bytes /= MAX((uint64_t)node->peers.count, (uint64_t)1);
+    return is_scarce(node, bytes, READ_BYTES) ? bytes : 0;
+}
+
 void disk_budget_count_input(struct node *node, uint64_t bytes)
 {
-    if (UNLIKELY(is_crowded(node) || budget_of(node)->remote_mebibytes != 0))
+    if (UNLIKELY(is_crowded(node) || scarce_remote_room(node) != 0))
         budget_of(node)->input_bytes += MIN(bytes, READ_BYTES);
 }
 
 void disk_budget_count_copies(struct broker_shard *here)
 {
-    struct disk_budget *budget = budget_of(here->node);
+    struct node *node = here->node;
 
-    if (UNLIKELY(budget->room_bytes < PLENTY_BYTES || budget->remote_mebibytes != 0))
-        budget->input_bytes += here->copied_bytes;
+    if (UNLIKELY(is_scarce(node, budget_of(node)->room_bytes, PARSE_COPIES_BYTES) ||
+                 scarce_remote_room(node) != 0))
+        budget_of(node)->input_bytes += here->copied_bytes;
     here->copied_bytes = 0;
 }
 
@@ -170,11 +192,10 @@ bool disk_budget_is_outrun(const struct node *node)
  * its reported room before they hear of it again. */
 static bool outruns_remote_room(const struct node *node)
 {
-    const struct disk_budget *budget = budget_of(node);
-    uint64_t remote_bytes = budget->remote_mebibytes * MEBIBYTE;
+    uint64_t room_bytes = scarce_remote_room(node);
 
-    return remote_bytes != 0 && budget->input_bytes > DISK_BUDGET_SMALL_BYTES &&
-           budget->input_bytes > remote_bytes / (2 * (uint64_t)MAX(node->peers.count, 1U));
+    return room_bytes != 0 &&
+           budget_of(node)->input_bytes > MAX(room_bytes / 2, (uint64_t)DISK_BUDGET_SMALL_BYTES);
 }
 
 bool disk_budget_has_burst(const struct node *node)

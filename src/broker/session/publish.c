@@ -228,12 +228,12 @@ static void publish_many(struct session *session, const struct route_cache *cach
 static void count_copies(struct broker_shard *here, const struct route_cache *cache,
                          const struct message *message)
 {
-    uint64_t unshared_bytes = cache->unshared * entry_bytes(message);
-    uint64_t bytes = unshared_bytes + (uint64_t)cache->count * ENTRY_OVERHEAD_BYTES;
+    uint64_t stream_bytes = cache->streams * entry_bytes(message);
+    uint64_t bytes = stream_bytes + (uint64_t)cache->count * ENTRY_OVERHEAD_BYTES;
 
     here->copied_bytes += bytes;
     here->work +=
-        UNLIKELY(here->queues.is_disk_nearly_full) ? bytes : unshared_bytes / ENTRY_OVERHEAD_BYTES;
+        UNLIKELY(here->queues.is_disk_nearly_full) ? bytes : stream_bytes / ENTRY_OVERHEAD_BYTES;
 }
 
 /* True: it is a client's message, and some queue stores it. */

@@ -192,9 +192,8 @@ struct route_cache {
     uint8_t exchange_len;
     uint8_t key_len;
     uint32_t count;
-    uint32_t copies; /* route_count_copies, if the vhost has max-bytes; else 1 */
-    uint32_t
-        unshared; /* So many targets are no classic queues, and each of those stores its own copy. */
+    uint32_t copies;  /* route_count_copies, if the vhost has max-bytes; else 1 */
+    uint32_t streams; /* So many targets are streams, which store copies of their own. */
     uint32_t capacity;
     struct queue_ref *targets; /* heap, or &single */
     struct queue_ref single;

@@ -120,7 +120,7 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
     cache->count = count;
     cache->reaches_no_queue = count == 0;
     cache->copies = 1;
-    cache->unshared = 0;
+    cache->streams = 0;
     cache->kept_on[0] = cache->kept_on[1] = 0;
     cache->has_stream = false;
     cache->paths_meet = false;
@@ -133,7 +133,7 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
             cache->paths_meet |= targets[i].paths_meet;
             cache->memory_count++;
         }
-        cache->unshared += targets[i].type != QUEUE_CLASSIC;
+        cache->streams += targets[i].type == QUEUE_STREAM;
         cache->kept_on[0] |= targets[i].type != QUEUE_CLASSIC ? shard : 0;
         cache->kept_on[1] |= targets[i].is_durable || target_routes_again(&targets[i]) ? shard : 0;
     }
