@@ -16,7 +16,6 @@ project('tokkimq', 'c',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
-    'c_std=gnu17',
     'warning_level=2',
     'optimization=3',
     'debug=true',
@@ -30,7 +29,14 @@ project('tokkimq', 'c',
 cc = meson.get_compiler('c')
 fs = import('fs')
 
-add_project_arguments('-D_GNU_SOURCE',
+minimum_compilers = {'gcc': '16', 'clang': '22'}
+if cc.get_id() not in minimum_compilers or cc.version().version_compare('<' + minimum_compilers[cc.get_id()])
+  error('The compiler is @0@ @1@, and must be GCC @2@ or clang @3@, or later. Set CC, or use "make build", which finds one'.format(
+    cc.get_id(), cc.version(), minimum_compilers['gcc'], minimum_compilers['clang']))
+endif
+
+# The option c_std knows gnu23 only from Meson 1.4 on.
+add_project_arguments('-std=gnu23', '-D_GNU_SOURCE',
   '-DTOKKIMQ_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 
 # -Wall and -Wextra come from warning_level; -Werror only by -Dwerror=true (lint, tests, CI).
@@ -187,7 +193,7 @@ inc = include_directories('src')
 fuzzing = get_option('fuzz')
 if fuzzing
   if cc.get_id() != 'clang'
-    error('-Dfuzz=true needs clang: CC=clang meson setup ...')
+    error('-Dfuzz=true needs clang: CC=clang-22 meson setup ...')
   endif
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif

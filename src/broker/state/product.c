@@ -23,7 +23,7 @@ void product_put_properties(const struct node *node, struct writer *w)
     struct utsname host;
     char platform[256];
 
-    snprintf(platform, sizeof platform, "C17, %s %s", uname(&host) == 0 ? host.sysname : "POSIX",
+    snprintf(platform, sizeof platform, "C23, %s %s", uname(&host) == 0 ? host.sysname : "POSIX",
              uname(&host) == 0 ? host.machine : "");
     put_property(node, w, STR("cluster_name"), node_cluster_name(node));
     put_property(node, w, STR("copyright"), STR("Copyright (c) 2026 the TokkiMQ authors"));
