@@ -165,6 +165,9 @@ static inline uint8_t *writer_reserve(struct writer *w, size_t n)
         w->failed = true;
         return NULL;
     }
+    /* Only an empty buffer may be NULL. Without this, GCC follows a caller's test of the result, and warns of writes to 0. */
+    if (n > 0 && !p)
+        unreachable();
     w->pos += n;
     return p;
 }

@@ -23,7 +23,7 @@
 #define EXTENSION_TLS_VERSION 0x21U
 #define EXTENSION_TLS_SUITE 0x23U
 
-static const char binary_begin[12] = "\r\n\r\n\0\r\nQUIT\n";
+[[gnu::nonstring]] static const char binary_begin[12] = "\r\n\r\n\0\r\nQUIT\n";
 
 struct proxy_transport {
     struct transport transport;

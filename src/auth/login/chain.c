@@ -164,8 +164,12 @@ static void authorize(struct attempt *attempt, struct auth_backend *backend)
         question.user = str_from_c(first.user);
     backend_ask(backend, &question, answer);
     len = backend->authorizes_tags ? strlen(answer->tags) : 0;
-    (void)snprintf(answer->tags + len, ANSWER_TEXT_MAX - len, "%s%s",
-                   len > 0 && first.tags[0] ? " " : "", first.tags);
+    /* A tag that was cut could be another tag, so only the first answer's stay if both lists do not fit. */
+    if (len + 1 + strlen(first.tags) >= ANSWER_TEXT_MAX)
+        len = 0;
+    if (len > 0 && first.tags[0])
+        answer->tags[len++] = ' ';
+    memcpy(answer->tags + len, first.tags, strlen(first.tags) + 1);
     if (!answer->user[0])
         memcpy(answer->user, first.user, sizeof first.user);
     answer_fini(&first);

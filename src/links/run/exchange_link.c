@@ -135,6 +135,14 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
     bridge_set_prefetch(bridge, self->link.prefetch, on_bound);
 }
 
+static void name_collector(char out[256], const char *queue, char suffix)
+{
+    size_t len = strnlen(queue, UPSTREAM_QUEUE_NAME_MAX);
+
+    memcpy(out, queue, len);
+    memcpy(out + len, (const char[]){' ', suffix, '\0'}, 3);
+}
+
 static void declare_collector(void *context, const struct end_reply *probe)
 {
     struct exchange_link *self = exchange_link_of(context);
@@ -143,9 +151,8 @@ static void declare_collector(void *context, const struct end_reply *probe)
     struct writer w = writer_of(arguments, sizeof arguments);
     struct amqp_exchange_declare declare = {.durable = true, .auto_delete = true, .internal = true};
 
-    snprintf(self->collector, sizeof self->collector, "%s %c", self->queue.name, has_b ? 'A' : 'B');
-    snprintf(self->old_collector, sizeof self->old_collector, "%s %c", self->queue.name,
-             has_b ? 'B' : 'A');
+    name_collector(self->collector, self->queue.name, has_b ? 'A' : 'B');
+    name_collector(self->old_collector, self->queue.name, has_b ? 'B' : 'A');
     table_put_longstr(&w, STR("x-internal-purpose"), STR("federation"));
     table_put_i64(&w, STR("x-max-hops"), self->here.max_hops);
     table_put_longstr(&w, STR("x-downstream-name"), self->here.cluster);
@@ -163,7 +170,7 @@ static void find_collector(void *context, const struct end_reply *reply)
     struct amqp_exchange_declare probe = {.type = STR("fanout"), .passive = true};
 
     (void)reply;
-    snprintf(self->collector, sizeof self->collector, "%s B", self->queue.name);
+    name_collector(self->collector, self->queue.name, 'B');
     probe.exchange = str_from_c(self->collector);
     end_try(self->link.bridge.mover.source, AMQP_EXCHANGE_DECLARE, &probe, declare_collector);
 }

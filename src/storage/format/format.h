@@ -114,18 +114,13 @@ struct frame_header {
 /* Seed of all checksums in a segment. */
 uint32_t format_seed(uint64_t salt);
 
-/* Each writes exactly its *_BYTES (a segment header: a whole block, with the copy). The attribute
- * `nonnull` is for gcc 12, which else warns of a NULL that never comes. */
-__attribute__((nonnull)) void segment_header_write(const struct segment_header *header,
-                                                   uint8_t *out);
-__attribute__((nonnull)) void batch_header_write(const struct batch_header *header, uint32_t seed,
-                                                 uint8_t *out);
+/* Each writes exactly its *_BYTES (a segment header: a whole block, with the copy). */
+void segment_header_write(const struct segment_header *header, uint8_t *out);
+void batch_header_write(const struct batch_header *header, uint32_t seed, uint8_t *out);
 /* `out` is followed by the records, which are covered by the checksum. */
-__attribute__((nonnull)) void part_header_write(const struct part_header *header, uint32_t seed,
-                                                uint8_t *out);
-__attribute__((nonnull)) void record_header_write(const struct record_header *header, uint8_t *out);
-__attribute__((nonnull)) void frame_header_write(const struct frame_header *header,
-                                                 uint8_t *out); /* payload behind it */
+void part_header_write(const struct part_header *header, uint32_t seed, uint8_t *out);
+void record_header_write(const struct record_header *header, uint8_t *out);
+void frame_header_write(const struct frame_header *header, uint8_t *out); /* payload behind it */
 /* May a frame begin with these 4 bytes? */
 bool frame_may_begin(const uint8_t *at);
 
