@@ -200,7 +200,7 @@ endif
 
 lib_deps = deps
 if sources.length() > 0
-  tokki_lib = static_library('tokki', sources, web_files, rabbitmqadmin_script,
+  tokki_lib = static_library('tokki', sources, web_files,
     include_directories: inc, dependencies: deps)
   lib_deps = [declare_dependency(link_with: tokki_lib), deps]
 endif

@@ -88,7 +88,7 @@ static void confirm(const struct peer *publisher)
 /* The block has been written before, so the file system has nothing of its own to sync. */
 static void store_and_confirm(const struct relay *relay, const struct peer *publisher)
 {
-    _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
+    alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
 
     memcpy(block, publisher->content, sizeof block);
     if (pwrite(relay->file, block, sizeof block, 0) != sizeof block || fdatasync(relay->file) != 0)

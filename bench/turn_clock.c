@@ -3,7 +3,6 @@
  * A turn is the thread's CPU time between two calls of epoll_wait, so other load on the machine does not count. */
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +13,8 @@
 #include <unistd.h>
 
 static _Atomic uint64_t *longest_ns;
-static _Thread_local enum { THREAD_UNKNOWN, THREAD_SHARD, THREAD_OTHER } thread_kind;
-static _Thread_local uint64_t turn_began_ns;
+static thread_local enum { THREAD_UNKNOWN, THREAD_SHARD, THREAD_OTHER } thread_kind;
+static thread_local uint64_t turn_began_ns;
 
 /* This runs before main(). Without the file the broker runs unmeasured. */
 __attribute__((constructor)) static void map_result(void)

@@ -24,7 +24,7 @@
 #define CANNOT_RUN 127
 #define VERSION_LABEL "release version "
 
-static NORETURN void give_up(const char *what, const char *path)
+[[noreturn]] static void give_up(const char *what, const char *path)
 {
     (void)fprintf(stderr, "%s: %s '%s': %s\n", program_invocation_short_name, what, path,
                   strerror(errno));

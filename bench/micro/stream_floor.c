@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <isa-l/crc.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/sendfile.h>

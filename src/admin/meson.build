@@ -186,10 +186,6 @@ sources += files(
   'views/stream_copies.c',
 )
 
-rabbitmqadmin_script = custom_target('rabbitmqadmin_script.c', output: 'rabbitmqadmin_script.c', capture: true,
-  input: '../tools/rabbitmqadmin/download.py',
-  command: [find_program('api/node/embed.py'), 'rabbitmqadmin_script', '@INPUT@'])
-
 unit_tests += {
   'admin-columns': files('json/columns_test.c'),
   'admin-definitions': files('definitions/definitions_test.c'),

@@ -12,7 +12,7 @@
 struct arena_chunk {
     struct arena_chunk *next;
     size_t capacity;
-    _Alignas(max_align_t) uint8_t data[];
+    alignas(max_align_t) uint8_t data[];
 };
 
 static void add_chunk(struct arena *arena, size_t bytes)
@@ -30,10 +30,10 @@ static void add_chunk(struct arena *arena, size_t bytes)
 
 void *arena_take(struct arena *arena, size_t bytes)
 {
-    size_t whole = (bytes + _Alignof(max_align_t) - 1) / _Alignof(max_align_t);
+    size_t whole = (bytes + alignof(max_align_t) - 1) / alignof(max_align_t);
     void *taken;
 
-    bytes = whole * _Alignof(max_align_t);
+    bytes = whole * alignof(max_align_t);
     if (!arena->chunks || arena->chunks->capacity - arena->used < bytes)
         add_chunk(arena, bytes);
     taken = arena->chunks->data + arena->used;

@@ -15,7 +15,7 @@ static void pieces_do_not_overlap(void **state)
 
     for (size_t i = 0; i < 200; i++) {
         pieces[i] = arena_take(&arena, i * 7);
-        assert_int_equal((uintptr_t)pieces[i] % _Alignof(max_align_t), 0);
+        assert_int_equal((uintptr_t)pieces[i] % alignof(max_align_t), 0);
         for (size_t b = 0; b < i * 7; b++)
             assert_int_equal(pieces[i][b], 0);
         memset(pieces[i], (int)i, i * 7);

@@ -16,10 +16,10 @@
 #define ARRAY_RESERVE(items, capacity, needed, least)                                              \
     do {                                                                                           \
         size_t array_needed_ = (needed);                                                           \
-        size_t array_item_bytes_ = sizeof(__typeof__(*(items)));                                   \
+        size_t array_item_bytes_ = sizeof(typeof(*(items)));                                       \
         if (UNLIKELY(array_needed_ > (capacity))) {                                                \
-            (capacity) = (__typeof__(capacity))array_next_capacity(                                \
-                capacity, array_needed_, least, (__typeof__(capacity))-1, array_item_bytes_);      \
+            (capacity) = (typeof(capacity))array_next_capacity(                                    \
+                capacity, array_needed_, least, (typeof(capacity))-1, array_item_bytes_);          \
             (items) = mem_resize(items, array_item_bytes_ * (capacity));                           \
         }                                                                                          \
     } while (0)

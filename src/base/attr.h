@@ -3,12 +3,10 @@
 #ifndef TOKKI_BASE_ATTR_H
 #define TOKKI_BASE_ATTR_H
 
-#include <assert.h>
 #include <stddef.h>
 
 #define MUST_CHECK __attribute__((warn_unused_result))
 #define PRINTF_LIKE(fmt_index, first_arg) __attribute__((format(printf, fmt_index, first_arg)))
-#define NORETURN __attribute__((noreturn))
 #define HOT __attribute__((hot))
 #define COLD __attribute__((cold))
 /* A second variant of a function for CPUs that count bits by one instruction, which baseline x86-64 need not have;
@@ -31,8 +29,8 @@
 #define ATTR_JOIN(a, b) ATTR_JOIN_(a, b)
 #define ATTR_PICK_(op, a, b, x, y)                                                                 \
     __extension__({                                                                                \
-        __typeof__(a) x = (a);                                                                     \
-        __typeof__(b) y = (b);                                                                     \
+        typeof(a) x = (a);                                                                         \
+        typeof(b) y = (b);                                                                         \
         x op y ? x : y;                                                                            \
     })
 #define ATTR_PICK(op, a, b)                                                                        \

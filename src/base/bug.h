@@ -7,7 +7,8 @@
 
 /* Print file, line and the formatted state, then abort. Checks stay on in release builds: an
  * aborted broker loses nothing confirmed, one that goes on with a broken invariant may. */
-NORETURN COLD PRINTF_LIKE(3, 4) void bug_abort(const char *file, int line, const char *fmt, ...);
+[[noreturn]] COLD PRINTF_LIKE(3, 4) void bug_abort(const char *file, int line, const char *fmt,
+                                                   ...);
 
 #define BUG_ON(cond, ...)                                                                          \
     do {                                                                                           \

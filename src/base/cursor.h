@@ -5,8 +5,6 @@
 
 #include "base/str.h"
 
-#include <assert.h>
-
 /* All wire input goes through `struct cursor`. A read past the end returns zeros, moves nothing and
  * latches `failed`; the caller tests once at the end. Never reads outside [pos, end). */
 struct cursor {

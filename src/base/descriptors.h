@@ -15,7 +15,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sockaddr_storage;

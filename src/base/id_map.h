@@ -4,7 +4,6 @@
 #define TOKKI_BASE_ID_MAP_H
 
 #include <stdint.h>
-#include <stdbool.h>
 
 struct id_slot {
     uint64_t id;

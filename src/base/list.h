@@ -5,7 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Head and link have one type. A link not on any list points to itself (after list_init) so that

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-static _Thread_local uint64_t calls;
+static thread_local uint64_t calls;
 
 static void *checked(void *ptr, size_t size_bytes)
 {

@@ -6,7 +6,6 @@
 #include "base/attr.h"
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* In the archive, a launcher has the dynamic loader run the program (packaging/launcher.c). The kernel then takes the loader
  * for the program, so the launcher leaves its own path in this variable. */

@@ -19,8 +19,7 @@
 #define SEQ_RING_MAKE_ROOM(items, capacity, first, count, least)                                   \
     do {                                                                                           \
         if (UNLIKELY((count) >= (capacity)))                                                       \
-            (items) =                                                                              \
-                seq_ring_grow(items, &(capacity), first, least, sizeof(__typeof__(*(items))));     \
+            (items) = seq_ring_grow(items, &(capacity), first, least, sizeof(typeof(*(items))));   \
     } while (0)
 
 /* Replaces a full ring, whose oldest item has the number `first`, with one of twice the size. */

@@ -4,7 +4,6 @@
 #define TOKKI_BASE_SHORTAGE_H
 
 #include <errno.h>
-#include <stdbool.h>
 
 /* Does `rc` mean that the system has no descriptor, memory or thread at the moment? Then the same call may succeed later,
  * and its failure is never a sign of damage. */

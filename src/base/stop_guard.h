@@ -5,7 +5,6 @@
 #define TOKKI_BASE_STOP_GUARD_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* Owner and thread: whoever stops the node. */
 struct stop_guard {

@@ -5,6 +5,8 @@
 
 #include "base/str.h"
 
+#include <stdckdint.h>
+
 /* Take what stands before the first `separator` off `*rest`, and the separator; without one, all of it. */
 static inline struct str text_cut(struct str *rest, char separator)
 {
@@ -73,8 +75,7 @@ static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
     *out = 0;
     for (size_t i = 0; i < text.len; i++) {
         unsigned digit = (unsigned)(text.data[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(*out, 10, out) ||
-            __builtin_add_overflow(*out, digit, out))
+        if (digit > 9 || ckd_mul(out, *out, 10) || ckd_add(out, *out, digit))
             return false;
     }
     return text.len > 0 && *out <= max;

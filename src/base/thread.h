@@ -6,7 +6,6 @@
 #include "base/attr.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Starts `run(arg)` on a thread that the caller must join. `top -H` shows the first 15 bytes of

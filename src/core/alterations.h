@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_ALTERATIONS_H
 #define TOKKI_CORE_ALTERATIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A queue is altered in place, so its older messages are still stored by the rules of their time. The catalog has this

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_COMPATIBILITY_H
 #define TOKKI_CORE_COMPATIBILITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The numbers rise with the release. Nodes state them to each other and the log has them, so they never change. */

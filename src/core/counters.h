@@ -5,8 +5,6 @@
 
 #include "base/attr.h"
 
-#include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Names and meanings are those of RabbitMQ's HTTP API. No object has all of them. */

@@ -6,7 +6,6 @@
 #include "core/compatibility.h"
 #include "core/ref.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NO_LIMIT UINT64_MAX

@@ -7,7 +7,6 @@
 #include "base/pool.h"
 #include "io/block.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The image: one contiguous run of bytes in the origin's encoding, which a delivery copies or

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_MESSAGE_KEY_H
 #define TOKKI_CORE_MESSAGE_KEY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

@@ -4,8 +4,6 @@
 #ifndef TOKKI_CORE_REF_H
 #define TOKKI_CORE_REF_H
 
-#include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

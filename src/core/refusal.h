@@ -6,8 +6,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
-
 /* Numbers and names are AMQP 0-9-1's reply codes, since RabbitMQ shows them in every protocol. */
 enum refusal_code {
     REFUSAL_NONE = 0,

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_SENDER_H
 #define TOKKI_CORE_SENDER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SOURCE_NODE_SHIFT 16

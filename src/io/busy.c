@@ -2,8 +2,6 @@
 /* Each shard measures itself, and the others read the verdict. */
 #include "io/busy.h"
 
-#include <stdbool.h>
-
 /* Twice a period, so that the verdict of a shard that stays busy has no gaps. */
 #define VERDICT_MS (2U * BUSY_PERIOD_NS / 1000000U)
 

@@ -6,7 +6,6 @@
 #include "base/attr.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct call;

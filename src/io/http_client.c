@@ -23,14 +23,14 @@
 #define STALL_BYTES_PER_S 100L
 
 struct curl_functions {
-    __typeof__(curl_global_init) *global_init;
-    __typeof__(curl_easy_init) *init;
-    __typeof__(curl_easy_setopt) *set;
-    __typeof__(curl_easy_perform) *perform;
-    __typeof__(curl_easy_getinfo) *get;
-    __typeof__(curl_easy_strerror) *why;
-    __typeof__(curl_easy_cleanup) *cleanup;
-    __typeof__(curl_easy_header) *header;
+    typeof(curl_global_init) *global_init;
+    typeof(curl_easy_init) *init;
+    typeof(curl_easy_setopt) *set;
+    typeof(curl_easy_perform) *perform;
+    typeof(curl_easy_getinfo) *get;
+    typeof(curl_easy_strerror) *why;
+    typeof(curl_easy_cleanup) *cleanup;
+    typeof(curl_easy_header) *header;
 };
 
 struct http_client {

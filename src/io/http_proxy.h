@@ -3,8 +3,6 @@
 #ifndef TOKKI_IO_HTTP_PROXY_H
 #define TOKKI_IO_HTTP_PROXY_H
 
-#include <stdbool.h>
-
 /* Errors hide the login of each URL in their text, so this example has none. */
 #define HTTP_PROXY_FORM "a URL such as http://proxy.example.com:3128"
 

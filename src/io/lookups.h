@@ -4,7 +4,6 @@
 #define TOKKI_IO_LOOKUPS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lookup_task {

@@ -3,7 +3,6 @@
 #ifndef TOKKI_IO_PROXY_H
 #define TOKKI_IO_PROXY_H
 
-#include <stdbool.h>
 #include <sys/socket.h>
 
 struct stream;

@@ -41,7 +41,7 @@
 /* More input than this in a turn is a client that sends ahead, not one that waits for its answer. */
 #define SPIN_INPUT_MAX 4096
 
-_Thread_local struct shard *shard_current;
+thread_local struct shard *shard_current;
 
 enum { MAIL_BLOCK_RELEASE = 1 };
 

@@ -17,7 +17,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A shard id fits a handle's 16 bits; more threads than this gain nothing on one machine. */
@@ -104,7 +103,7 @@ struct shard_set {
     _Atomic uint32_t calls;   /* started and not ended: the shards wait for them */
 };
 
-extern _Thread_local struct shard *shard_current;
+extern thread_local struct shard *shard_current;
 
 /* Mutating functions begin with this. */
 static inline void assert_on_shard(const struct shard *shard)

@@ -5,7 +5,6 @@
 
 #include "io/socket_place.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Each field that is 0 leaves the default. No number is above INT32_MAX. */

@@ -5,7 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Sleeping and being woken costs 12-14 us on both sides when the cores differ (physical-limits 3), and

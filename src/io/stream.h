@@ -8,7 +8,6 @@
 #include "io/handler.h"
 #include "io/proxy_facts.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

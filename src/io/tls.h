@@ -6,7 +6,6 @@
 #include "base/attr.h"
 #include "io/socket_place.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef TOKKI_IO_TLS_CA_CACHE_H
 #define TOKKI_IO_TLS_CA_CACHE_H
 
-#include <stdbool.h>
-
 struct x509_store_st;
 
 /* Owner: a client. Thread: any that may wait for a file. Freed by: tls_ca_cache_free. */

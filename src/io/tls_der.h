@@ -4,7 +4,6 @@
 #define TOKKI_IO_TLS_DER_H
 
 #include <openssl/ssl.h>
-#include <stdbool.h>
 
 /* Returns NULL unless all of `hex` is certificates. The caller frees them with sk_X509_pop_free. */
 STACK_OF(X509) * tls_der_certificates(const char *hex);

@@ -3,8 +3,6 @@
 #ifndef TOKKI_IO_TLS_SUPPORT_H
 #define TOKKI_IO_TLS_SUPPORT_H
 
-#include <stdbool.h>
-
 struct tls_suite {
     const char *name; /* OpenSSL's, as the option "ciphers" takes it */
     const char *key_exchange;

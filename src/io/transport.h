@@ -5,7 +5,6 @@
 
 #include "base/list.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 #include <sys/uio.h>

@@ -4,7 +4,6 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +46,7 @@ static uint64_t random_pause_ns(void)
 /* A thread runs freely for twice as long as it was held up, so that a busy one keeps most of its speed. */
 static void lag(void)
 {
-    static _Thread_local uint64_t free_until_ns;
+    static thread_local uint64_t free_until_ns;
     int saved_errno = errno;
     uint64_t pause_ns = now_ns() >= free_until_ns ? random_pause_ns() : 0;
     const struct timespec pause = {(time_t)(pause_ns / NS_PER_S), (long)(pause_ns % NS_PER_S)};

@@ -226,6 +226,6 @@ static inline bool machine_is_forgotten(const struct machine *machine)
 }
 
 /* Declares the function that the linker calls in place of `name` (meson.build). */
-#define STAND_IN(name) __typeof__(name) __wrap_##name
+#define STAND_IN(name) typeof(name) __wrap_##name
 
 #endif

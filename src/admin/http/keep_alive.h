@@ -3,7 +3,6 @@
 #ifndef TOKKI_ADMIN_KEEP_ALIVE_H
 #define TOKKI_ADMIN_KEEP_ALIVE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef TOKKI_ADMIN_METRICS_RULES_H
 #define TOKKI_ADMIN_METRICS_RULES_H
 
-#include <stdbool.h>
-
 struct metrics_rules {
     const char *path;   /* what stands for /metrics here; NULL: that itself */
     bool lists_objects; /* /metrics is /metrics/per-object */

@@ -7,7 +7,6 @@
 #include "base/list.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Its thread starts with the first deadline. Owner: a port. Thread: any. Freed by: silence_watch_fini. */

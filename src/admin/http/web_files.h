@@ -3,7 +3,6 @@
 #ifndef TOKKI_ADMIN_WEB_FILES_H
 #define TOKKI_ADMIN_WEB_FILES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef TOKKI_ADMIN_COLUMNS_H
 #define TOKKI_ADMIN_COLUMNS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define COLUMN_PLACES 256U

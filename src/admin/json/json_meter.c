@@ -6,7 +6,7 @@
 #include <malloc.h>
 #include <stdlib.h>
 
-static _Thread_local struct json_meter *running;
+static thread_local struct json_meter *running;
 
 bool json_meter_add(size_t bytes)
 {

@@ -7,7 +7,6 @@
 #ifndef TOKKI_ADMIN_JSON_METER_H
 #define TOKKI_ADMIN_JSON_METER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define TOKKI_SRC_ADMIN_PARAMETER_SECRETS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Both change `value`, an object or an array. */
 void parameter_secrets_hide(json_t *value);

@@ -56,7 +56,7 @@
     X(control, ber_sockbuf_ctrl)
 
 struct ldap_functions {
-#define MEMBER(member, function) __typeof__(function) *member;
+#define MEMBER(member, function) typeof(function) *member;
     FUNCTIONS(MEMBER)
 #undef MEMBER
 };

@@ -5,7 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Embed it in what is to be done. `run` may free it. */

@@ -4,7 +4,6 @@
 #define TOKKI_BACKUP_OBJECTS_PATIENCE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Slow calls ask this about once a second, on their own thread, and end with ERR_STOPPED if it returns false. */

@@ -3,7 +3,6 @@
 #ifndef TOKKI_BASE_BASIC_RULES_H
 #define TOKKI_BASE_BASIC_RULES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct value_rule {

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #define NOT_COMPUTED "this cannot be computed here; write the literal value"
@@ -25,18 +26,17 @@ static long long apply(struct shell *shell, long long a, char sign, long long b)
     bool fails;
 
     if (sign == '+') {
-        fails = __builtin_add_overflow(a, b, &result);
+        fails = ckd_add(&result, a, b);
     } else if (sign == '-') {
-        fails = __builtin_sub_overflow(a, b, &result);
+        fails = ckd_sub(&result, a, b);
     } else if (sign == '*') {
-        fails = __builtin_mul_overflow(a, b, &result);
+        fails = ckd_mul(&result, a, b);
     } else if (sign == '/' || sign == '%') {
         fails = b == 0 || (a == LLONG_MIN && b == -1);
         if (!fails)
             result = sign == '/' ? a / b : a % b;
     } else {
-        fails = a < 0 || b < 0 || b > 62 ||
-                (sign == '<' && __builtin_mul_overflow(a, 1LL << b, &result));
+        fails = a < 0 || b < 0 || b > 62 || (sign == '<' && ckd_mul(&result, a, 1LL << b));
         if (!fails && sign == '>')
             result = a >> b;
     }

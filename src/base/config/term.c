@@ -6,6 +6,7 @@
 #include "base/saved_text.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -471,11 +472,11 @@ static int compute(struct reader *reader, struct term *left, char sign, const st
     if (left->kind != TERM_INTEGER || right->kind != TERM_INTEGER)
         return fail(reader, "only integers are computed; write the result");
     if (sign == '*')
-        fails = __builtin_mul_overflow(a, b, &result);
+        fails = ckd_mul(&result, a, b);
     else if (sign == '+')
-        fails = __builtin_add_overflow(a, b, &result);
+        fails = ckd_add(&result, a, b);
     else if (sign == '-')
-        fails = __builtin_sub_overflow(a, b, &result);
+        fails = ckd_sub(&result, a, b);
     else if (!(fails = b <= 0))
         result = a / b;
     set_integer(reader, left, result);

@@ -2,7 +2,6 @@
 /* Days are tried one after the other: mktime knows how long months are and when clocks change. */
 #include "base/logger/date.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

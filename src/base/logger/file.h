@@ -5,7 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -38,7 +38,7 @@ static struct {
 } queue = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
 /* This thread writes the log: it cannot wait for itself. */
-static _Thread_local bool is_writer;
+static thread_local bool is_writer;
 
 static size_t padded(size_t bytes)
 {

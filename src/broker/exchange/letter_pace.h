@@ -6,7 +6,6 @@
 #include "base/str.h"
 #include "io/timer.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct broker_shard;

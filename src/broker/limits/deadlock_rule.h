@@ -3,7 +3,6 @@
 #ifndef TOKKI_BROKER_DEADLOCK_RULE_H
 #define TOKKI_BROKER_DEADLOCK_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Paging and the heap get this time to give memory back before each refusal. */

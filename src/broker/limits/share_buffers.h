@@ -3,7 +3,6 @@
 #ifndef TOKKI_BROKER_SHARE_BUFFERS_H
 #define TOKKI_BROKER_SHARE_BUFFERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct vhost;

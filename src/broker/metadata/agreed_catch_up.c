@@ -20,8 +20,8 @@
 /* This is the time for the missed changes to arrive, and to reach the queues of all shards. */
 #define OUTDATED_MS 5000U
 
-_Static_assert(2 * (PULSE_MS + LATE_MS) <= AGREED_ANSWER_WAIT_MS,
-               "after a freeze that goes unnoticed there must be time left to apply the change");
+static_assert(2 * (PULSE_MS + LATE_MS) <= AGREED_ANSWER_WAIT_MS,
+              "after a freeze that goes unnoticed there must be time left to apply the change");
 
 uint64_t agreed_mark(struct agreed *agreed)
 {

@@ -3,7 +3,6 @@
 #ifndef TOKKI_BROKER_REPLICAS_SETTINGS_H
 #define TOKKI_BROKER_REPLICAS_SETTINGS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node;

@@ -5,7 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Publishes are numbered from 1. `low` is the first that is not confirmed; from it on, the ring `waiting`

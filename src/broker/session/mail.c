@@ -300,7 +300,7 @@ void mail_publish(struct broker_shard *broker, const struct publish_part *part,
 
     message_export(broker->shard, &broker->queues.descriptors, message);
     transaction_reaches(broker, queue->shard);
-    mail = put(broker, queue->shard, (enum mail_kind)(MAIL_PUBLISH + part->offer));
+    mail = put(broker, queue->shard, (enum mail_kind)(MAIL_PUBLISH + (int)part->offer));
     mail->queue_slot = queue->slot;
     mail->incarnation = queue->incarnation;
     mail->message = *message;

@@ -5,7 +5,6 @@
 
 #include "base/str.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sockaddr_storage;

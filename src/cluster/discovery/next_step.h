@@ -3,7 +3,6 @@
 #ifndef TOKKI_CLUSTER_DISCOVERY_NEXT_STEP_H
 #define TOKKI_CLUSTER_DISCOVERY_NEXT_STEP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What a discovered node has answered. */

@@ -8,7 +8,6 @@
 #include "io/tls_client.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <jansson.h>

@@ -6,7 +6,6 @@
 #include "cluster/net/cookie.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MEMBER_URL_MAX 300U

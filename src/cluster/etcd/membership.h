@@ -8,7 +8,6 @@
 #include "cluster/etcd/voters.h"
 #include "cluster/net/cookie.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct door;

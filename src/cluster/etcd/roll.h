@@ -7,7 +7,6 @@
 #include "base/str.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ROLL_HOST_MAX 256U

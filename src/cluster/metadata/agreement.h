@@ -6,7 +6,6 @@
 #include "base/attr.h"
 #include "base/str.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define AGREED_ENTRY_MAX (1U << 20)

@@ -6,7 +6,6 @@
 #include "cluster/net/cookie.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct ssl_ctx_st;
 

@@ -6,8 +6,6 @@
 #include "base/attr.h"
 #include "base/str.h"
 
-#include <stdbool.h>
-
 /* A whole one with its header; clients send a quarter of that. */
 #define CLIENT_HELLO_MAX 8192U
 

@@ -7,7 +7,6 @@
 #include "cluster/net/cookie.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NEIGHBOUR_ERROR_MAX 300U

@@ -115,7 +115,7 @@ static bool pass_on(struct end *from, const struct end *to, const char *data, si
 
 static bool carry_from(struct passage *passage, unsigned side)
 {
-    static _Thread_local char piece[PIECE_BYTES];
+    static thread_local char piece[PIECE_BYTES];
     struct end *from = &passage->ends[side];
     const struct end *to = &passage->ends[1 - side];
     ssize_t n;

@@ -5,8 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
-
 /* Owner: the door. Thread: the one that waits for its epoll. Freed by: passage_free. */
 struct passage;
 

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CLUSTER_REPLICA_NOTE_H
 #define TOKKI_CLUSTER_REPLICA_NOTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Notes from one node to another keep their order, and get lost only when their link ends. [first, end) are sequences of `lane`

@@ -13,8 +13,8 @@
 #define CANNOT_RUN 127
 
 /* In the parent's memory, while only the calling thread stands still: nothing but system calls. */
-NORETURN static void become(char *const arguments[], char *const environment[], int output,
-                            pid_t parent)
+[[noreturn]] static void become(char *const arguments[], char *const environment[], int output,
+                                pid_t parent)
 {
     const struct sigaction normal = {.sa_handler = SIG_DFL};
     sigset_t none;

@@ -7,6 +7,7 @@
 #include "core/table.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 /* LIKE may take as long as text times pattern. After so many steps for one message it is unknown. */
 #define LIKE_STEPS_MAX 65536U
@@ -130,11 +131,11 @@ static bool calculate_long(enum sql_kind how, int64_t a, int64_t b, int64_t *out
 {
     switch (how) {
     case SQL_PLUS:
-        return !__builtin_add_overflow(a, b, out);
+        return !ckd_add(out, a, b);
     case SQL_MINUS:
-        return !__builtin_sub_overflow(a, b, out);
+        return !ckd_sub(out, a, b);
     case SQL_TIMES:
-        return !__builtin_mul_overflow(a, b, out);
+        return !ckd_mul(out, a, b);
     default:
         *out = b == -1 ? 0 : a % b;
         return true;

@@ -3,8 +3,6 @@
 #ifndef TOKKI_CORE_STREAM_RESTORES_H
 #define TOKKI_CORE_STREAM_RESTORES_H
 
-#include <stdbool.h>
-
 /* Its name begins with this. Its publishing ids begin at 1. */
 #define RESTORE_PUBLISHER_PREFIX "restore-"
 

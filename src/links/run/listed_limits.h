@@ -5,7 +5,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 
 #define LISTED_UNLIMITED LLONG_MAX
 /* Limits are capped at this value, which no queue reaches. */

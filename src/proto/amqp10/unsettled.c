@@ -4,8 +4,6 @@
 
 #include "base/mem.h"
 
-#include <stdbool.h>
-
 #define RUN_MAX 64
 #define CAPACITY_MIN 8U
 

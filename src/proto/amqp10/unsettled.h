@@ -3,7 +3,6 @@
 #ifndef TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
 #define TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

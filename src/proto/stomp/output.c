@@ -12,8 +12,8 @@
 
 /* The fixed headers of a MESSAGE with the longest names, escaped, take 3.4 KiB. */
 #define HEAD_SPARE 4096U
-_Static_assert(STOMP_HEADER_GROWTH >= 3,
-               "a long key is among the properties, and is percent-encoded");
+static_assert(STOMP_HEADER_GROWTH >= 3,
+              "a long key is among the properties, and is percent-encoded");
 
 static bool prefers_text(const struct stomp_conn *conn)
 {

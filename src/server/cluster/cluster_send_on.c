@@ -20,7 +20,7 @@ static bool is_among(const json_t *nodes, const char *name)
 
 /* `nodes` NULL: all others. */
 static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
-                        const struct neighbour_request *request, __typeof__(neighbours_ask) *ask)
+                        const struct neighbour_request *request, typeof(neighbours_ask) *ask)
 {
     struct neighbour_reply *replies;
     json_t *answers = json_object();

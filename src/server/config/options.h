@@ -5,8 +5,6 @@
 
 #include "base/config/config_items.h"
 
-#include <stdbool.h>
-
 /* What the command line says besides settings. */
 struct options {
     const char *config_file; /* in place of rabbitmq.conf; NULL: where RabbitMQ looks */

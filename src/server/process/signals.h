@@ -4,7 +4,6 @@
 #define TOKKI_MAIN_SIGNALS_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 /* Owner: main. */
 struct signals {

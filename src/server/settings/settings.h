@@ -22,8 +22,6 @@
 #include "proto/module.h"
 #include "proto/port_settings.h"
 
-#include <stdbool.h>
-
 #define LOOPBACK_USERS_MAX 16
 #define VHOST_DEFAULTS_MAX 128
 

@@ -267,7 +267,7 @@ static int posix_truncate(struct disk_file *file, uint64_t bytes)
 /* Write zeros from the end of the file up to `bytes`. */
 static int append_zeros(struct disk_file *file, uint64_t bytes)
 {
-    static _Alignas(DISK_ALIGN) const char zeros[ZERO_BYTES];
+    static alignas(DISK_ALIGN) const char zeros[ZERO_BYTES];
     struct posix_file *f = posix_file(file);
     const bool must_align = f->must_align;
     uint64_t begin;

@@ -362,8 +362,8 @@ static void a_lock_is_exclusive_until_its_disk_ends(void **state)
 /* The last extent lies across the end of the file. */
 static void many_extents_are_read_at_once(void **state)
 {
-    static _Alignas(DISK_ALIGN) uint8_t content[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
-    static _Alignas(DISK_ALIGN) uint8_t copy[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
+    static alignas(DISK_ALIGN) uint8_t content[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
+    static alignas(DISK_ALIGN) uint8_t copy[DISK_EXTENTS_MAX][2 * DISK_ALIGN];
     struct parallel_reader *reader = &posix_disk(disk_of(state))->reader;
     struct disk_extent extents[DISK_EXTENTS_MAX];
     struct disk_file *file;

@@ -310,7 +310,7 @@ void fetch_news(struct log *log)
 
 struct fetcher *fetcher_new(struct log *log)
 {
-    struct fetcher *fetcher = mem_alloc_aligned(_Alignof(struct fetcher), sizeof *fetcher);
+    struct fetcher *fetcher = mem_alloc_aligned(alignof(struct fetcher), sizeof *fetcher);
 
     *fetcher = (struct fetcher){.round_number = 1, .round.guess = FETCH_GUESS_MAX};
     fetcher->files_max = MIN(MAX(descriptor_share() / 4, 1U), FETCH_FILES);

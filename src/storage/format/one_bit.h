@@ -7,7 +7,6 @@
 #ifndef TOKKI_STORAGE_ONE_BIT_H
 #define TOKKI_STORAGE_ONE_BIT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

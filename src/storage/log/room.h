@@ -3,7 +3,6 @@
 #ifndef TOKKI_STORAGE_ROOM_H
 #define TOKKI_STORAGE_ROOM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct log;

@@ -3,7 +3,6 @@
 #ifndef TOKKI_STORAGE_CHANCE_H
 #define TOKKI_STORAGE_CHANCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* splitmix64: any seed is a good one, also 0 and neighbours. */

@@ -8,7 +8,6 @@
 
 #include "base/str.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define OPTIONS_SIZES_MAX 32

@@ -6,7 +6,6 @@
 #include "base/attr.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Returns the rest of a file. The caller frees it with mem_free. */

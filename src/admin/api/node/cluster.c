@@ -22,8 +22,9 @@ static void get_extensions(struct request *request)
     request_answer(request, json_array());
 }
 
-/* The build makes this of tools/rabbitmqadmin/download.py. */
-extern const char rabbitmqadmin_script[];
+static const char rabbitmqadmin_script[] = {
+#embed "../../../tools/rabbitmqadmin/download.py" suffix(, )
+    '\0'};
 
 /* The head is valid both as shell and as Python, so a machine needs only one of TokkiMQ and Python. */
 static void get_rabbitmqadmin(struct request *request)

@@ -4,7 +4,6 @@
 #define TOKKI_CORE_QUEUE_INDEX_DELIVERY_BUDGET_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Unsent output can be so much that stored messages must wait: first the large ones, then all. */

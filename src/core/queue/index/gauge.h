@@ -6,7 +6,6 @@
 #include "core/queue/index/delivery_budget.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These indexes stay in memory, and can grow while the queue's publishers are blocked. */

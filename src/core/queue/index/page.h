@@ -6,7 +6,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These entries take 4 KiB, which a busy queue allocates only once per 128 messages. */

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_QUEUE_SPANS_H
 #define TOKKI_CORE_QUEUE_SPANS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* All copies call a message (term, sequence): the term names the leader that took it, and sequences rise through all terms.

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_QUEUE_LANE_DEFERRAL_H
 #define TOKKI_CORE_QUEUE_LANE_DEFERRAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A publisher that waits for its confirm must not pay much for a write that is put off. So the lane measures how long

@@ -3,7 +3,6 @@
 #ifndef TOKKI_CORE_QUEUE_MODEL_CLAIM_H
 #define TOKKI_CORE_QUEUE_MODEL_CLAIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* All replicas know a message by this name (index/spans.h). The sequence alone would not do: a new leader gives the sequences

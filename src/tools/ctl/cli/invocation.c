@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <getopt.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -99,7 +100,7 @@ static bool read_seconds(const char *text, long *out_ms)
 {
     long seconds;
 
-    return read_number(text, &seconds) && !__builtin_mul_overflow(seconds, 1000, out_ms);
+    return read_number(text, &seconds) && !ckd_mul(out_ms, seconds, 1000);
 }
 
 /* All users of this machine see its command lines. Of this one they see the secret for a moment only, until it is

@@ -6,7 +6,6 @@
 #include "base/attr.h"
 #include "base/config/node_place.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

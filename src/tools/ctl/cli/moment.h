@@ -3,7 +3,6 @@
 #ifndef TOKKI_MAIN_CTL_MOMENT_H
 #define TOKKI_MAIN_CTL_MOMENT_H
 
-#include <stdbool.h>
 #include <time.h>
 
 /* "10:30" or "10:30:15" (the last time that the clock showed this), "2026-01-31 10:30[:15]", both in local time; "90s", "15m",

@@ -7,7 +7,6 @@
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

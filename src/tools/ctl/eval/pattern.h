@@ -5,8 +5,6 @@
 
 #include "base/attr.h"
 
-#include <stdbool.h>
-
 #define PATTERN_VALUES_MAX 16U
 
 /* What stood in the placeholders of a pattern, in their order, without quotes and escapes.

@@ -6,7 +6,6 @@
 #include "base/config/term.h"
 #include "base/escape.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -6,7 +6,6 @@
 #include "base/attr.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 
 enum report_part {
     PART_BROKERS,
