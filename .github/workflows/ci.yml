@@ -26,12 +26,21 @@ jobs:
       - name: Install git and make
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git make
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git make
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The tests of upgrades build earlier releases.
           persist-credentials: false
+      - name: Install micromamba, which installs GCC 16 and the tests' other programs from conda-forge
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/install-gcc
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -33,12 +33,15 @@ jobs:
         with:
           fetch-depth: 0 # The tests of upgrades build earlier releases.
           persist-credentials: false
-      - name: Install micromamba, which installs RabbitMQ 4.2
-        if: matrix.target == 'differ'
+      - name: Install micromamba, which installs GCC 16 and the tests' other programs from conda-forge
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - run: .ci/install-gcc
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: tools/install-deps build test
       - run: make ${{ matrix.target }}
       - if: failure()
