@@ -50,10 +50,12 @@ static int read_pairing(const char *directory, struct pairing *out)
     *out = (struct pairing){0};
     if (!file)
         return err_is_shortage(rc) ? rc : 0;
-    if (!fgets(out->number, NUMBER_MAX, file))
+    if (fgets(out->number, NUMBER_MAX, file)) {
+        while (out->mark_count < MARKS_MAX && fgets(line, sizeof line, file))
+            out->marks[out->mark_count++] = strtoull(line, NULL, 16);
+    } else {
         out->number[0] = '\0';
-    while (out->mark_count < MARKS_MAX && fgets(line, sizeof line, file))
-        out->marks[out->mark_count++] = strtoull(line, NULL, 16);
+    }
     (void)fclose(file);
     return 0;
 }

@@ -23,15 +23,14 @@ char *files_read_all(FILE *file, size_t *len)
 {
     size_t cap = 65536;
     char *data = mem_alloc(cap);
-    size_t got;
 
     *len = 0;
-    while ((got = fread(data + *len, 1, cap - *len, file)) > 0) {
-        *len += got;
-        if (*len == cap)
-            data = mem_resize(data, cap *= 2);
+    for (;;) {
+        *len += fread(data + *len, 1, cap - *len, file);
+        if (*len < cap)
+            return data;
+        data = mem_resize(data, cap *= 2);
     }
-    return data;
 }
 
 char *files_read(const char *path, size_t *len)

@@ -256,7 +256,8 @@ bool options_read_section(FILE *file, const char *name, struct admin_options *ou
     bool is_inside = false;
     bool is_found = false;
 
-    rewind(file);
+    if (fseek(file, 0, SEEK_SET) != 0)
+        return false;
     while (getline(&line, &cap, file) > 0) {
         char *text = text_trim_in_place(line);
         const char *section = options_section_name(text);
