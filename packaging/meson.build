@@ -25,6 +25,6 @@ meson.add_install_script('copy-manual', share / 'doc/tokkimq')
 # The launcher of the archive (packaging/bundle). It needs the static C library, which some distributions package apart.
 if sanitizers == 'none' and host_machine.cpu_family() in ['x86_64', 'aarch64'] and cc.links(
     'int main(void) { return 0; }', args: '-static', name: 'a static program')
-  executable('launcher', 'launcher.c', include_directories: inc, link_args: '-static',
+  executable('launcher', 'launcher.c', include_directories: inc, link_args: '-static', pie: false,
     override_options: ['b_pie=false', 'b_coverage=false'])
 endif
