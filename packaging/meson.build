@@ -26,5 +26,5 @@ meson.add_install_script('copy-manual', share / 'doc/tokkimq')
 if sanitizers == 'none' and host_machine.cpu_family() in ['x86_64', 'aarch64'] and cc.links(
     'int main(void) { return 0; }', args: '-static', name: 'a static program')
   executable('launcher', 'launcher.c', include_directories: inc, link_args: '-static', pie: false,
-    override_options: ['b_pie=false', 'b_coverage=false'])
+    override_options: ['b_coverage=false'])
 endif
