@@ -163,7 +163,7 @@ static inline uint8_t *writer_reserve(struct writer *w, size_t n)
         w->failed = true;
         return NULL;
     }
-    /* Only an empty buffer may be NULL. Without this, GCC follows a caller's test of the result, and warns of writes to 0. */
+    /* A buffer that has room is never NULL. GCC must be told so, or it warns that callers write through a null pointer. */
     if (n > 0 && !p)
         unreachable();
     w->pos += n;

@@ -164,7 +164,8 @@ static void authorize(struct attempt *attempt, struct auth_backend *backend)
         question.user = str_from_c(first.user);
     backend_ask(backend, &question, answer);
     len = backend->authorizes_tags ? strlen(answer->tags) : 0;
-    /* A tag that was cut could be another tag, so only the first answer's stay if both lists do not fit. */
+    /* The user gets the tags of both backends. If these do not fit together, only those of the login's backend are kept,
+     * because a truncated list could end in a different tag. */
     if (len + 1 + strlen(first.tags) >= ANSWER_TEXT_MAX)
         len = 0;
     if (len > 0 && first.tags[0])

@@ -114,7 +114,8 @@ struct frame_header {
 /* Seed of all checksums in a segment. */
 uint32_t format_seed(uint64_t salt);
 
-/* Each writes exactly its *_BYTES (a segment header: a whole block, with the copy). */
+/* Each of these functions writes exactly the *_BYTES of its header to `out`. A segment header takes a whole block, which
+ * includes its second copy. */
 void segment_header_write(const struct segment_header *header, uint8_t *out);
 void batch_header_write(const struct batch_header *header, uint32_t seed, uint8_t *out);
 /* `out` is followed by the records, which are covered by the checksum. */
