@@ -209,7 +209,8 @@ static void find_tags(struct inquest *self)
 
     for (const struct term *tag = self->backend->tags->first; tag; tag = tag->next)
         if (tag->kind == TERM_TUPLE && tag->count == 2 &&
-            ldap_query_ask(&self->asker, tag->first->next) == 1 && len < sizeof answer->tags)
+            ldap_query_ask(&self->asker, tag->first->next) == 1 &&
+            len + 1 + tag->first->text.len < sizeof answer->tags)
             len += (size_t)snprintf(answer->tags + len, sizeof answer->tags - len, "%s%.*s",
                                     len ? " " : "", STR_ARG(tag->first->text));
 }
