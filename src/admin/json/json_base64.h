@@ -9,5 +9,7 @@
 
 /* The caller's. */
 json_t *base64_json(struct str bytes);
+/* The bytes of base64; the caller's (heap). False: it is none. */
+bool base64_read(struct str text, struct str *out);
 
 #endif

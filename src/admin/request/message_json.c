@@ -6,8 +6,6 @@
 #include "base/mem.h"
 #include "core/table.h"
 
-#include <openssl/evp.h>
-
 /* Flags, numbers, and the lengths of all texts. */
 #define PROPERTIES_FIXED 64U
 /* Headers take more room in a table than as JSON: a number of one digit takes 8 bytes. */
@@ -182,19 +180,4 @@ bool message_properties_read(struct request *request, const json_t *json, struct
         *out = write_properties(&props);
     mem_free((void *)(uintptr_t)props.headers.data);
     return is_good;
-}
-
-bool base64_read(struct str text, struct str *out)
-{
-    uint8_t *bytes = mem_alloc(text.len / 4 * 3 + 1);
-    int len = text.len % 4 == 0 && text.len <= INT32_MAX
-                  ? EVP_DecodeBlock(bytes, (const uint8_t *)text.data, (int)text.len)
-                  : -1;
-
-    if (text.len > 0 && len >= 0) /* it counts what fills the last group */
-        len -= (text.data[text.len - 1] == '=') + (text.data[text.len - 2] == '=');
-    *out = str_of(bytes, len < 0 ? 0 : (size_t)len);
-    if (len < 0)
-        mem_free(bytes);
-    return len >= 0;
 }

@@ -15,9 +15,6 @@ json_t *message_json(const struct message_copy *copy, bool only_base64);
  * False: a value is wrong, and the request is refused. */
 bool message_properties_read(struct request *request, const json_t *properties, struct str *out);
 
-/* The bytes of base64; the caller's (heap). False: it is none. */
-bool base64_read(struct str text, struct str *out);
-
 /* 400 with a reason of two words, as RabbitMQ has it where it shows a value: ["not_base64", "!"]. */
 void message_refuse(struct request *request, const char *word, struct str value);
 

@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "broker/control/messages.h"
 
+#include "admin/json/json_base64.h"
 #include "admin/request/message_json.h"
 #include "admin/request/object_answer.h"
 #include "base/err.h"

@@ -2,6 +2,7 @@
 /* Backups of the node or the cluster, and the messages that a tool brings back from one. */
 #include "admin/api/routes.h"
 #include "admin/jobs/backups.h"
+#include "admin/json/json_base64.h"
 #include "admin/request/message_json.h"
 #include "backup/backup.h"
 #include "backup/objects/object_store.h"
