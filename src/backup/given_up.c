@@ -141,19 +141,12 @@ static void end_saving(struct saving *saving, bool has_failed)
     rescue_writer_fini(&saving->writer);
 }
 
-int given_up_save(const struct node *node, const char *data_dir, struct backup_failure *failure)
+int given_up_save(const struct node *node, struct contents *contents, const char *data_dir,
+                  struct backup_failure *failure)
 {
     struct saving saving = {.data_dir = data_dir, .failure = failure};
-    struct contents *contents;
-    struct disk *disk;
-    int rc = disk_open_directory(data_dir, &disk);
+    int rc = save_queues(&saving, node, contents);
 
-    if (rc != 0)
-        return backup_fail(failure, rc, "%s", err_text(rc));
-    if ((rc = contents_recover(disk, &contents, failure)) != 0)
-        return rc;
-    rc = save_queues(&saving, node, contents);
     end_saving(&saving, rc != 0);
-    contents_free(contents);
     return rc;
 }

@@ -9,11 +9,12 @@
 
 #include "backup/failure.h"
 
+struct contents;
 struct node;
 
-/* Call this before the node recovers from `data_dir`, since that drops the queues. It logs each file. After an error it leaves
- * no new file, and the start must fail. */
-MUST_CHECK int given_up_save(const struct node *node, const char *data_dir,
-                             struct backup_failure *failure);
+/* Call this with the contents of `data_dir` before the node recovers, since that drops the queues. It logs each file. After an
+ * error it leaves no new file, and the start must fail. */
+MUST_CHECK int given_up_save(const struct node *node, struct contents *contents,
+                             const char *data_dir, struct backup_failure *failure);
 
 #endif

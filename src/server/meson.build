@@ -50,6 +50,7 @@ server_sources += files(
   'node/definitions_file.c',
   'node/definitions_queues.c',
   'node/enabled_plugins.c',
+  'node/former_state.c',
   'node/http_ports.c',
   'node/listener_check.c',
   'node/own_exchanges.c',

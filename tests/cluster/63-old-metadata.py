@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The cluster's metadata goes back in time where a node's last stamp alone would not show it.
 # timeout: 400
+import json
 import os
 import shutil
 import subprocess
@@ -120,9 +121,9 @@ def a_restored_node_keeps_a_queue_that_only_looks_like_one_of_the_present():
 def go_back_to_an_older_policy(letters, older, newer):
     a, b = map(Node, letters)
     b.join(a)
-    stamp = stamp_of(b)
+    before = json.loads(stamp_of(b))["last"]
     b.declare("limited")
-    until(lambda: stamp_of(b) != stamp, "the stamp of the declaration")
+    until(lambda: json.loads(stamp_of(b))["last"] > before, "the stamp of the declaration")
     a.ctl("set_policy", "limit", "^limited$", older)
     halt(b, a)
     subprocess.run(["cp", "-a", "--sparse=always", a.data, snapshot := f"{a.directory}/snapshot"], check=True)

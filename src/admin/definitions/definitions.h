@@ -79,6 +79,10 @@ bool definitions_parameter_is_internal(struct str name);
 json_t *definitions_describe(const struct node *node, const struct str *vhost);
 /* All that is published in `catalog`, as if it were the node's. The caller's. Thread: a reader of that catalog. */
 json_t *definitions_describe_catalog(const struct node *node, const struct catalog *catalog);
+/* Returns the definitions and retained messages of `own` that `other` lacks or has with other values, as a document for an
+ * import. It has only sections that are not empty. The caller owns it. Thread: a reader of both catalogs. */
+json_t *definitions_describe_difference(const struct node *node, const struct catalog *own,
+                                        const struct catalog *other);
 
 /* Replaces an Erlang module by the usual name of its queue type, and removes the key if it has null or "undefined". */
 void definitions_normalize_queue_type(json_t *object, const char *key);

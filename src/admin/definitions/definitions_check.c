@@ -6,7 +6,9 @@
 #include "broker/limits/entry.h"
 #include "broker/limits/room.h"
 #include "broker/limits/share.h"
+#include "broker/state/peers.h"
 #include "core/catalog/command_codec.h"
+#include "core/catalog/session_guard.h"
 #include "core/table.h"
 
 /* Names in sets are keys of objects. Owner: definitions_check. */
@@ -19,6 +21,7 @@ struct check {
     json_t *queues; /* new ones, counted for each vhost that has a limit */
     uint64_t new_vhosts;
     uint64_t new_queues;
+    bool has_time_guard;
 };
 
 static bool has(const json_t *set, struct str name)
@@ -102,6 +105,7 @@ static void check_command(struct check *check, const struct catalog_command *com
     if (command->kind == CATALOG_SETTING_PUT && command->setting.kind == SETTING_VHOST_LIMITS)
         check_vhost_limits(check, command->setting.value);
     if (command->kind == CATALOG_SETTING_PUT) {
+        check->has_time_guard |= setting_has_time_guard(&command->setting);
         check_policy(check, &command->setting);
         check_setting(check, &command->setting);
     } else if (command->kind == CATALOG_QUEUE_DECLARE) {
@@ -183,6 +187,9 @@ void definitions_check(struct definitions *definitions, const struct node *node)
     check_commands(&check, &definitions->import);
     check_queue_counts(&check);
     check_room(&check, node);
+    if (check.has_time_guard && peers_have_older(node, PEER_VERSION_0_12))
+        lines_add(check.errors,
+                  "retained messages can be imported only when all nodes run 0.12.0 or later");
     reclaim_unpin(node->reclaim, &pin);
     free_check(&check);
 }

@@ -4,6 +4,7 @@
  * {"max-length": 10}. */
 #include "admin/definitions/definitions_reader.h"
 
+#include "admin/definitions/definitions_retained.h"
 #include "admin/json/json.h"
 #include "admin/json/source_ranges.h"
 #include "admin/json/user_draft.h"
@@ -654,6 +655,7 @@ static const struct section sections[] = {
     {"exchanges", "exchange", "name", false, read_exchange, .is_declared = true},
     {"queues", "queue", "name", false, read_queue, .is_declared = true},
     {"bindings", "binding of exchange", "source", false, read_binding, .is_declared = true},
+    {DEFINITIONS_RETAINED, "retained message", "topic", true, .read = reader_read_retained},
     {"parameters", "parameter", "name", false, read_vhost_limits, .is_again = true},
 };
 

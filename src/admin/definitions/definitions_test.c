@@ -69,6 +69,19 @@ static const struct mistake {
     {"{'parameters': [{'component': 'vhost-limits', 'name': 'limits', 'vhost': '/',"
      " 'value': {'max-queues': 'x'}}]}",
      "parameter 'limits' in vhost '/': The limit 'max-queues' must be a number"},
+    {"{'mqtt_retained_messages': [{'vhost': '/', 'topic': 'a/#', 'payload': 'eA=='},"
+     " {'vhost': '/', 'topic': 'b', 'payload': 'x'}, {'vhost': '/', 'topic': 'c'},"
+     " {'vhost': '/', 'topic': 'd', 'payload': 'eA==', 'qos': 3},"
+     " {'vhost': '/', 'topic': 'e', 'payload': 'eA==', 'properties': 'AQ=='},"
+     " {'vhost': '/', 'topic': 'f', 'payload': 'eA==', 'time_ms': -1}]}",
+     "retained message 'a/#' in vhost '/': 'topic' must be a string of 1 to 65535 bytes without "
+     "wildcards\n"
+     "retained message 'b' in vhost '/': 'payload' must be a string of base64\n"
+     "retained message 'c' in vhost '/': 'payload' must not be empty\n"
+     "retained message 'd' in vhost '/': 'qos' must be an integer from 0 to 2\n"
+     "retained message 'e' in vhost '/': 'properties' must be the properties of an MQTT message, "
+     "of at most 32 KiB\n"
+     "retained message 'f' in vhost '/': 'time_ms' must be an integer from 0 to 253402300799999"},
 };
 
 /* With ' for ", which is easier to read here. */

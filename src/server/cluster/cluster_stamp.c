@@ -3,8 +3,8 @@
  * After each put, the node stores the key and the revision in a file. Nobody else writes that key, so
  * etcd has it at that revision or a later one unless it went back, whatever was declared since.
  *
- * A stamp follows a declaration by up to a second. For that second the node's log names the entry and its author
- * (core/recovery/applied_entry.h), whose key in etcd does the same job.
+ * A stamp follows any change of the metadata by up to a second. For that second the node's log names a declaration's entry
+ * and its author (core/recovery/applied_entry.h), whose key in etcd does the same job.
  *
  * A data directory without a stamp puts the key disk/HOME before its first one. A directory whose stamp is older than
  * that key has therefore been replaced. */
@@ -49,8 +49,7 @@ struct stamper {
     struct node *node;
     _Atomic bool stops;
     struct stamp stamp;
-    uint64_t place;             /* the catalog needs no stamp up to here */
-    uint64_t saved_incarnation; /* in the stamp that the file has */
+    uint64_t place; /* the catalog needs no stamp up to here */
 };
 
 /* ---- the file ---- */
@@ -428,16 +427,14 @@ static uint32_t stamp_when_due(void *context)
     if (history != self->stamp.history) { /* a running node can begin a new one */
         if (begin_run(self->life, history, node->home, &self->stamp) != 0)
             return LOOK_MS;
-        self->place = self->saved_incarnation = UINT64_MAX;
+        self->place = UINT64_MAX;
     }
     if (place == self->place || agreed_lacks_majority(node) ||
         call_wait(&request.call, node->shards->shards[CATALOG_SHARD], read_last_incarnation,
                   CALL_WAITS_ALWAYS) != 0)
         return LOOK_MS;
-    if (request.last == self->saved_incarnation || write_stamp(self, request.last) == 0) {
+    if (write_stamp(self, request.last) == 0)
         self->place = place;
-        self->saved_incarnation = request.last;
-    }
     return LOOK_MS;
 }
 

@@ -11,7 +11,7 @@
 MUST_CHECK int cluster_stamp_check(const struct cluster_life *life, struct cluster_seat *seat,
                                    char error[MEMBER_ERROR_MAX]);
 
-/* Stamps at once, and then in a thread whenever something was declared. Failures are logged. */
+/* Stamps at once, and then in a thread whenever the metadata has changed. Failures are logged. */
 void cluster_stamp_start(struct cluster_life *life, struct node *node);
 /* Must be called before that node stops. Without a start it does nothing. */
 void cluster_stamp_stop(struct cluster_life *life);

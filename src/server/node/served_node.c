@@ -3,7 +3,6 @@
 #include "server/node/served_node.h"
 
 #include "auth/login/login.h"
-#include "backup/given_up.h"
 #include "backup/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
@@ -23,6 +22,7 @@
 #include "server/node/cluster_state.h"
 #include "server/node/control.h"
 #include "server/node/definitions_queues.h"
+#include "server/node/former_state.h"
 #include "server/node/store.h"
 #include "server/node/stream_directory.h"
 
@@ -153,24 +153,6 @@ static void fini_protocols(struct node *node)
             protocol_modules[i]->fini(node);
 }
 
-static int save_given_up(const struct node *node, const char *data_dir, struct lines *errors)
-{
-    struct backup_failure failure;
-    int rc = given_up_save(node, data_dir, &failure);
-
-    if (rc == 0)
-        return 0;
-    lines_add(errors,
-              "after force_boot, the cluster's metadata would drop messages of this node, and they "
-              "cannot be saved: %s",
-              failure.text);
-    lines_add(errors,
-              "the messages are untouched. Make room for a copy of them, and start again. To drop "
-              "them instead, remove %s/" CLUSTER_STAMP_FILE,
-              data_dir);
-    return rc;
-}
-
 /* What the data directory holds becomes the node's state, and the log goes on behind it. */
 static int load(struct node *node, const struct settings *settings, const struct cluster_seat *seat,
                 struct lines *errors)
@@ -179,7 +161,7 @@ static int load(struct node *node, const struct settings *settings, const struct
     struct log_events events;
     int rc;
 
-    if (seat->check.is_after_force && (rc = save_given_up(node, settings->data_dir, errors)) != 0)
+    if ((rc = former_state_save(node, &seat->check, settings->data_dir, errors)) != 0)
         return rc;
     rc = node_recover_checked(node, &seat->check, &error);
     if (rc == 0)

@@ -128,26 +128,41 @@ static uint64_t run_of(const struct node *node)
 }
 
 /* Returns the value of the setting for one piece of a retained message. The caller frees it. */
-static struct str write_piece(struct broker_shard *here, const struct retained_facts *facts,
-                              uint64_t time_ms, struct str data)
+static struct str value_of_piece(const struct piece *piece)
 {
-    struct writer w = writer_of(mem_alloc(data.len + FIELDS_BYTES), data.len + FIELDS_BYTES);
+    const struct retained_facts *facts = &piece->facts;
+    size_t room = piece->data.len + FIELDS_BYTES;
+    struct writer w = writer_of(mem_alloc(room), room);
 
     table_put_i64(&w, STR("size"), (int64_t)facts->size_bytes);
     if (facts->expires_ms != 0) {
         table_put_i64(&w, STR("expires"), (int64_t)facts->expires_ms);
-        table_put_i64(&w, STR("run"), (int64_t)run_of(here->node));
-        table_put_i64(&w, STR("due"), (int64_t)stage_mono_ms(&here->stage, facts->expires_ms));
-        table_put_i64(&w, STR("put"), (int64_t)here->shard->now_ms);
+        table_put_i64(&w, STR("run"), (int64_t)piece->run);
+        table_put_i64(&w, STR("due"), (int64_t)piece->due_ms);
+        table_put_i64(&w, STR("put"), (int64_t)piece->put_ms);
     }
     if (piece_count(facts) > 1)
         table_put_i64(&w, STR("version"), (int64_t)facts->version);
     if (piece_count(facts) > 1 || facts->expires_ms != 0)
-        table_put_i64(&w, STR("home"), here->node->home);
-    if (time_ms != 0)
-        table_put_i64(&w, TIME_GUARD_FIELD, (int64_t)time_ms);
-    table_put_longstr(&w, STR("data"), data);
+        table_put_i64(&w, STR("home"), piece->home);
+    if (piece->time_ms != 0)
+        table_put_i64(&w, TIME_GUARD_FIELD, (int64_t)piece->time_ms);
+    table_put_longstr(&w, STR("data"), piece->data);
     return str_of(w.start, writer_len(&w));
+}
+
+/* Returns the value for a piece that this node writes now. The caller frees it. */
+static struct str write_piece(struct broker_shard *here, const struct retained_facts *facts,
+                              uint64_t time_ms, struct str data)
+{
+    return value_of_piece(&(struct piece){
+        .facts = *facts,
+        .home = here->node->home,
+        .run = run_of(here->node),
+        .due_ms = facts->expires_ms != 0 ? stage_mono_ms(&here->stage, facts->expires_ms) : 0,
+        .put_ms = here->shard->now_ms,
+        .time_ms = time_ms,
+        .data = data});
 }
 
 /* ---- steps of the clock ---- */
@@ -317,26 +332,82 @@ uint64_t retained_size(struct broker_shard *here, const struct vhost *vhost, str
     return read_head(broker_view(here, vhost), key).facts.size_bytes;
 }
 
+/* Returns the packed message on the heap. It has no data if a piece is missing. */
+static struct str join_pieces(const struct vhost_view *view, struct str key,
+                              const struct piece *head)
+{
+    const struct retained_facts *facts = &head->facts;
+    struct writer w = writer_of(mem_alloc(facts->size_bytes), facts->size_bytes);
+    char text[PIECE_NAME_MAX];
+
+    writer_str(&w, head->data);
+    for (uint64_t i = 1; i < piece_count(facts); i++)
+        writer_str(&w, read_piece(view, key, piece_name(facts->version, i, text)).data);
+    if (writer_len(&w) == facts->size_bytes)
+        return str_of(w.start, facts->size_bytes);
+    mem_free(w.start);
+    return str_of(NULL, 0);
+}
+
 struct str retained_get(struct broker_shard *here, const struct vhost *vhost, struct str key,
                         uint64_t *ttl_ms)
 {
     const struct vhost_view *view = broker_view(here, vhost);
     const struct piece head = read_head(view, key);
-    const struct retained_facts facts = head.facts;
-    char text[PIECE_NAME_MAX];
-    struct writer w;
 
-    *ttl_ms = facts.expires_ms != 0 ? time_left_ms(here->node, view, &head) : 0;
-    if (facts.size_bytes == 0 || (facts.expires_ms != 0 && *ttl_ms == 0))
+    *ttl_ms = head.facts.expires_ms != 0 ? time_left_ms(here->node, view, &head) : 0;
+    if (head.facts.size_bytes == 0 || (head.facts.expires_ms != 0 && *ttl_ms == 0))
         return str_of(NULL, 0);
-    w = writer_of(mem_alloc(facts.size_bytes), facts.size_bytes);
-    writer_str(&w, head.data);
-    for (uint64_t i = 1; i < piece_count(&facts); i++)
-        writer_str(&w, read_piece(view, key, piece_name(facts.version, i, text)).data);
-    if (writer_len(&w) == facts.size_bytes)
-        return str_of(w.start, facts.size_bytes);
-    mem_free(w.start);
-    return str_of(NULL, 0);
+    return join_pieces(view, key, &head);
+}
+
+/* ---- outside of a running node's catalog ---- */
+
+/* Messages that a single node or an older release has written have no time, so their bytes are compared. */
+static bool is_given_up(const struct piece *own, const struct piece *other)
+{
+    if (own->time_ms != other->time_ms)
+        return own->time_ms > other->time_ms;
+    return own->facts.size_bytes != other->facts.size_bytes || !str_equals(own->data, other->data);
+}
+
+bool retained_find_given_up(const struct vhost_view *own, const struct vhost_view *other,
+                            struct str key, struct saved_retained *out)
+{
+    const struct piece head = read_piece(own, key, STR(""));
+    const struct piece other_head = other ? read_head(other, key) : (struct piece){0};
+
+    if (head.facts.size_bytes == 0 || !is_given_up(&head, &other_head))
+        return false;
+    *out = (struct saved_retained){.packed = join_pieces(own, key, &head),
+                                   .time_ms = head.time_ms,
+                                   .expires_ms =
+                                       head.facts.expires_ms != 0 ? expiry_date_ms(own, &head) : 0};
+    return out->packed.data != NULL;
+}
+
+/* The pieces name no run, so all nodes go by the date of the expiry. */
+void retained_list_settings(const struct saved_retained *saved, uint32_t home,
+                            retained_setting_fn *each, void *context)
+{
+    struct piece piece = {.facts = {.size_bytes = saved->packed.len,
+                                    .version = token_generate(),
+                                    .expires_ms = saved->expires_ms},
+                          .home = home,
+                          .time_ms = saved->time_ms};
+    char guard[TIME_GUARD_BYTES];
+    char text[PIECE_NAME_MAX];
+
+    for (uint64_t i = piece_count(&piece.facts); i-- > 0;) {
+        struct str value;
+
+        piece.data = data_of_piece(saved->packed, i);
+        value = value_of_piece(&piece);
+        each(context,
+             i > 0 ? piece_name(piece.facts.version, i, text) : retained_time_guard(value, guard),
+             value);
+        str_free(value);
+    }
 }
 
 /* ---- the index ---- */

@@ -47,6 +47,26 @@ struct retained_search {
 };
 void retained_search_start(struct broker_shard *here, const struct retained_search *request);
 
+/* ---- on any thread ---- */
+
+/* A retained message that is kept outside of the catalog. */
+struct saved_retained {
+    struct str packed; /* message.h describes this form. */
+    uint64_t time_ms;  /* This orders the changes of a topic. It is 0 if the message has no time. */
+    uint64_t expires_ms; /* This is a date, or 0 if the message does not expire. */
+};
+
+/* Returns true if `own` has a message under `key`, and `other` has neither that message nor a later change. `other` may be
+ * NULL. The caller then frees out->packed. */
+MUST_CHECK bool retained_find_given_up(const struct vhost_view *own, const struct vhost_view *other,
+                                       struct str key, struct saved_retained *out);
+
+typedef void retained_setting_fn(void *context, struct str second, struct str value);
+/* Calls `each` with the settings that store the message at the node `home`, in the order in which they must be put. They
+ * replace no later message. Their name is the topic's key. All nodes must know time guards. */
+void retained_list_settings(const struct saved_retained *saved, uint32_t home,
+                            retained_setting_fn *each, void *context);
+
 /* ---- on the catalog shard ---- */
 
 /* The node starts: index what the vhost has. */

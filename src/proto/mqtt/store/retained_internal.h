@@ -21,6 +21,10 @@ uint64_t retained_expire(struct broker_shard *here, const struct vhost *vhost, s
 
 /* ---- retained_pending.c ---- */
 
+#define TIME_GUARD_BYTES 32U
+
+/* Returns the guard by which a setting with this value replaces no later one (session_guard.h). Thread: any. */
+struct str retained_time_guard(struct str value, char text[TIME_GUARD_BYTES]);
 /* Can a packed message of this size replace that of `key` without a majority? Thread: any shard. */
 bool retained_may_be_pending(struct broker_shard *here, const struct vhost *vhost, struct str key,
                              uint64_t size_bytes);

@@ -19,14 +19,13 @@
 #define POLL_MS 250U
 /* So many pending changes are proposed at a time. */
 #define BATCH_CHANGES 256U
-#define TIME_GUARD_BYTES 32U
 #define NOTE_BYTES 32U
 /* Deletions count for no limit of bytes, so a vhost keeps at most this many of each kind. */
 #define DELETIONS_MAX 10000U
 /* Nodes that have been linked for this long have proposed their pending changes. */
 #define SETTLE_MS 60000U
 
-static struct str time_guard(struct str value, char text[TIME_GUARD_BYTES])
+struct str retained_time_guard(struct str value, char text[TIME_GUARD_BYTES])
 {
     (void)snprintf(text, TIME_GUARD_BYTES, TIME_GUARD_PREFIX "%llu",
                    (unsigned long long)table_number(value, TIME_GUARD_FIELD));
@@ -63,7 +62,7 @@ static void change_note(struct broker_shard *here, const struct vhost *vhost, st
     const struct setting_change change = {.vhost = vhost->name,
                                           .setting = {.kind = SETTING_MQTT_DELETED,
                                                       .name = key,
-                                                      .second = time_guard(note, guard),
+                                                      .second = retained_time_guard(note, guard),
                                                       .value = note},
                                           .is_deletion = is_removal,
                                           .skips_disk = true};
@@ -137,7 +136,7 @@ void retained_keep_pending(struct broker_shard *here, const struct vhost *vhost,
     char guard[TIME_GUARD_BYTES];
 
     change.setting.kind = SETTING_MQTT_PENDING_RETAINED;
-    change.setting.second = time_guard(head->setting.value, guard);
+    change.setting.second = retained_time_guard(head->setting.value, guard);
     change.is_deletion =
         head->is_deletion && agreed_lacks_majority(here->node) &&
         count_of(broker_view(here, vhost), SETTING_MQTT_PENDING_RETAINED) >= DELETIONS_MAX &&
@@ -210,14 +209,15 @@ static void propose(struct mqtt_service *service, struct broker_shard *here,
                     const struct vhost *vhost, const struct setting *pending)
 {
     char guard[TIME_GUARD_BYTES];
-    const struct setting_change change = {.operation = {.done = on_proposed, .context = service},
-                                          .vhost = vhost->name,
-                                          .setting = {.kind = SETTING_MQTT_RETAINED,
-                                                      .name = pending->name,
-                                                      .second = time_guard(pending->value, guard),
-                                                      .value = pending->value},
-                                          .is_deletion = is_deletion(pending->value),
-                                          .skips_disk = true};
+    const struct setting_change change = {
+        .operation = {.done = on_proposed, .context = service},
+        .vhost = vhost->name,
+        .setting = {.kind = SETTING_MQTT_RETAINED,
+                    .name = pending->name,
+                    .second = retained_time_guard(pending->value, guard),
+                    .value = pending->value},
+        .is_deletion = is_deletion(pending->value),
+        .skips_disk = true};
 
     service->unsettled_until_ms = here->shard->now_ms + SETTLE_MS;
     if (change.is_deletion)
