@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # Blank nodes with the same list form one cluster, and a node that has lost its disk comes back by itself.
+from broker import answers
 from cluster import Node, await_cluster, form
 from harness import *
+from management import Api
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -84,6 +86,12 @@ def the_majority_loses_its_disks():
     eq(a.halt() + c.halt() + b.halt(), [])
 
 
+def await_pause(node):
+    node.await_log("because it has just formed a second cluster")
+    until(lambda: not answers(node.port), "the end of the listener")
+    assert b"second cluster" in Api(node.http_port()).send("GET", "/health/checks/is-in-service")[2]
+
+
 @check
 def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
     nodes = first, second, survivor = listed("hij", "cluster_formation.discovery_retry_limit = 10")
@@ -94,7 +102,14 @@ def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
     first.wipe()
     second.wipe()
     form([first, second])
+    client = second.connect()
     survivor.start(wait=False)
+    client.closes(320, re.compile("second cluster"))
+    for node in first, second:
+        await_pause(node)
+    first.ctl("stop_app")
+    first.ctl("start_app")  # The operator gets at what the empty cluster has taken.
+    first.declare("reachable")
     survivor.await_log(f"without_data='{first.name}, {second.name}'")
     said = survivor.ctl("status", "--timeout", "1", code=75)
     assert f"without their data: {first.name}, {second.name}; do not reset this node" in said, said
@@ -107,6 +122,23 @@ def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
     until(lambda: first.tool("-s", "list_queues", "messages")[1].split() == ["1"], "a leader")
     eq(first.take("kept"), b"from before")
     eq(first.halt() + second.halt() + survivor.halt(), [])
+
+
+@check
+def a_paused_cluster_serves_again_when_the_older_node_has_joined_it():
+    first, old = listed("kl", "cluster_formation.discovery_retry_limit = 10")
+    form([first, old])
+    eq(old.halt(), [])
+    first.wipe()
+    first.start()
+    old.start(wait=False)
+    await_pause(first)
+    old.wipe()
+    old.start()
+    for node in first, old:
+        until(lambda: answers(node.port), "the listener")
+        node.declare("served")
+    eq(old.halt() + first.halt(), [])
 
 
 @check

@@ -10,7 +10,7 @@ import subprocess
 import urllib.request
 
 import metrics
-from broker import free_port
+from broker import answers, free_port
 from certificates import Authority
 from cluster import Node, await_cluster, form
 from harness import *
@@ -301,7 +301,7 @@ def a_new_node_founds_no_second_cluster_in_an_emptied_etcd():
 
 
 @check
-def both_sides_warn_if_a_new_node_was_faster_than_the_running_ones():
+def a_new_node_that_was_faster_than_the_running_ones_pauses_and_both_sides_warn():
     newcomer = Node("m", starts=False)
     newcomer.configure(SETTINGS)
     a.freeze()
@@ -314,7 +314,7 @@ def both_sides_warn_if_a_new_node_was_faster_than_the_running_ones():
         node.await_log("SPLIT CLUSTER")
         (warning,) = node.status()["warnings"]
         assert warning.startswith("SPLIT CLUSTER") and other.name in warning, warning
-    eq(newcomer.nodes(), ("m", "m"))
+    eq((newcomer.nodes(), answers(newcomer.port), answers(a.port)), (("m", "m"), False, True))
     eq(newcomer.halt(), [])
     until(lambda: "SPLIT" not in a.ctl("cluster_status"), "the end of the warning", 3 * PATIENCE)
 
@@ -470,6 +470,30 @@ def a_restored_etcd_that_lacks_a_policy_is_noticed_and_can_be_replaced():
     eq(b.take("expiring"), b"kept")
     for queue in "expiring", "log":
         a.ctl("delete_queue", queue)
+
+
+def stamp_of(node):
+    with open(f"{node.data}/cluster.stamp") as file:
+        return json.load(file)["revision"]
+
+
+@check
+def what_a_restored_etcd_lacks_is_saved_although_nothing_was_declared():
+    snapshot = etcd.snapshot()
+    etcd.start()
+    until(lambda: a.tool("add_user", "lost", "secret")[0] == 0, "a change")
+    revision = int(etcd.as_root("kv/put", key=encoded("/other"))["header"]["revision"])
+    a.ctl("set_permissions", "lost", "", "", ".*")
+    until(lambda: stamp_of(a) > revision, "the stamp of that change")
+    for node in a, b:
+        node.kill()
+    etcd.restore(snapshot)
+    for node in a, b:
+        node.start()
+    assert "lost" not in b.ctl("list_users")
+    file = re.findall(r"file='(\S+/definitions-given-up-\S+)' users=1", a.log()[a.log_begin :].decode())[0]
+    b.ctl("import_definitions", file)
+    a.ctl("authenticate_user", "lost", "secret")
 
 
 @check

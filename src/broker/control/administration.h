@@ -90,12 +90,16 @@ MUST_CHECK int lease_queue(struct node *node, uint64_t incarnation, uint64_t ms)
 enum suspension {
     SUSPENDED_BY_OPERATOR = 1 << 0, /* suspend_listeners, drain */
     SUSPENDED_BY_PARTITION = 1 << 1,
+    SUSPENDED_BY_OLDER_CLUSTER = 1 << 2, /* server/cluster/cluster_outsiders.h */
 };
 
 /* No client can connect, until listeners are resumed: their ports are closed. Connections stay. */
 MUST_CHECK int listeners_suspend(struct node *node, enum suspension reason);
 /* -EADDRINUSE: another program has taken a port, and the reason stays. */
 MUST_CHECK int listeners_resume(struct node *node, enum suspension reason);
+/* Suspends the listeners, and closes all connections with this `text`. It returns false if a connection may be left, such as
+ * one that was still logging in, and the caller then repeats it. */
+MUST_CHECK bool node_pause(struct node *node, enum suspension reason, const char *text);
 /* Open and close sockets after node_listen or a change of port.is_disabled. Errors likewise. */
 MUST_CHECK int listeners_update(struct node *node);
 /* The reasons that hold now, as bits. */
@@ -106,7 +110,8 @@ void listeners_free(struct node *node);
 
 static inline bool node_is_paused(const struct node *node)
 {
-    return (listeners_suspensions(node) & SUSPENDED_BY_PARTITION) != 0;
+    return (listeners_suspensions(node) & (SUSPENDED_BY_PARTITION | SUSPENDED_BY_OLDER_CLUSTER)) !=
+           0;
 }
 
 /* Maintenance mode begins or ends: here in any case, and in the cluster's catalog. Errors: as setting_put. */

@@ -2,6 +2,7 @@
 /* Every shard watches the listeners, so each is asked before a socket is closed. */
 #include "base/mem.h"
 #include "broker/control/administration.h"
+#include "broker/limits/entry.h"
 #include "broker/state/port.h"
 #include "broker/state/service.h"
 #include "io/call.h"
@@ -116,6 +117,16 @@ int listeners_resume(struct node *node, enum suspension reason)
         return 0;
     undone = listeners_suspend(node, reason); /* all or none */
     return undone != 0 ? undone : rc;
+}
+
+bool node_pause(struct node *node, enum suspension reason, const char *text)
+{
+    const struct connection_filter all = {.spares_departed = true};
+    uint64_t closed;
+
+    return listeners_suspend(node, reason) == 0 &&
+           connections_end(node, &all, str_from_c(text), 0, &closed) == 0 &&
+           atomic_load(&node->open_connections) == 0;
 }
 
 uint32_t listeners_suspensions(const struct node *node)

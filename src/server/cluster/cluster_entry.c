@@ -609,5 +609,5 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
     /* The stamp comes last, since it would make the snapshot of an earlier history count for this one. */
     if (node->settings.agreed)
         cluster_stamp_start(life, node);
-    cluster_outsiders_start(life);
+    cluster_outsiders_start(life, node);
 }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/discovery/next_step.h"
+#include "server/cluster/cluster_outsiders.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -182,7 +183,9 @@ static int join(struct search *search)
     rc = member_erase(life_directory(search->life));
     if (rc == 0)
         rc = cluster_life_set_roll(search->life, &roll);
-    if (rc != 0)
+    if (rc == 0)
+        cluster_outsiders_note_joining(search->life, search->node);
+    else
         snprintf(search->reason, sizeof search->reason, "%s", err_text(rc));
     roll_fini(&roll);
     return rc;
@@ -206,6 +209,8 @@ static int try_once(struct search *search)
         return join(search);
     if (step.action == NEXT_WAIT && (life->seeking == SEEKING_AS_WITNESS || !life_take_force(life)))
         return ERR_AGAIN;
+    if (step.action == NEXT_BEGIN && !life_take_force(life))
+        cluster_outsiders_note_founding(life);
     if (search->node[0] != '\0')
         warn_of_absent(search);
     log_info("peer discovery: this node is the first of a new cluster", "name=%s", life_name(life));

@@ -36,9 +36,10 @@ struct cluster_life {
     struct membership *membership;         /* NULL: not started, or etcd is external */
     char keys[AGREEMENT_PREFIX_MAX + 1];   /* prefix of the agreement's keys in an external etcd */
     struct registration *registration;     /* NULL: none */
-    struct chore *outsider_watch;          /* cluster_outsiders.h; NULL: none */
+    struct outsider_watch *outsider_watch; /* cluster_outsiders.h; NULL: none */
     struct stamper *stamper;               /* cluster_stamp.h; NULL: none */
     uint64_t first_incarnation;            /* the catalog's last one when this node started */
+    _Atomic uint64_t new_until_ms;         /* cluster_outsiders.h says what a new cluster is. */
     _Atomic enum seeking seeking;
     _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
     _Atomic bool serves;         /* The node has finished its start, and has not stopped. */

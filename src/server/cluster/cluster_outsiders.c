@@ -1,71 +1,146 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A registry or a node that does not answer proves nothing, and causes no warning here. */
+/* A registry or a node that does not answer proves nothing. It causes no warning here, and neither begins nor ends a pause. */
 #include "server/cluster/cluster_outsiders.h"
 
+#include "admin/json/json.h"
 #include "base/chore.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/control/administration.h"
 #include "server/cluster/cluster_life_internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define LOOK_MS 10000U
+#define NEW_LOOK_MS 2000U
 /* A stop of the node waits for this question. */
 #define QUESTION_MS 2000U
+#define NEW_MS 300000U
+/* A joining node learns the age of its cluster with the delay of a question, so closer ages do not tell which side is older. */
+#define AGE_ERROR_MS QUESTION_MS
+/* Older releases lack this member of an answer, so their nodes are never new. */
+#define NEW_FOR "new_for_ms"
 
-static bool runs_apart(struct cluster_life *life, const char *name, const json_t *answer)
+/* Owner: the cluster_life. Thread: the chore's. */
+struct outsider_watch {
+    struct chore chore;
+    struct cluster_life *life;
+    struct node *node;
+    uint32_t node_count; /* The cluster had so many nodes at the last look. */
+    char paused_by
+        [NODE_NAME_MAX]; /* This member of an older cluster has caused the pause, or it is "". */
+    bool has_closed_all;
+};
+
+struct findings {
+    char names[AWAITED_MAX];
+    char older[NODE_NAME_MAX]; /* This is one of them that belongs to an older cluster, or "". */
+};
+
+static const struct neighbour_request question = {"GET", "/api/cluster/roll", NULL, QUESTION_MS};
+
+/* ---- the age of the cluster ---- */
+
+static uint64_t new_for_ms(const struct cluster_life *life)
 {
-    enum sighting seen = sighting_of(name, answer);
+    uint64_t until_ms = atomic_load(&life->new_until_ms);
+
+    return until_ms - MIN(until_ms, clock_mono_ms());
+}
+
+static void stay_new_for(struct cluster_life *life, uint64_t ms)
+{
+    atomic_store(&life->new_until_ms, clock_mono_ms() + ms);
+}
+
+void cluster_outsiders_note_founding(struct cluster_life *life)
+{
+    stay_new_for(life, NEW_MS);
+}
+
+void cluster_outsiders_note_joining(struct cluster_life *life, const char *name)
+{
+    struct neighbour_reply reply;
+
+    neighbour_ask(life->neighbours, &(struct neighbour){.name = name}, &question, &reply);
+    stay_new_for(life, MIN(json_count(reply.body, NEW_FOR), (uint64_t)NEW_MS));
+    json_decref(reply.body);
+}
+
+void cluster_outsiders_describe(const struct cluster_life *life, json_t *answer)
+{
+    json_object_set_new(answer, NEW_FOR, json_integer((json_int_t)new_for_ms(life)));
+}
+
+/* ---- finding them ---- */
+
+/* A node that has just joined may not be on this node's list yet, but it has the cluster's number. */
+static bool is_of_another_cluster(struct cluster_life *life, const json_t *answer)
+{
     struct roll theirs;
     struct roll ours;
-    bool is_apart;
+    bool is_other;
 
-    if (seen != SIGHTING_MEMBER)
-        return seen == SIGHTING_SINGLE;
-    /* A node that has just joined may not be on this node's list yet, but it has the cluster's number. */
     roll_read(answer, &theirs);
     cluster_life_roll(life, &ours);
-    is_apart = theirs.cluster != ours.cluster;
+    is_other = theirs.count > 0 && theirs.cluster != ours.cluster;
     roll_fini(&ours);
     roll_fini(&theirs);
-    return is_apart;
+    return is_other;
+}
+
+/* A member counts as older also while it waits for its other nodes. A single node does not, because scripts usually start a node
+ * before they let it join. */
+static void judge_node(struct cluster_life *life, const char *name, const json_t *answer,
+                       struct findings *found)
+{
+    enum sighting seen = sighting_of(name, answer);
+    bool is_foreign = seen != SIGHTING_SILENT && is_of_another_cluster(life, answer);
+    uint64_t own_ms = new_for_ms(life);
+    bool is_older =
+        is_foreign && json_count(answer, NEW_FOR) < own_ms - MIN(own_ms, (uint64_t)AGE_ERROR_MS);
+    bool runs_apart = seen == SIGHTING_SINGLE || (seen == SIGHTING_MEMBER && is_foreign);
+
+    if (is_older)
+        (void)snprintf(found->older, sizeof found->older, "%s", name);
+    /* Other backends may still list a node that has left on purpose. */
+    if (is_older || (runs_apart && life->registration))
+        awaited_add(found->names, name);
 }
 
 /* The nodes on this cluster's list are left out, because cluster_status compares their histories. The caller frees the
  * result, which borrows from `names`. */
-static struct neighbour *unknown_among(struct cluster_life *life, const json_t *names,
-                                       uint32_t *count)
+static struct neighbour *unknown_among(const struct cluster_life *life, const struct roll *roll,
+                                       const json_t *names, uint32_t *count)
 {
     struct neighbour *unknown = mem_alloc_zero((json_array_size(names) + 1) * sizeof *unknown);
-    struct roll roll;
 
     *count = 0;
-    cluster_life_roll(life, &roll);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
 
-        if (strcmp(name, life_name(life)) != 0 && !roll_find(&roll, name))
+        if (strcmp(name, life_name(life)) != 0 && !roll_find(roll, name))
             unknown[(*count)++].name = name;
     }
-    roll_fini(&roll);
     return unknown;
 }
 
-static void find_outsiders(struct cluster_life *life, char found[AWAITED_MAX])
+static void find_outsiders(struct cluster_life *life, const struct roll *roll,
+                           struct findings *found)
 {
-    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, QUESTION_MS};
     char error[DISCOVERY_ERROR_MAX];
     json_t *names = discovery_list(life_formation(life), life_name(life), error);
     uint32_t count;
-    struct neighbour *unknown = unknown_among(life, names, &count);
+    struct neighbour *unknown = unknown_among(life, roll, names, &count);
     struct neighbour_reply *replies = mem_alloc_zero((count + 1) * sizeof *replies);
 
     if (count > 0)
-        neighbours_ask(life->neighbours, unknown, count, &request, replies);
+        neighbours_ask(life->neighbours, unknown, count, &question, replies);
     for (uint32_t i = 0; i < count; i++) {
-        if (runs_apart(life, unknown[i].name, replies[i].body))
-            awaited_add(found, unknown[i].name);
+        judge_node(life, unknown[i].name, replies[i].body, found);
         json_decref(replies[i].body);
     }
     mem_free(replies);
@@ -73,53 +148,113 @@ static void find_outsiders(struct cluster_life *life, char found[AWAITED_MAX])
     json_decref(names);
 }
 
-static void set_outsiders(struct cluster_life *life, const char found[AWAITED_MAX])
+static void set_outsiders(struct cluster_life *life, const char names[AWAITED_MAX])
 {
     pthread_mutex_lock(&life->mutex);
-    memcpy(life->outsiders, found, sizeof life->outsiders);
+    memcpy(life->outsiders, names, sizeof life->outsiders);
     pthread_mutex_unlock(&life->mutex);
 }
 
-static uint32_t look(void *context)
-{
-    char found[AWAITED_MAX] = "";
+/* ---- pausing ---- */
 
-    find_outsiders(context, found);
-    set_outsiders(context, found);
-    if (found[0] != '\0')
-        log_warn_rarely("SPLIT CLUSTER: peer discovery lists nodes that run apart from this one; "
-                        "see 'rabbitmqctl cluster_status'",
-                        "nodes='%s'", found);
-    return LOOK_MS;
+/* A paused node stays as new as can be. So the nodes that join it pause too, and the other side never does. */
+static void keep_paused(struct outsider_watch *watch)
+{
+    stay_new_for(watch->life, NEW_MS);
+    if (!watch->has_closed_all)
+        watch->has_closed_all =
+            node_pause(watch->node, SUSPENDED_BY_OLDER_CLUSTER,
+                       "node is paused: it has formed a second cluster beside an older one");
 }
 
-void cluster_outsiders_start(struct cluster_life *life)
+static void end_pause(struct outsider_watch *watch)
 {
-    struct chore *chore;
+    int rc = listeners_resume(watch->node, SUSPENDED_BY_OLDER_CLUSTER);
+
+    if (rc != 0) {
+        log_warn_rarely("this node cannot open its listeners after a pause, and tries again",
+                        "error='%s'", err_text(rc));
+        return;
+    }
+    log_info("the node of the older cluster has joined this one, so this node is no longer paused",
+             "node=%s", watch->paused_by);
+    watch->paused_by[0] = '\0';
+    watch->has_closed_all = false;
+}
+
+/* The older cluster's nodes usually restart during the repair, so their silence must not end the pause. */
+static void update_pause(struct outsider_watch *watch, const struct roll *roll, const char *older)
+{
+    if (older[0] != '\0' && watch->paused_by[0] == '\0')
+        log_error(
+            "this node closes its listeners and connections, because it has just formed a "
+            "second cluster beside an older one. To join the older one, repair that first, "
+            "and run stop_app, force_reset, join_cluster and start_app here. To save messages "
+            "that this node has taken, or to keep this cluster, restart this node",
+            "older_node=%s", older);
+    if (older[0] != '\0')
+        (void)snprintf(watch->paused_by, sizeof watch->paused_by, "%s", older);
+    if (watch->paused_by[0] == '\0')
+        return;
+    if (roll_find(roll, watch->paused_by))
+        end_pause(watch);
+    else
+        keep_paused(watch);
+}
+
+/* ---- the thread ---- */
+
+static uint32_t look(void *context)
+{
+    struct outsider_watch *watch = context;
+    struct cluster_life *life = watch->life;
+    struct findings found = {0};
+    struct roll roll;
+
+    cluster_life_roll(life, &roll);
+    if (roll.count < watch->node_count)
+        stay_new_for(life, 0);
+    watch->node_count = roll.count;
+    if (life->registration || new_for_ms(life) > 0)
+        find_outsiders(life, &roll, &found);
+    update_pause(watch, &roll, found.older);
+    roll_fini(&roll);
+    set_outsiders(life, found.names);
+    if (found.names[0] != '\0')
+        log_warn_rarely("SPLIT CLUSTER: peer discovery lists nodes that run apart from this one; "
+                        "see 'rabbitmqctl cluster_status'",
+                        "nodes='%s'", found.names);
+    return new_for_ms(life) > 0 ? NEW_LOOK_MS : LOOK_MS;
+}
+
+void cluster_outsiders_start(struct cluster_life *life, struct node *node)
+{
+    struct outsider_watch *watch;
     int rc;
 
-    if (!life->registration || !life->neighbours)
+    if (!life->neighbours || (!life->registration && new_for_ms(life) == 0))
         return;
-    chore = mem_alloc(sizeof *chore);
-    *chore = (struct chore){.name = "outsiders", .run = look, .context = life};
-    rc = chore_start(chore);
+    watch = mem_alloc(sizeof *watch);
+    *watch = (struct outsider_watch){
+        .chore = {.name = "outsiders", .run = look, .context = watch}, .life = life, .node = node};
+    rc = chore_start(&watch->chore);
     if (rc == 0) {
-        life->outsider_watch = chore;
+        life->outsider_watch = watch;
         return;
     }
     log_warn("peer discovery: this node will not notice a second cluster until it restarts",
              "error='%s'", err_text(rc));
-    mem_free(chore);
+    mem_free(watch);
 }
 
 void cluster_outsiders_stop(struct cluster_life *life)
 {
     const char none[AWAITED_MAX] = "";
 
-    if (!life->outsider_watch)
-        return;
-    chore_stop(life->outsider_watch);
+    if (life->outsider_watch)
+        chore_stop(&life->outsider_watch->chore);
     mem_free(life->outsider_watch);
     life->outsider_watch = NULL;
+    stay_new_for(life, 0);
     set_outsiders(life, none);
 }

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/control/administration.h"
-#include "broker/limits/entry.h"
 #include "broker/metadata/agreed.h"
 #include "proto/peer/peers.h"
 #include "server/settings/partition_rules.h"
@@ -65,24 +64,22 @@ static const char *find_isolation(struct partition_watch *watch)
                : NULL;
 }
 
+static bool has_paused(const struct partition_watch *watch)
+{
+    return (listeners_suspensions(watch->node) & SUSPENDED_BY_PARTITION) != 0;
+}
+
 /* Repeated while clients are left: one that was still logging in is closed by a later call. */
 static void pause_node(struct partition_watch *watch, const char *reason)
 {
-    const struct connection_filter all = {.spares_departed = true};
-    uint64_t closed;
-    int rc;
-
     watch->mark = 0;
-    if (!node_is_paused(watch->node))
+    if (!has_paused(watch))
         log_warn("closing listeners and connections until the partition ends; check the other "
                  "nodes and the network",
                  "reason='%s'", reason);
     else if (watch->has_closed_all)
         return;
-    rc = listeners_suspend(watch->node, SUSPENDED_BY_PARTITION);
-    if (rc == 0)
-        rc = connections_end(watch->node, &all, str_from_c(reason), 0, &closed);
-    watch->has_closed_all = rc == 0 && atomic_load(&watch->node->open_connections) == 0;
+    watch->has_closed_all = node_pause(watch->node, SUSPENDED_BY_PARTITION, reason);
 }
 
 static void resume_node(struct partition_watch *watch)
@@ -114,7 +111,7 @@ static uint32_t look(void *context)
             pause_node(watch, reason);
     } else {
         watch->connected_ms = clock_mono_ms();
-        if (node_is_paused(watch->node))
+        if (has_paused(watch))
             resume_node(watch);
     }
     return LOOK_MS;

@@ -14,6 +14,7 @@
 #include "cluster/net/authority.h"
 #include "proto/peer/peers.h"
 #include "server/cluster/cluster_cleanup.h"
+#include "server/cluster/cluster_outsiders.h"
 #include "server/cluster/cluster_stamp.h"
 #include "server/cluster/cluster_tasks.h"
 #include "server/cluster/far_door.h"
@@ -204,6 +205,7 @@ static int stop_node(struct program *program)
     }
     log_exchange_set_node(&program->configuration->log_exchange, NULL, STR(""));
     cluster_cleanup_fini(&program->cleanup);
+    cluster_outsiders_stop(&program->cluster);
     cluster_stamp_stop(&program->cluster);
     rc = served_node_stop(&program->served, &program->configuration->settings, &program->guard);
     door_set_peers(program->door, door_turn_away, NULL);

@@ -229,6 +229,9 @@ static const char *service_obstacle(const struct node *node)
         return "the rabbit node is in maintenance mode";
     if (disk_watch_is_hung(node))
         return "the disk of the node's data directory does not answer";
+    if (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER)
+        return "the rabbit node is paused, because it has formed a second cluster beside an older "
+               "one";
     return node_is_paused(node) ? "the rabbit node is paused by a network partition" : NULL;
 }
 
