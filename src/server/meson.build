@@ -66,6 +66,7 @@ server_sources += files(
   'process/pid_file.c',
   'process/program.c',
   'process/program_facts.c',
+  'process/reset.c',
   'process/resource_check.c',
   'process/service_user.c',
   'process/signals.c',

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Keys about what a node keeps: the guard against a reset, the directory of streams, and relaxed redeclarations.
 # timeout: 120
+import itertools
 import os
 import re
 import shutil
@@ -8,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 import backups
+from cluster import Node
 from configured import Configured
 from harness import TOKKI, check, eq, main, skip, until
 from streams import append, declare, entries, entry, read
@@ -26,6 +28,36 @@ def channel_of(broker):
 def reset(broker):
     for command in "stop_app", "reset", "start_app":
         broker.ctl(command)
+
+
+def kill_during_a_reset(broker, removal):
+    """Returns False if the reset ends before it removes a file for that time."""
+    broker.ctl("stop_app")
+    kill = f"-einject=unlink,unlinkat:signal=KILL:when={removal}"
+    command = ["strace", "-o/dev/null", "-etrace=unlink,unlinkat", kill, "-p", str(broker.pid)]
+    with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
+        try:
+            if b"attached" not in tracer.stderr.readline():
+                skip("cannot trace a process")
+            is_killed = broker.tool("reset")[0] != 0
+        finally:
+            tracer.kill()
+    broker.kill()
+    return is_killed
+
+
+@check
+def a_killed_reset_leaves_all_data_or_none():
+    node, outcomes = Node("r"), []
+    for removal in itertools.count(1, 2):
+        node.declare("before")
+        is_killed = kill_during_a_reset(node, removal)
+        node.start()
+        outcomes.append(node.queues())
+        if not is_killed:
+            break
+    eq(node.stop(), [])
+    assert len(outcomes) > 3 and all(found == [] for found in outcomes[1:]), outcomes
 
 
 @check

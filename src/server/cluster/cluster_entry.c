@@ -602,7 +602,7 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
         log_error("cannot move etcd/data.kept, to whose outdated metadata a force_boot would "
                   "return; delete it from the data directory",
                   "error='%s'", err_text(rc));
-    if (node->settings.agreed && (rc = cluster_life_forget_stop(life)) != 0)
+    if (node->settings.agreed && (rc = cluster_life_forget_stop(life_directory(life))) != 0)
         log_warn("cannot delete the note of the last stop; check the disk of the data directory",
                  "error='%s'", err_text(rc));
     cluster_life_follow(life, node);

@@ -89,7 +89,7 @@ void cluster_life_leave(struct cluster_life *life);
 /* The same for a node that has served, and whose catalog was at `place`. It notes which nodes have outlived it. */
 void cluster_life_stopped(struct cluster_life *life, uint64_t place);
 /* Removes that note. Errors: -errno. */
-MUST_CHECK int cluster_life_forget_stop(const struct cluster_life *life);
+MUST_CHECK int cluster_life_forget_stop(const char *directory);
 
 /* A node that runs begins a cluster, if it is in none. `error` says what is wrong. */
 MUST_CHECK int cluster_life_found(struct cluster_life *life, struct node *node,

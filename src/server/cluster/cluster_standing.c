@@ -73,9 +73,9 @@ void cluster_life_stopped(struct cluster_life *life, uint64_t place)
     cluster_life_leave(life);
 }
 
-int cluster_life_forget_stop(const struct cluster_life *life)
+int cluster_life_forget_stop(const char *directory)
 {
-    return json_file_save(life_directory(life), STOP_FILE, NULL);
+    return json_file_save(directory, STOP_FILE, NULL);
 }
 
 /* The stamp shows whether the journal has missed declarations, as it has if an older release ran in between. */

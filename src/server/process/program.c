@@ -10,7 +10,6 @@
 #include "base/logger/logger.h"
 #include "base/mem.h"
 #include "broker/node/status.h"
-#include "cluster/metadata/metadata_journal.h"
 #include "cluster/net/authority.h"
 #include "proto/peer/peers.h"
 #include "server/cluster/cluster_cleanup.h"
@@ -33,13 +32,12 @@
 #include "server/node/served_node.h"
 #include "server/node/standby_start.h"
 #include "server/node/store.h"
-#include "server/node/stream_directory.h"
 #include "server/process/detach.h"
 #include "server/process/pid_file.h"
 #include "server/process/program_facts.h"
+#include "server/process/reset.h"
 #include "server/process/signals.h"
 #include "server/process/supervisor.h"
-#include "storage/log/erase.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -311,6 +309,11 @@ static int start(struct program *program, struct lines *reasons)
 
     if (program->served.node)
         return 0;
+    if (reset_is_unfinished(settings)) {
+        lines_add(reasons, "the last reset has failed after it had begun to delete the data; run "
+                           "'rabbitmqctl force_reset' to finish it");
+        return ERR_REFUSED;
+    }
     rc = renew_configuration(program, reasons);
     if (rc != 0)
         return rc;
@@ -338,21 +341,8 @@ static int reset(struct program *program)
         return rc;
     log_warn("resetting the node: all data will be deleted", "path='%s'",
              program->configuration->settings.data_dir);
-    rc = reset_guard_disarm(&program->configuration->settings);
-    if (rc == 0)
-        rc = stream_directory_erase(&program->configuration->settings);
-    if (rc == 0)
-        rc = log_directory_erase(program->held);
     cluster_life_note_sole_copies(&program->cluster, NULL);
-    cluster_state_forget(program->configuration->settings.data_dir);
-    if (rc == 0)
-        rc = cluster_stamp_forget(program->configuration->settings.data_dir);
-    if (rc == 0)
-        rc = metadata_journal_erase(program->configuration->settings.data_dir);
-    if (rc == 0)
-        rc = cluster_life_forget_stop(&program->cluster);
-    if (rc == 0)
-        rc = member_erase_all(program->configuration->settings.data_dir);
+    rc = reset_erase(&program->configuration->settings, program->held);
     return rc == 0 ? cluster_life_set_roll(&program->cluster, &(struct roll){0}) : rc;
 }
 
@@ -778,8 +768,10 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     int rc;
 
     signals_block(&program.signals);
-    rc =
-        standby_start(settings, program.name, &program.backup_status, &program.standby, complaints);
+    rc = reset_finish(settings, complaints);
+    if (rc == 0)
+        rc = standby_start(settings, program.name, &program.backup_status, &program.standby,
+                           complaints);
     if (rc == 0 && !program.standby)
         rc = store_open(settings, log_streams_of(settings), &log, &spill, complaints);
     if (rc != 0)
