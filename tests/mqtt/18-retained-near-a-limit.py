@@ -18,6 +18,10 @@ def read_topics(reader, count):
     return sorted(reader.receive().topic for _ in range(count))
 
 
+def read_until(reader, topic):
+    return list(itertools.takewhile(lambda message: message.topic != topic, iter(reader.receive, None)))
+
+
 def leave(reader):
     reader.disconnect()
     b.client(reader.id).disconnect()
@@ -68,7 +72,7 @@ def only_a_persistent_session_waits_for_its_suback():
 def an_unsubscribe_ends_the_copies_of_its_filter():
     reader = b.client().subscribe("a/#").subscribe("b/0")
     eq(reader.unsubscribe("a/#"), [0])
-    topics = list(itertools.takewhile(lambda topic: topic != "b/0", iter(lambda: reader.receive().topic, None)))
+    topics = [message.topic for message in read_until(reader, "b/0")]
     assert 0 < len(topics) < 20, topics
     reader.quiet()
     leave(reader)
@@ -76,10 +80,37 @@ def an_unsubscribe_ends_the_copies_of_its_filter():
 
 @check
 def a_subscriber_that_waits_gets_the_newest_value():
-    reader = b.client().subscribe("a/#").subscribe("late")
-    publisher.publish("late", "new", retain=True)
-    messages = [reader.receive() for _ in range(62)]
-    eq([(one.payload, one.retain) for one in messages if one.topic == "late"], [(b"new", False), (b"new", True)])
+    for make_client, qos, retain in itertools.product((b.client, b.lasting), (1, 2), (False, True)):
+        publisher.publish("late", "old", retain=True)
+        reader = make_client()
+        reader.write(reader.subscribe_packet({"a/#": qos, "late": qos, "b/0": qos}))
+        reader.ping()
+        publisher.publish("late", "new", retain=retain)
+        eq([(one.payload, one.retain) for one in read_until(reader, "b/0") if one.topic == "late"], [(b"new", False)])
+        leave(reader)
+
+
+@check
+def a_copy_behind_a_newer_message_in_the_queue_is_dropped():
+    publisher.publish("late", "old", retain=True)
+    reader = b.client(receive_max=1).subscribe("a/#").subscribe("filler").subscribe("late").subscribe("b/0")
+    for topic in "filler", "filler", "filler", "late":
+        publisher.publish(topic, "new")
+    reader.unsubscribe("a/#")
+    read_until(reader, "filler")
+    until(lambda: b.queues_with(reader.id).popitem()[1]["messages"] == 5, "both copies behind the three messages")
+    eq([one.payload for one in read_until(reader, "b/0")], [b"new"] * 3)
+    leave(reader)
+
+
+@check
+def a_message_from_before_the_subscription_does_not_replace_a_retained_one():
+    reader = b.client(receive_max=1).subscribe("value")
+    for payload in "in flight", "in the queue":
+        publisher.publish("value", payload)
+    reader.unsubscribe("value")
+    publisher.publish("value", "retained", retain=True)
+    reader.subscribe("value").gets("in flight", "in the queue", "retained")
     leave(reader)
 
 

@@ -27,6 +27,7 @@ sources += files(
   'conn/request.c',
   'conn/resend.c',
   'conn/retained_copies.c',
+  'conn/retained_order.c',
   'conn/session.c',
   'conn/session_majority.c',
   'conn/session_steps.c',

@@ -8,6 +8,7 @@
 #include "broker/session/places.h"
 #include "proto/mqtt/conn/held.h"
 #include "proto/mqtt/conn/resend.h"
+#include "proto/mqtt/conn/retained_order.h"
 #include "proto/mqtt/conn/sys.h"
 
 /* Settling frees places of the prefetch. So many refills share one send before other connections get a turn. */
@@ -145,6 +146,8 @@ static void flush(struct client *client)
     mqtt_qos2_commit(conn);
     if (UNLIKELY(conn->copies != NULL) && client->state == CLIENT_OPEN)
         mqtt_copies_continue(conn);
+    if (UNLIKELY(conn->order != NULL))
+        mqtt_order_end_if_done(conn);
 }
 
 static void on_work(struct deferred *work, struct shard *shard)
@@ -260,6 +263,8 @@ static void end_subscribing(struct mqtt_conn *conn)
     mqtt_request_end(conn);
     if (conn->copies)
         mqtt_copies_end(conn);
+    if (conn->order)
+        mqtt_order_end(conn);
 }
 
 /* The connection keeps its session, and so its will, until another one asks for the client id (session_steps.c): a

@@ -37,6 +37,8 @@ struct mqtt_request {
     bool was_subscribed;
     bool wants_copies;   /* A filter has asked for retained messages. */
     bool has_met_outage; /* A filter was refused because a majority or a queue is down. */
+    uint32_t
+        counted_queues; /* It has a bit for each queue whose backlog is counted (retained_order.h). */
     uint32_t answered;
     uint8_t reasons[];
 };
@@ -86,6 +88,7 @@ struct mqtt_conn {
     struct mqtt_qos2 *qos2;     /* heap; NULL until mqtt_qos2_open */
     struct mqtt_resend *resend; /* heap; NULL until mqtt_resend_ask */
     struct mqtt_copies *copies; /* It is on the heap while retained messages are left to copy. */
+    struct mqtt_order *order;   /* It is on the heap until those copies are delivered. */
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct client *client)

@@ -6,6 +6,7 @@
 #include "broker/session/client_ack.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/delivery.h"
+#include "proto/mqtt/conn/retained_order.h"
 
 /* So many acknowledgements beyond a window may be on their way to a disk. */
 #define RECENT_ACKS 128U
@@ -24,6 +25,8 @@ struct outgoing {
     uint8_t qos;
     bool is_duplicate;
     bool is_repeat; /* the client has had it */
+    bool
+        is_outdated; /* It is a retained message that the client must not get (retained_order.h). */
 };
 
 struct mqtt_outbox *mqtt_outbox_open(struct mqtt_conn *conn)
@@ -88,6 +91,8 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     struct flight flight = {.tag = outgoing->tag};
     struct flight *earlier;
 
+    if (outgoing->is_outdated)
+        return true;
     mqtt_delivery_read(conn, &outgoing->source, &outgoing->message, &delivery);
     flight.token = delivery.marks.qos2_token;
     if (delivery.publish.message.qos == 2 && mqtt_is_in_cluster(conn->shard)) {
@@ -202,7 +207,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn)
         if (outbox->admitted == 0 ||
             outgoing_at(outbox, 0)->commit > mqtt_qos2_committed(conn->qos2))
             return;
-        if (outgoing_at(outbox, 0)->is_repeat)
+        if (outgoing_at(outbox, 0)->is_repeat || outgoing_at(outbox, 0)->is_outdated)
             settle(conn, outgoing_at(outbox, 0)->tag, QUEUE_SETTLE_ACK);
         else
             send_outgoing(conn, outgoing_at(outbox, 0));
@@ -234,6 +239,7 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
     const struct mqtt_source *shared = subscription->context;
     struct mqtt_source source = {.options.qos = !subscription->no_ack};
     struct mqtt_delivery delivery;
+    bool is_outdated;
 
     if (shared)
         source = *shared;
@@ -241,13 +247,17 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
     if (UNLIKELY(conn->client.flow.stops & STOP_ALARM) && !subscription->no_ack)
         client_schedule(&conn->client);
     mqtt_delivery_read(conn, &source, message, &delivery);
+    is_outdated = UNLIKELY(conn->order != NULL) && !source.is_shared &&
+                  !mqtt_order_admit_delivery(conn, &delivery);
     if (subscription->no_ack) {
-        mqtt_delivery_send(conn, &delivery);
-    } else if (!send_at_once(conn, &delivery, tag)) {
+        if (!is_outdated)
+            mqtt_delivery_send(conn, &delivery);
+    } else if (is_outdated || !send_at_once(conn, &delivery, tag)) {
         hold(conn,
              (struct outgoing){.message = message_reference(conn->client.broker->shard, message),
                                .source = source,
-                               .tag = tag});
+                               .tag = tag,
+                               .is_outdated = is_outdated});
         mqtt_schedule(conn);
     }
 }

@@ -44,13 +44,18 @@ struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_q
     return mqtt_name_str(out);
 }
 
+struct str mqtt_own_queue_name(const struct mqtt_session *session, enum mqtt_queue kind,
+                               struct mqtt_name *out)
+{
+    return mqtt_queue_name(session->item.key, session->record.variant, kind, out);
+}
+
 const struct queue_record *mqtt_queue_find(const struct mqtt_session *session, enum mqtt_queue kind)
 {
     struct mqtt_name name;
 
-    return view_find_queue(
-        broker_view(session->shard->broker, session->vhost),
-        mqtt_queue_name(session->item.key, session->record.variant, kind, &name));
+    return view_find_queue(broker_view(session->shard->broker, session->vhost),
+                           mqtt_own_queue_name(session, kind, &name));
 }
 
 const struct queue_record *mqtt_any_durable_queue(const struct mqtt_session *session)

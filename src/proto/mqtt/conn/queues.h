@@ -12,6 +12,7 @@ enum mqtt_queue {
     MQTT_QUEUE_QOS1, /* messages for subscriptions with QoS 1 or 2 */
     MQTT_QUEUE_QOS2, /* one message: the state of QoS 2 (qos2.h) */
 };
+#define MQTT_QUEUE_KINDS 3U
 
 static inline enum mqtt_queue mqtt_queue_for(uint8_t qos)
 {
@@ -21,6 +22,9 @@ static inline enum mqtt_queue mqtt_queue_for(uint8_t qos)
 /* "mqtt-subscription-IDqos1", in `out`. A variant above 0 is appended, and a random one follows the ID. */
 struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_queue kind,
                            struct mqtt_name *out);
+/* Returns the name that the session's queue of this kind has, or would get. */
+struct str mqtt_own_queue_name(const struct mqtt_session *session, enum mqtt_queue kind,
+                               struct mqtt_name *out);
 /* For a new session: avoid the names of exclusive queues that a node which is down still has. */
 void mqtt_choose_queue_names(struct mqtt_session *session);
 /* Before CONNACK, an exclusive queue with one of the session's names belongs to another connection. A session without

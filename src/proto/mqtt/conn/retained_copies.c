@@ -8,7 +8,7 @@
 #include "broker/ops/congestion.h"
 #include "broker/ops/transaction.h"
 #include "proto/mqtt/conn/conn.h"
-#include "proto/mqtt/conn/queues.h"
+#include "proto/mqtt/conn/retained_order.h"
 #include "proto/mqtt/store/message.h"
 
 /* So many bytes are copied in one turn. A message counts with MESSAGE_COST more than its size. */
@@ -32,7 +32,8 @@
 struct job {
     struct str text; /* This is the filter's key or the packet, on the heap. */
     uint64_t spelling;
-    uint8_t qos;
+    uint64_t backlog_end; /* See retained_order.h. */
+    enum mqtt_queue kind;
     bool is_answer;
 };
 
@@ -90,9 +91,13 @@ int mqtt_copies_check_room(const struct mqtt_conn *conn, struct refusal *refusal
     return 0;
 }
 
-void mqtt_copies_add(struct mqtt_conn *conn, struct str key, uint64_t spelling, uint8_t qos)
+void mqtt_copies_add(struct mqtt_conn *conn, struct str key, uint64_t spelling,
+                     enum mqtt_queue kind)
 {
-    push_job(conn, (struct job){.text = str_dup(key), .spelling = spelling, .qos = qos});
+    push_job(conn, (struct job){.text = str_dup(key),
+                                .spelling = spelling,
+                                .backlog_end = mqtt_order_backlog_end(conn, kind),
+                                .kind = kind});
 }
 
 void mqtt_copies_hold_answer(struct mqtt_conn *conn, struct str answer)
@@ -230,16 +235,17 @@ static bool matches_topic(struct str pattern, struct str topic, struct str key)
 }
 
 /* Copies the message that the key has now, if any, and returns its size. */
-static size_t copy_message(struct mqtt_conn *conn, struct str pattern,
+static size_t copy_message(struct mqtt_conn *conn, const struct job *job,
                            const struct queue_ref *queue, struct str key)
 {
     uint64_t ttl_ms;
     struct str packed = retained_get(conn->client.broker, conn->channel.vhost, key, &ttl_ms);
     struct mqtt_message message;
 
-    if (mqtt_message_unpack(packed, &message) && matches_topic(pattern, message.topic, key)) {
+    if (mqtt_message_unpack(packed, &message) && matches_topic(job->text, message.topic, key) &&
+        mqtt_order_admit_copy(conn, job->kind, job->text, job->backlog_end, message.topic)) {
         struct message image = mqtt_message_image(conn->shard, &message, key,
-                                                  &(struct mqtt_marks){.retained_for = pattern});
+                                                  &(struct mqtt_marks){.retained_for = job->text});
         image.expires_ms = ttl_ms > 0 ? conn->client.broker->shard->now_ms + ttl_ms : 0;
         conn->copy_pace.last_tag = MAX(conn->copy_pace.last_tag, conn->channel.next_tag) + 1;
         conn->channel.is_confirming = false;
@@ -262,7 +268,7 @@ static bool has_keys_left(const struct mqtt_copies *copies)
 }
 
 /* The caller has found room for the first message. */
-static void copy_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, struct str pattern,
+static void copy_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, const struct job *job,
                        const struct queue_ref *queue)
 {
     struct mqtt_copies *copies = conn->copies;
@@ -271,7 +277,7 @@ static void copy_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, struct 
     do {
         struct cursor in =
             cursor_of(copies->keys.data + copies->keys_done, copies->keys.len - copies->keys_done);
-        size_t cost = MESSAGE_COST + copy_message(conn, pattern, queue, cursor_shortstr(&in));
+        size_t cost = MESSAGE_COST + copy_message(conn, job, queue, cursor_shortstr(&in));
 
         copies->keys_done = copies->keys.len - cursor_left(&in);
         bytes += cost;
@@ -287,21 +293,21 @@ static void on_stored(struct operation *operation, struct broker_shard *here)
 }
 
 /* The connection waits for the commit, so that a SUBACK behind these copies does not promise what a crash would undo. */
-static void store_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, struct str pattern,
+static void store_slice(struct mqtt_conn *conn, struct mqtt_usage *usage, const struct job *job,
                         const struct queue_ref *queue)
 {
     struct barrier barrier = {.operation = client_operation(&conn->client, on_stored),
                               .session = &conn->channel};
 
     transaction_begin(&conn->channel);
-    copy_slice(conn, usage, pattern, queue);
+    copy_slice(conn, usage, job, queue);
     transaction_end(&conn->channel, &barrier);
     barrier_start(conn->client.broker, &barrier);
 }
 
 static enum progress copy_for_filter(struct mqtt_conn *conn, const struct job *job)
 {
-    const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(job->qos));
+    const struct queue_record *queue = mqtt_queue_find(conn->session, job->kind);
     struct mqtt_usage *usage = mqtt_usage_of(conn->shard->service, conn->channel.vhost);
 
     if (!queue || !mqtt_filters_have(&conn->filters, job->text, job->spelling))
@@ -314,11 +320,11 @@ static enum progress copy_for_filter(struct mqtt_conn *conn, const struct job *j
         return PROGRESS_DONE;
     if (!may_copy(conn, usage))
         return PROGRESS_NO_ROOM;
-    if (is_persistent(conn) && job->qos > 0) {
-        store_slice(conn, usage, job->text, &queue->ref);
+    if (is_persistent(conn) && job->kind == MQTT_QUEUE_QOS1) {
+        store_slice(conn, usage, job, &queue->ref);
         return PROGRESS_WAITING;
     }
-    copy_slice(conn, usage, job->text, &queue->ref);
+    copy_slice(conn, usage, job, &queue->ref);
     return has_keys_left(conn->copies) ? PROGRESS_TURN_OVER : PROGRESS_DONE;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "core/refusal.h"
+#include "proto/mqtt/conn/queues.h"
 
 #include <stdint.h>
 
@@ -30,8 +31,10 @@ struct mqtt_copy_pace {
 
 /* Refuses a further filter if too many wait for their copies. */
 MUST_CHECK int mqtt_copies_check_room(const struct mqtt_conn *conn, struct refusal *refusal);
-/* The subscription with this key and spelling (filters.h) is bound, and wants its retained messages. */
-void mqtt_copies_add(struct mqtt_conn *conn, struct str key, uint64_t spelling, uint8_t qos);
+/* The subscription with this key and spelling (filters.h) is bound to that queue, and wants its retained messages.
+ * The queue's backlog is counted (retained_order.h). */
+void mqtt_copies_add(struct mqtt_conn *conn, struct str key, uint64_t spelling,
+                     enum mqtt_queue kind);
 /* This is a step (conn.h). It ends when all is copied, or when the rest must be left to the background. */
 MUST_CHECK int mqtt_copies_make(struct mqtt_conn *conn);
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/state/hidden_headers.h"
 #include "proto/mqtt/conn/queues.h"
+#include "proto/mqtt/conn/retained_order.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/conn/sys.h"
 
@@ -100,15 +101,27 @@ static int check_copies(struct mqtt_conn *conn, const struct wish *wish)
     return mqtt_copies_check_room(conn, &conn->request->refusal);
 }
 
-static int ask_for_retained(struct mqtt_conn *conn, const struct wish *wish)
+static bool wants_retained(const struct mqtt_conn *conn, const struct wish *wish)
 {
     uint8_t handling = wish->options.retain_handling;
 
-    if (handling == MQTT_RETAINED_NEVER ||
-        (handling == MQTT_RETAINED_IF_NEW && conn->request->was_subscribed) ||
-        !conn->shard->settings->keeps_retained)
+    return handling != MQTT_RETAINED_NEVER &&
+           (handling != MQTT_RETAINED_IF_NEW || !conn->request->was_subscribed) &&
+           conn->shard->settings->keeps_retained;
+}
+
+static int count_backlog(struct mqtt_conn *conn, const struct wish *wish)
+{
+    return wants_retained(conn, wish)
+               ? mqtt_order_count_backlog(conn, mqtt_queue_for(wish->options.qos))
+               : 0;
+}
+
+static int ask_for_retained(struct mqtt_conn *conn, const struct wish *wish)
+{
+    if (!wants_retained(conn, wish))
         return 0;
-    mqtt_copies_add(conn, wish->key, wish->spelling, wish->options.qos);
+    mqtt_copies_add(conn, wish->key, wish->spelling, mqtt_queue_for(wish->options.qos));
     conn->request->wants_copies = true;
     return 0;
 }
@@ -210,9 +223,9 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
 
 static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
 {
-    static wish_step *const subscribe[] = {check_filter,  check_copies, record_dots,
-                                           consume_queue, bind_queue,   ask_for_retained,
-                                           copy_retained, NULL};
+    static wish_step *const subscribe[] = {check_filter,     check_copies,  record_dots,
+                                           consume_queue,    count_backlog, bind_queue,
+                                           ask_for_retained, copy_retained, NULL};
     static wish_step *const unsubscribe[] = {unbind_queue, NULL};
     static wish_step *const join[] = {check_filter, check_share, record_share, join_share, NULL};
     static wish_step *const leave[] = {cancel_share, leave_share, forget_share, NULL};
