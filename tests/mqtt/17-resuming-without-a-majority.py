@@ -6,7 +6,7 @@ import time
 
 from harness import PATIENCE, check, eq, until
 from mqtt_brokers import MqttNode, run
-from mqtt_wire import Client
+from mqtt_wire import PUBCOMP, PUBREC, PUBREL, Client
 
 UNAVAILABLE, TAKEN_OVER = 0x88, 0x8E
 SHORT_EXPIRY_S = 25
@@ -34,6 +34,10 @@ leaver, dropped = (c.lasting(name, will=will_of(name)).subscribe(name) for name 
 clean_leaver, clean_dropped = (c.client(name, will=will_of(name)) for name in ("clean-leaver", "clean-dropped"))
 ended = c.lasting("ended").subscribe("ended")
 b.lasting("early").subscribe("early").disconnect()
+# These sessions have not used QoS 2 yet, so they have no queue for its packet ids.
+meter, first_reader = b.lasting("meter", 4), a.lasting("first-reader").subscribe("readings", 2)
+b.lasting("late-reader").subscribe("readings", 2).disconnect()
+b.lasting("late-meter").subscribe("unused").disconnect()
 delayed = b.lasting("delayed", will=("will/delayed", "delayed", 1, False, {"delay": 3})).subscribe("delayed")
 c.lasting("brief", session_expiry=SHORT_EXPIRY_S).subscribe("brief").disconnect()
 brief_would_end = time.monotonic() + SHORT_EXPIRY_S
@@ -49,6 +53,8 @@ def resume(node, name, version=5, **options):
 def a_session_resumes_at_its_last_node_with_its_messages():
     for node in nodes:
         node.freeze_etcd()
+    meter.write(meter.publish_packet("readings", "early", 2, 7))
+    eq(c.client().publish("readings", "unhindered", 2), 0)
     early = Client(b.mqtt_port)
     early.socket.settimeout(3 * PATIENCE)
     assert early.connect("early", clean=False, session_expiry=600).connack.present
@@ -65,6 +71,26 @@ def a_session_resumes_at_its_last_node_with_its_messages():
         client.subscribe(filter, qos)  # Most clients do that after each CONNECT.
         eq(c.client().publish(filter.removeprefix("$share/g/"), "live"), 0)
         client.gets("live")
+
+
+@check
+def the_first_messages_with_qos_2_flow_and_resends_are_recognised():
+    eq(meter.wait(PUBREC).id, 7)
+    meter.drop()
+    again = resume(b, "meter", 4)
+    for payload, is_resend in ("early", True), ("early", False):  # The second one is a new message.
+        again.write(again.publish_packet("readings", payload, 2, 7, dup=is_resend))
+        eq(again.wait(PUBREC).id, 7)
+        again.ack(PUBREL, 7)
+        eq(again.wait(PUBCOMP).id, 7)
+    for payload in "one", "another":  # The same id and the DUP flag do not make a resend of another message.
+        late = resume(b, "late-meter")
+        late.write(late.publish_packet("readings", payload, 2, 1, dup=True))
+        eq(late.wait(PUBREC).reason, 0)
+    for client in first_reader, resume(b, "late-reader"):
+        got = [(one.payload, one.qos) for one in (client.receive() for _ in range(5))]
+        eq(got, [(payload, 1) for payload in (b"unhindered", b"early", b"early", b"one", b"another")])
+        client.quiet()
 
 
 @check
@@ -97,6 +123,18 @@ def a_crash_keeps_the_wills_and_sessions_of_the_outage():
     resume(c, "brief").gets("kept")
     assert not c.lasting("ended").connack.present
     reader.quiet()
+
+
+@check
+def qos_2_is_stored_again_when_the_majority_is_back():
+    until(lambda: b.tool("add_vhost", "with-b")[0] == 0 and a.tool("add_vhost", "with-a")[0] == 0, "the majority")
+    packet = clients["meter"].publish_packet("readings", "stored", 2, 8, dup=True)
+    for node in b, a:
+        resume(node, "meter", 4).write(packet)
+        eq(clients["meter"].wait(PUBREC).id, 8)
+    message = first_reader.receive()
+    eq((message.payload, message.qos), (b"stored", 2))
+    first_reader.quiet()
 
 
 @check

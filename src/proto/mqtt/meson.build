@@ -41,6 +41,7 @@ sources += files(
   'store/quota.c',
   'store/repeats.c',
   'store/tokens.c',
+  'store/unreleased.c',
   'store/retained.c',
   'store/retained_index.c',
   'store/retained_pending.c',

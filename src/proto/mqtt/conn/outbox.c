@@ -83,7 +83,7 @@ static void admit_again(struct flights *flights, struct flight *flight, struct o
     outgoing->is_duplicate = true;
 }
 
-/* False: it repeats a message in flight, and waits for the outcome. */
+/* Returns false if it must wait: for the queue of QoS 2, or for the outcome of a message in flight that it repeats. */
 static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
 {
     struct flights *flights = &conn->outbox->flights;
@@ -94,6 +94,9 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     if (outgoing->is_outdated)
         return true;
     mqtt_delivery_read(conn, &outgoing->source, &outgoing->message, &delivery);
+    if (delivery.publish.message.qos == 2 &&
+        !mqtt_qos2_prepare_delivery(conn, &delivery.publish.message.qos))
+        return false;
     flight.token = delivery.marks.qos2_token;
     if (delivery.publish.message.qos == 2 && mqtt_is_in_cluster(conn->shard)) {
         struct fingerprints fingerprints = repeats_fingerprints(&outgoing->message, flight.token);
@@ -110,7 +113,7 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
         return true;
     }
     outgoing->qos = delivery.publish.message.qos;
-    outgoing->is_duplicate = delivery.publish.is_duplicate;
+    outgoing->is_duplicate = outgoing->qos == 1 && (outgoing->message.flags & MESSAGE_REDELIVERED);
     if (outgoing->qos == 2) {
         flight.state = FLIGHT_AWAITS_PUBREC;
         mqtt_qos2_note_change(conn);

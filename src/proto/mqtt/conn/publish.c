@@ -221,7 +221,7 @@ static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, stru
     if (UNLIKELY(conn->is_in_transit) && queues > 1)
         mqtt_count_passed(conn, publish->message.payload.len + key.len, (uint32_t)queues);
     if (publish->message.qos == 2)
-        mqtt_qos2_note_published(conn, publish->id);
+        mqtt_qos2_note_published(conn, publish);
     mqtt_count(conn->counts, MQTT_RECEIVED, 1);
     return acknowledge(conn, publish, queues > 0 ? MQTT_SUCCESS : MQTT_NO_SUBSCRIBERS);
 }
@@ -250,7 +250,7 @@ HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet
         return mqtt_fail_for(conn, fault);
     if (UNLIKELY(conn->resend != NULL) && publish.message.qos > 0 && mqtt_resend_check(conn) != 0)
         return ERR_REFUSED;
-    if (publish.message.qos == 2 && id_set_has(&mqtt_qos2_open(conn)->received, publish.id)) {
+    if (publish.message.qos == 2 && mqtt_qos2_is_resend(conn, &publish)) {
         mqtt_acks_add_duplicate(conn, publish.id);
         return 0;
     }

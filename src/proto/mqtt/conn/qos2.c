@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/metadata/agreed.h"
 #include "broker/state/peers.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/transaction.h"
@@ -50,7 +51,7 @@ static bool is_lasting(const struct mqtt_conn *conn)
 
 static struct str queue_name(const struct mqtt_conn *conn, struct mqtt_name *out)
 {
-    return mqtt_queue_name(conn->session_key, conn->session->record.variant, MQTT_QUEUE_QOS2, out);
+    return mqtt_own_queue_name(conn->session, MQTT_QUEUE_QOS2, out);
 }
 
 /* The queue is the broker's own matter: a user who may only publish needs no permission for it. */
@@ -175,9 +176,19 @@ int mqtt_qos2_load(struct mqtt_conn *conn)
 
 /* ---- writing ---- */
 
+static bool can_declare(const struct mqtt_conn *conn)
+{
+    const struct agreed *agreed = conn->client.broker->node->agreed;
+
+    return !agreed || !agreed_is_alone(agreed);
+}
+
+/* If the declaration has timed out, the connection goes on without the queue. */
 static void on_declared(struct operation *operation, struct broker_shard *here)
 {
     (void)here;
+    if (!can_declare(operation->context))
+        operation->refusal.code = REFUSAL_NONE;
     end_request(operation);
 }
 
@@ -185,9 +196,13 @@ static int declare_queue(struct mqtt_conn *conn)
 {
     struct operation operation;
     struct mqtt_name name;
+    bool has_queue;
 
-    if (!is_lasting(conn) || conn->qos2->has_transaction ||
-        mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2))
+    if (!is_lasting(conn) || conn->qos2->has_transaction)
+        return 0;
+    has_queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2) != NULL;
+    conn->qos2->lacks_queue = !has_queue && !can_declare(conn);
+    if (has_queue || conn->qos2->lacks_queue)
         return 0;
     operation = begin_request(conn, on_declared);
     mqtt_queue_declare_durable(conn, queue_name(conn, &name), &operation);
@@ -234,10 +249,33 @@ int mqtt_qos2_begin_publish(struct mqtt_conn *conn, const struct mqtt_publish *p
     return *token == 0 ? ERR_AGAIN : 0;
 }
 
-void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
+bool mqtt_qos2_is_resend(struct mqtt_conn *conn, const struct mqtt_publish *publish)
+{
+    return id_set_has(&mqtt_qos2_open(conn)->received, publish->id) ||
+           (conn->session && unreleased_recognise(&conn->session->unreleased, publish));
+}
+
+/* A single node declares the queue in the delivery's own commit, because that cannot time out. */
+bool mqtt_qos2_prepare_delivery(struct mqtt_conn *conn, uint8_t *qos)
+{
+    if (!is_lasting(conn) || !mqtt_is_in_cluster(conn->shard) ||
+        mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2))
+        return true;
+    if (can_declare(conn)) {
+        mqtt_qos2_note_change(conn);
+        return false;
+    }
+    *qos = 1;
+    return true;
+}
+
+void mqtt_qos2_note_published(struct mqtt_conn *conn, const struct mqtt_publish *publish)
 {
     struct mqtt_qos2 *qos2 = mqtt_qos2_open(conn);
+    uint16_t id = publish->id;
 
+    if (UNLIKELY(qos2->lacks_queue) && conn->session)
+        unreleased_add(&conn->session->unreleased, publish);
     if (!id_set_has(&qos2->received, qos2->first_id)) /* A refused message gets no PUBREL. */
         qos2->first_id = id;
     id_set_add(&qos2->received, id);
@@ -314,7 +352,8 @@ static void store_state(struct mqtt_conn *conn)
 {
     const struct queue_record *queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
 
-    if (queue) /* else it was just deleted, and trimming closes the connection */
+    unreleased_confirm(&conn->session->unreleased, &conn->qos2->received);
+    if (queue) /* Unless lacks_queue is set, a missing queue was just deleted, and trimming closes the connection. */
         publish_state(conn, queue);
     str_free(conn->qos2->flights);
     conn->qos2->flights = (struct str){0};
@@ -334,7 +373,10 @@ static void on_committed(struct operation *operation, struct broker_shard *here)
     if (!end_request(operation))
         return;
     conn->qos2->committed = conn->qos2->written;
-    get_oldest(conn, on_trimmed);
+    if (conn->qos2->lacks_queue)
+        mqtt_qos2_commit(conn);
+    else
+        get_oldest(conn, on_trimmed);
 }
 
 static bool is_all_confirmed(const struct mqtt_conn *conn)
@@ -434,6 +476,7 @@ void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)
 
     if (is_known)
         mqtt_qos2_note_change(conn);
+    is_known |= unreleased_remove(&conn->session->unreleased, id);
     /* A client resends when it reads CONNACK, so before it answers a PUBREC of this connection. */
     conn->qos2->renews_tokens |= is_known && id == conn->qos2->first_id;
     id_set_remove(&conn->qos2->received, id);

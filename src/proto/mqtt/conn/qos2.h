@@ -24,7 +24,11 @@
  *
  * Transactions are not atomic between nodes. So in a cluster the two halves follow each other, in the order that loses
  * nothing: the messages, then the state, then the acknowledgements. What a crash in between repeats, the subscriber's
- * session drops (repeats.h). */
+ * session drops (repeats.h).
+ *
+ * The queue is declared at its first use, which needs a majority. Until it has one, a session without that queue stores no
+ * state. It remembers its client's messages in memory (unreleased.h), so only a crash or a change of node can repeat them.
+ * It delivers with QoS 1, because a client would drop a new message that got a forgotten packet id. */
 
 struct mqtt_conn;
 struct mqtt_publish;
@@ -48,6 +52,7 @@ struct mqtt_qos2 {
     bool renews_tokens;   /* Each state starts a generation, because no resend is expected. */
     bool is_batch_closed; /* the state that covers it comes next */
     bool awaits_confirms; /* of that batch; the connection waits */
+    bool lacks_queue;     /* The latest change has found no queue, and no majority to declare it. */
     bool has_failed;      /* nothing more is stored */
     bool is_loaded;
     bool is_changed;      /* since the last state */
@@ -85,7 +90,12 @@ void mqtt_qos2_begin(struct mqtt_conn *conn);
 /* A step: the same before a message is published. Fills its token; 0: any will do. */
 MUST_CHECK int mqtt_qos2_begin_publish(struct mqtt_conn *conn, const struct mqtt_publish *publish,
                                        uint64_t *token);
-void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id);
+void mqtt_qos2_note_published(struct mqtt_conn *conn, const struct mqtt_publish *publish);
+/* Returns true if the session has taken this message of QoS 2 before. */
+MUST_CHECK bool mqtt_qos2_is_resend(struct mqtt_conn *conn, const struct mqtt_publish *publish);
+/* Lowers `qos` from 2 to 1 if the delivery's packet id cannot be stored. Returns false if the delivery must wait until the
+ * next commit has declared the queue. */
+MUST_CHECK bool mqtt_qos2_prepare_delivery(struct mqtt_conn *conn, uint8_t *qos);
 /* Store the state if it has changed. */
 void mqtt_qos2_commit(struct mqtt_conn *conn);
 

@@ -35,6 +35,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     str_free(session->record.shares);
     mqtt_late_will_release(session);
     rights_unref(session->will_rights);
+    unreleased_clear(&session->unreleased);
     mem_free(session);
 }
 

@@ -6,6 +6,7 @@
 #include "proto/mqtt/codec/codec.h"
 #include "proto/mqtt/store/service.h"
 #include "proto/mqtt/store/session_record.h"
+#include "proto/mqtt/store/unreleased.h"
 
 struct bind;
 struct mqtt_conn;
@@ -26,6 +27,7 @@ struct mqtt_session {
     struct mqtt_conn *next;       /* waits for it; or NULL */
     struct session_record record; /* as it should be; the strs are on the heap */
     struct rights *will_rights;   /* of an external user, until the will is checked; or NULL */
+    struct unreleased unreleased; /* It stands in for the queue of QoS 2 (qos2.h). */
     uint64_t counted_bytes;       /* towards mqtt.max_sessions_bytes */
     uint64_t late_will_bytes; /* towards the limit of late_wills.c; 0: the will is not counted */
     uint64_t will_retry_ms;   /* when a late will gets its next attempt */

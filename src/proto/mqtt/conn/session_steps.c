@@ -154,6 +154,7 @@ void mqtt_session_adopt(struct mqtt_session *session, const struct session_recor
     str_free(record->user);
     mqtt_session_drop_will(session);
     str_free(record->shares);
+    unreleased_clear(&session->unreleased);
     *record = stored ? *stored
                      : (struct session_record){.expiry_s =
                                                    session->shard->settings->session_expiry_max_s};
@@ -505,6 +506,8 @@ static void attach_next(struct mqtt_session *session)
     }
     mqtt_session_drop_will(session);
     request->has_session = is_present(session);
+    if (!request->has_session)
+        unreleased_clear(&session->unreleased);
     session->record.is_unused = !request->has_session && request->expiry_s > 0;
     str_free(session->record.user);
     session->record.user = str_dup(identity_name(&conn->client.base.identity));
