@@ -115,11 +115,19 @@ def a_crash_keeps_the_wills_and_sessions_of_the_outage():
     resume(c, "leaver").disconnect()  # Each of these waits until the record before it is on the disk.
     resume(c, "dropped").disconnect()
     resume(c, "crashed", will=will_of("crashed"))
+    newcomers = {name: c.client(name, will=will_of(name)) for name in ("new", "new-leaver", "new-dropped", "mover")}
+    newcomers["new-leaver"].disconnect()
+    newcomers["new-dropped"].drop()
+    reader.gets("new-dropped")
+    for name in "new-leaver", "new-dropped":  # Each CONNACK waits until the earlier will is gone from the disk.
+        c.client(name)
     c.power_off()
     for node in a, b:
         node.signal_etcd(signal.SIGCONT)
+    until(lambda: a.tool("add_vhost", "without-c")[0] == 0, "the majority", 3 * PATIENCE)
+    clients["mover"] = a.client("mover")  # This CONNACK waits until the cluster has the record.
     c.start()
-    reader.gets("crashed")
+    eq({reader.receive().payload for _ in range(2)}, {b"crashed", b"new"})
     resume(c, "brief").gets("kept")
     assert not c.lasting("ended").connack.present
     reader.quiet()

@@ -104,7 +104,7 @@ static void load_sessions(struct mqtt_shard *shard, struct vhost *vhost)
     settings_iter_init(&iter, catalog_view(vhost)->settings, SETTING_MQTT_PENDING_SESSION);
     while ((setting = setting_next(&iter)))
         if (mqtt_shard_for(shard->service, setting->name) == shard->broker->shard->id)
-            session_record_drop_outdated(shard->broker, vhost, setting->name);
+            mqtt_session_check_pending(shard, vhost, setting->name);
 }
 
 /* It visits all shards when a node has been removed from the cluster. */

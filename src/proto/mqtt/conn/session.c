@@ -8,6 +8,7 @@
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/late_wills.h"
+#include "proto/mqtt/conn/session_majority.h"
 #include "proto/mqtt/conn/shared.h"
 #include "proto/mqtt/store/quota.h"
 #include "io/call.h"
@@ -242,6 +243,21 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
     if (!session)
         return;
     session->is_wanted |= is_wanted;
+    wake(session);
+}
+
+void mqtt_session_check_pending(struct mqtt_shard *shard, struct vhost *vhost,
+                                struct str session_key)
+{
+    struct session_record unagreed;
+    struct mqtt_session *session;
+
+    session_record_drop_outdated(shard->broker, vhost, session_key);
+    if (find(shard, vhost, session_key) ||
+        !session_record_read_unagreed(broker_view(shard->broker, vhost), session_key, &unagreed))
+        return;
+    session = find_or_add(shard, vhost, session_key);
+    mqtt_majority_recover_will(session, &unagreed);
     wake(session);
 }
 

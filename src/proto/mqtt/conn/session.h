@@ -98,6 +98,9 @@ void mqtt_session_drop_will(struct mqtt_session *session);
 /* The catalog's record may be new to this node, or another node wants the session. */
 void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str session_key,
                         bool is_wanted);
+/* The node starts, and has a pending record of this session. */
+void mqtt_session_check_pending(struct mqtt_shard *shard, struct vhost *vhost,
+                                struct str session_key);
 /* An import has made the binding of this member. A session that the cluster has already keeps its own subscriptions, so
  * the binding is removed again if it is not one of them. */
 void mqtt_session_import_share(struct mqtt_shard *shard, const struct bind *bind);

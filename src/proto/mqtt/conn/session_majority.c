@@ -46,6 +46,13 @@ bool mqtt_majority_lets_pass(const struct mqtt_session *session,
            may_go_without_majority(session);
 }
 
+void mqtt_majority_pass(struct mqtt_session *session, const struct session_record *stored)
+{
+    session->has_passed_record = true;
+    session->passed_home = stored->home;
+    session->passed_began_ms = stored->began_ms;
+}
+
 /* After an outage both nodes write their records, in any order. The older connection is usually the dead one. */
 static bool has_newer_connection(const struct mqtt_session *session,
                                  const struct session_record *stored)
@@ -113,6 +120,49 @@ bool mqtt_majority_holds_record(struct mqtt_session *session)
     if (must_wait && !timer_is_running(&session->timer))
         mqtt_session_wake_in(session, MAJORITY_POLL_MS);
     return must_wait;
+}
+
+static void on_will_kept(struct operation *operation, struct broker_shard *here)
+{
+    (void)here;
+    mqtt_session_go_on(operation);
+}
+
+/* This is a step's last part, so a record that is still dirty is being held. */
+bool mqtt_majority_keep_will(struct mqtt_session *session)
+{
+    struct broker_shard *here = session->shard->broker;
+    const struct session_record *record = &session->record;
+    bool has_will = session->is_ours && !session->is_stored && record->will.len > 0;
+    struct session_record kept;
+    bool is_kept =
+        session_record_read_unagreed(broker_view(here, session->vhost), session->item.key, &kept);
+    bool is_current =
+        is_kept && kept.began_ms == record->began_ms && str_equals(kept.will, record->will);
+    bool must_write = has_will && session->is_dirty && !is_current;
+    bool must_delete = !has_will && is_kept;
+
+    if (!must_write && !must_delete)
+        return false;
+    session_record_write_unagreed(here, session->vhost, session->item.key,
+                                  must_write ? record : NULL,
+                                  &(struct operation){.done = on_will_kept, .context = session});
+    return true;
+}
+
+/* The session has ended, so it does not write a record that would replace another node's. */
+void mqtt_majority_recover_will(struct mqtt_session *session, const struct session_record *unagreed)
+{
+    struct session_record stored;
+    bool has_record = session_record_read(broker_view(session->shard->broker, session->vhost),
+                                          session->item.key, &stored);
+
+    if (has_record && (!session_record_is_clean(&stored) || stored.began_ms >= unagreed->began_ms))
+        return;
+    mqtt_session_adopt(session, unagreed);
+    session->is_stored = session->is_dirty = false;
+    if (has_record)
+        mqtt_majority_pass(session, &stored);
 }
 
 /* Would `next` close a connection on any node, or end a persistent session? */

@@ -209,9 +209,7 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
         return false;
     if (stored && !is_local && mqtt_majority_lets_pass(session, stored)) {
         mqtt_session_adopt(session, NULL);
-        session->has_passed_record = true;
-        session->passed_home = stored->home;
-        session->passed_began_ms = stored->began_ms;
+        mqtt_majority_pass(session, stored);
         return false;
     }
     if (is_local || !stored || !must_wait_for_home(session, stored)) {
@@ -606,5 +604,5 @@ bool mqtt_session_step(struct mqtt_session *session)
     if (session->is_ours &&
         ((!session->conn && step_without_connection(session)) || store(session)))
         return true;
-    return mqtt_majority_await_late_write(session);
+    return mqtt_majority_keep_will(session) || mqtt_majority_await_late_write(session);
 }

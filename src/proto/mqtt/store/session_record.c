@@ -35,24 +35,27 @@ static uint64_t time_of(const struct setting *record)
     return record ? table_number(record->value, STR("time")) : 0;
 }
 
-static bool supersedes(const struct setting *pending, const struct setting *agreed)
+static bool have_same_home(const struct setting *pending, const struct setting *agreed)
 {
-    return pending && agreed && time_of(pending) > time_of(agreed) &&
+    return pending && agreed &&
            table_number(pending->value, STR("home")) == table_number(agreed->value, STR("home"));
 }
 
-bool session_record_read(const struct vhost_view *view, struct str session_key,
-                         struct session_record *out)
+static bool supersedes(const struct setting *pending, const struct setting *agreed)
 {
-    const struct setting *setting = find_agreed(view, session_key);
-    const struct setting *pending = find_pending(view, session_key);
+    return have_same_home(pending, agreed) && time_of(pending) > time_of(agreed);
+}
+
+static bool stands_alone(const struct setting *pending, const struct setting *agreed)
+{
+    return pending && table_number(pending->value, STR("unagreed")) != 0 &&
+           !have_same_home(pending, agreed);
+}
+
+static void decode(const struct setting *setting, struct session_record *out)
+{
     int64_t queues = SESSION_QUEUES_UNKNOWN;
 
-    *out = (struct session_record){.is_pending = supersedes(pending, setting)};
-    if (!setting)
-        return false;
-    if (out->is_pending)
-        setting = pending;
     out->home = (uint32_t)table_number(setting->value, STR("home"));
     out->expiry_s = (uint32_t)table_number(setting->value, STR("expiry"));
     out->variant = (uint32_t)table_number(setting->value, STR("variant"));
@@ -68,6 +71,30 @@ bool session_record_read(const struct vhost_view *view, struct str session_key,
     table_find_longstr(setting->value, STR("will-id"), &out->will_id);
     table_find_longstr(setting->value, STR("will-rest"), &out->will_rest);
     table_find_longstr(setting->value, STR("shares"), &out->shares);
+}
+
+bool session_record_read(const struct vhost_view *view, struct str session_key,
+                         struct session_record *out)
+{
+    const struct setting *agreed = find_agreed(view, session_key);
+    const struct setting *pending = find_pending(view, session_key);
+
+    *out = (struct session_record){.is_pending = supersedes(pending, agreed)};
+    if (!agreed)
+        return false;
+    decode(out->is_pending ? pending : agreed, out);
+    return true;
+}
+
+bool session_record_read_unagreed(const struct vhost_view *view, struct str session_key,
+                                  struct session_record *out)
+{
+    const struct setting *pending = find_pending(view, session_key);
+
+    *out = (struct session_record){0};
+    if (!pending || !stands_alone(pending, find_agreed(view, session_key)))
+        return false;
+    decode(pending, out);
     return true;
 }
 
@@ -90,7 +117,7 @@ static void put_number(struct writer *w, struct str name, uint64_t number)
         table_put_i64(w, name, (int64_t)number);
 }
 
-static struct str encode(const struct session_record *record, uint64_t time_ms)
+static struct str encode(const struct session_record *record, uint64_t time_ms, bool is_unagreed)
 {
     size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->will_id.len +
                   record->will_rest.len + record->shares.len;
@@ -105,6 +132,7 @@ static struct str encode(const struct session_record *record, uint64_t time_ms)
     put_number(&w, STR("began"), record->began_ms);
     put_number(&w, STR("ended"), record->ended_ms);
     put_number(&w, STR("time"), time_ms);
+    put_number(&w, STR("unagreed"), is_unagreed);
     put_number(&w, STR("internal"), record->has_internal_user);
     if (record->user.len > 0)
         table_put_longstr(&w, STR("user"), record->user);
@@ -160,7 +188,7 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
         .vhost = vhost->name,
         .setting = {.kind = SETTING_MQTT_SESSION,
                     .name = session_key,
-                    .value = record ? encode(record, next_time(here, vhost, session_key))
+                    .value = record ? encode(record, next_time(here, vhost, session_key), false)
                                     : str_of(NULL, 0)},
         .is_deletion = !record,
     };
@@ -171,20 +199,37 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
     str_free(change.setting.value);
 }
 
-void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
-                                  struct str session_key, const struct session_record *record,
-                                  const struct operation *operation)
+static void write_locally(struct broker_shard *here, const struct vhost *vhost,
+                          struct str session_key, const struct session_record *record,
+                          bool is_unagreed, const struct operation *operation)
 {
     const struct setting_change change = {
         .operation = *operation,
         .vhost = vhost->name,
         .setting = {.kind = SETTING_MQTT_PENDING_SESSION,
                     .name = session_key,
-                    .value = encode(record, next_time(here, vhost, session_key))},
+                    .value = record
+                                 ? encode(record, next_time(here, vhost, session_key), is_unagreed)
+                                 : str_of(NULL, 0)},
+        .is_deletion = !record,
     };
 
     setting_change_start(here, &change);
     str_free(change.setting.value);
+}
+
+void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
+                                  struct str session_key, const struct session_record *record,
+                                  const struct operation *operation)
+{
+    write_locally(here, vhost, session_key, record, false, operation);
+}
+
+void session_record_write_unagreed(struct broker_shard *here, const struct vhost *vhost,
+                                   struct str session_key, const struct session_record *record,
+                                   const struct operation *operation)
+{
+    write_locally(here, vhost, session_key, record, true, operation);
 }
 
 void session_record_drop_outdated(struct broker_shard *here, const struct vhost *vhost,
@@ -192,13 +237,10 @@ void session_record_drop_outdated(struct broker_shard *here, const struct vhost 
 {
     const struct vhost_view *view = broker_view(here, vhost);
     const struct setting *pending = find_pending(view, session_key);
-    const struct setting_change change = {
-        .vhost = vhost->name,
-        .setting = {.kind = SETTING_MQTT_PENDING_SESSION, .name = session_key},
-        .is_deletion = true};
+    const struct setting *agreed = pending ? find_agreed(view, session_key) : NULL;
 
-    if (pending && !supersedes(pending, find_agreed(view, session_key)))
-        setting_change_start(here, &change);
+    if (pending && !supersedes(pending, agreed) && !stands_alone(pending, agreed))
+        write_locally(here, vhost, session_key, NULL, false, &(struct operation){0});
 }
 
 void session_record_ask(struct broker_shard *here, const struct vhost *vhost,

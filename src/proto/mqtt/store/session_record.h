@@ -2,7 +2,10 @@
 /* What the catalog stores of a session (SETTING_MQTT_SESSION, named by its key).
  *
  * Without a majority, the home of a session keeps its changed record as pending, on its own disk. On that node
- * it counts until the cluster has a later record, or one of another home. */
+ * it counts until the cluster has a later record, or one of another home.
+ *
+ * The cluster has no record yet of a clean session that begins without a majority. If that session has a will, its pending record
+ * is marked as *unagreed*. Such a record only serves to publish the will after a crash. */
 #ifndef TOKKI_MQTT_SESSION_RECORD_H
 #define TOKKI_MQTT_SESSION_RECORD_H
 
@@ -57,7 +60,14 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
 void session_record_write_pending(struct broker_shard *here, const struct vhost *vhost,
                                   struct str session_key, const struct session_record *record,
                                   const struct operation *operation);
-/* Deletes the pending record unless it is later than the cluster's record, and of the same home. Thread: the session's shard,
+/* Returns false if there is no unagreed record, or the cluster has a record of the same home by now. `out` borrows from the view. */
+bool session_record_read_unagreed(const struct vhost_view *view, struct str session_key,
+                                  struct session_record *out);
+/* `record` NULL deletes it. */
+void session_record_write_unagreed(struct broker_shard *here, const struct vhost *vhost,
+                                   struct str session_key, const struct session_record *record,
+                                   const struct operation *operation);
+/* Deletes the pending record unless it is unagreed, or later than the cluster's record and of the same home. Thread: the session's shard,
  * so that the deletion cannot overtake a newer pending record. */
 void session_record_drop_outdated(struct broker_shard *here, const struct vhost *vhost,
                                   struct str session_key);
