@@ -8,7 +8,7 @@ import time
 
 from harness import PATIENCE, check, eq, main, until
 from mqtt_brokers import MqttNode
-from mqtt_wire import UNSUBSCRIBE, Client, binary, packet, u16
+from mqtt_wire import DISCONNECT, UNSUBSCRIBE, Client, binary, packet, u16
 
 NO_SUBSCRIBERS, FAILED, NOT_AUTHORIZED, UNAVAILABLE, TAKEN_OVER = 0x10, 0x83, 0x87, 0x88, 0x8E
 nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
@@ -17,7 +17,8 @@ c.join(a)
 reader = a.client("reader").subscribe("data")
 a.lasting("keeper").subscribe("kept").disconnect()
 listener = a.lasting("listener").subscribe("other")
-clients = {name: a.client(name) for name in ("stayer", "mover", "double")}
+clients = {name: a.client(name) for name in ("stayer", "mover", "double", "hasty")}
+EARLY = {"brief": c, "early": c, "hasty": a}
 a.api.put("/users/strict", {"password": "secret", "tags": ""})
 a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|-strictqos[01]$"))
 a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "definition": {"max-length": 500}})
@@ -46,16 +47,19 @@ def begin_connect(node, name, **options):
 
 
 @check
-def connects_before_the_loss_is_noticed_leave_no_trace():
+def before_the_loss_is_noticed_clean_sessions_begin_and_others_leave_no_trace():
     """The last checks look for the traces: a will, a closed listener, and the end of the kept session."""
     for node in nodes:
         node.freeze_etcd()
     refused = [begin_connect(b, "listener", clean=False, session_expiry=600), begin_connect(a, "keeper")]
-    early = begin_connect(c, "early", will=will_of("never connected"))
+    clients["hasty"].write(packet(DISCONNECT))
+    early = {name: begin_connect(node, name, will=will_of(name)) for name, node in EARLY.items()}
     for client in refused:
         eq(client.read().reason, UNAVAILABLE)
-    if early.read().reason == 0:
-        early.disconnect()
+    for name, client in early.items():
+        eq(client.read().reason, 0, name)
+    early.pop("brief").disconnect()
+    clients.update(early)
     assert is_open(listener)
 
 

@@ -54,7 +54,7 @@ def a_session_resumes_at_its_last_node_with_its_messages():
     for node in nodes:
         node.freeze_etcd()
     meter.write(meter.publish_packet("readings", "early", 2, 7))
-    eq(c.client().publish("readings", "unhindered", 2), 0)
+    eq(clean_leaver.publish("readings", "unhindered", 2), 0)
     early = Client(b.mqtt_port)
     early.socket.settimeout(3 * PATIENCE)
     assert early.connect("early", clean=False, session_expiry=600).connack.present

@@ -54,23 +54,34 @@ static struct operation operation_of(struct mqtt_session *session, operation_ste
 
 /* ---- the record ---- */
 
-/* The node whose record was passed over may delete it first. That is no takeover, so the connection stays. */
-static bool has_missed_passed_record(const struct mqtt_session *session,
-                                     const struct operation *operation)
+/* A write or deletion of a clean session's record has timed out, and may arrive during a later connection. */
+static bool expects_late_write(const struct mqtt_session *session)
 {
-    return operation->refusal.code == 0 && session->has_passed_record &&
-           CONTAINER_OF(operation, struct setting_change, operation)->status == CATALOG_MISSING;
+    return session->has_late_write && session->exists && session_record_is_clean(&session->record);
+}
+
+/* The node whose record was passed over may delete it first, and this node's late write may come first. Neither is a
+ * takeover, so the connection stays. */
+static bool must_write_again(const struct mqtt_session *session, const struct operation *operation)
+{
+    enum catalog_status status = CONTAINER_OF(operation, struct setting_change, operation)->status;
+
+    return operation->refusal.code == 0 &&
+           ((session->has_passed_record && status == CATALOG_MISSING) ||
+            (expects_late_write(session) && status != CATALOG_DONE));
 }
 
 static void on_written(struct operation *operation, struct broker_shard *here)
 {
     struct mqtt_session *session = operation->context;
 
-    if (operation->refusal.code != 0 && mqtt_majority_keeps_record_pending(session)) {
+    if (operation->refusal.code != 0 &&
+        (mqtt_majority_keeps_record_pending(session) || mqtt_majority_holds_record(session))) {
         session->is_dirty = session->has_late_write = true;
-        operation->refusal.code = 0; /* The next step writes the record as pending. */
+        session->began_without_majority |= !session->is_stored;
+        operation->refusal.code = 0; /* The next step writes the record as pending, or holds it. */
         on_done(operation, here);
-    } else if (has_missed_passed_record(session, operation)) {
+    } else if (must_write_again(session, operation)) {
         session->is_dirty = true;
         on_done(operation, here);
     } else if (mqtt_session_go_on(operation)) {
@@ -265,6 +276,10 @@ static bool follow_catalog(struct mqtt_session *session)
     session_record_drop_outdated(here, session->vhost, session->item.key);
     if (mqtt_majority_passes_over(session, has_record ? &stored : NULL))
         has_record = false;
+    if (!has_record && session->is_stored && expects_late_write(session)) {
+        session->is_stored = false;
+        session->is_dirty = true;
+    }
     if (has_record ? stored.home != here->node->home : session->is_stored)
         session->is_ours = session->is_stored = session->exists = false;
     if (session->conn && (session->next || !session->is_ours || session->is_wanted))
