@@ -8,7 +8,7 @@ import time
 
 from harness import PATIENCE, check, eq, main, until
 from mqtt_brokers import MqttNode
-from mqtt_wire import DISCONNECT, UNSUBSCRIBE, Client, binary, packet, u16
+from mqtt_wire import DISCONNECT, SUBACK, UNSUBACK, UNSUBSCRIBE, Client, binary, packet, u16
 
 NO_SUBSCRIBERS, FAILED, NOT_AUTHORIZED, UNAVAILABLE, TAKEN_OVER = 0x10, 0x83, 0x87, 0x88, 0x8E
 nodes = a, b, c = [MqttNode(name=name, options=["--shards=2"]) for name in "abc"]
@@ -23,7 +23,9 @@ a.api.put("/users/strict", {"password": "secret", "tags": ""})
 a.api.put("/permissions/%2F/strict", dict.fromkeys(("configure", "write", "read"), "^amq.topic$|-strictqos[01]$"))
 a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "definition": {"max-length": 500}})
 a.client().publish("state", "on", retain=True)
-earlier = {version: b.client(version=version).subscribe("old") for version in (4, 5)}
+earlier = [b.client(version=version).subscribe("old/#").subscribe("steady") for version in (4, 5)]
+earlier.append(c.client().subscribe("old/#").subscribe("steady"))
+first_filter, slow = c.client(), a.client(receive_max=1).subscribe("backlog")
 subscribers, idle, first_of_returner = [], b.client("idle"), a.client("returner")
 
 
@@ -53,6 +55,9 @@ def before_the_loss_is_noticed_clean_sessions_begin_and_others_leave_no_trace():
         node.freeze_etcd()
     refused = [begin_connect(b, "listener", clean=False, session_expiry=600), begin_connect(a, "keeper")]
     clients["hasty"].write(packet(DISCONNECT))
+    for client in earlier[1], first_filter:
+        client.write(client.subscribe_packet({"first": 1}))
+    earlier[2].write(packet(UNSUBSCRIBE, u16(9) + b"\0" + binary("old/#"), 2))
     early = {name: begin_connect(node, name, will=will_of(name)) for name, node in EARLY.items()}
     for client in refused:
         eq(client.read().reason, UNAVAILABLE)
@@ -60,6 +65,11 @@ def before_the_loss_is_noticed_clean_sessions_begin_and_others_leave_no_trace():
         eq(client.read().reason, 0, name)
     early.pop("brief").disconnect()
     clients.update(early)
+    eq([client.wait(SUBACK).payload for client in (earlier[1], first_filter)], [b"\1"] * 2)
+    eq(earlier[2].wait(UNSUBACK).payload, b"\0")
+    eq(clients["early"].publish("first", "at once"), 0)
+    for client in earlier[1], first_filter:
+        client.gets("at once")
     assert is_open(listener)
 
 
@@ -90,11 +100,38 @@ def new_clients_subscribe():
 
 
 @check
-def a_client_whose_subscription_cannot_change_is_told_to_connect_again():
-    earlier[5].subscribe("new", granted=FAILED).ends(FAILED)
-    b.client(earlier[5].id).subscribe("old").subscribe("new").disconnect()
-    earlier[4].write(packet(UNSUBSCRIBE, u16(9) + binary("old"), 2))
-    eq(earlier[4].file.read(), b"", "an UNSUBACK, which MQTT 3 takes for a success")
+def earlier_subscribers_change_their_subscriptions():
+    for client in earlier:
+        client.unsubscribe("old/#")
+        client.subscribe("steady").subscribe("old/again").subscribe("fast", 0).subscribe("state").gets("on")
+        client.subscribe("brief").unsubscribe("brief")
+    expect_only_the_present_subscriptions(earlier)
+
+
+def expect_only_the_present_subscriptions(readers):
+    for node in nodes:
+        publisher = node.client()
+        for topic in "old/gone", "brief", "old/again", "fast", "steady":
+            publisher.publish(topic, topic)
+        for client in readers:
+            eq(sorted(client.receive().topic for _ in range(3)), ["fast", "old/again", "steady"])
+            client.quiet()
+
+
+@check
+def a_change_of_options_loses_no_waiting_message():
+    publisher = b.client()
+    for number in range(3):
+        publisher.publish("backlog", number)
+    slow.subscribe("backlog", 2, ids=[7]).gets(0, 1, 2)
+    publisher.publish("backlog", "exact", 2)
+    message = slow.receive()
+    eq((message.payload, message.qos, message.props), (b"exact", 2, {"ids": [7]}))
+    slow.quiet()
+
+
+@check
+def a_user_without_permission_for_random_queue_names_is_told_to_connect_again():
     strict = a.client("strict", login=("strict", "secret")).subscribe("new", granted=FAILED)
     assert "no majority" in strict.suback.props["text"]
     strict.ends(FAILED)
@@ -176,6 +213,22 @@ def the_subscriptions_of_the_outage_last_and_end_like_any_other():
         until(lambda: node.client().publish("news/3", "unheard") == NO_SUBSCRIBERS, "the end of the queues")
     a.client("strict", login=("strict", "secret")).subscribe("new")
     a.client("idle", login=("strict", "secret"), reason=NOT_AUTHORIZED)
+
+
+@check
+def the_bindings_of_ended_subscriptions_are_removed():
+    for node in nodes:
+        until(lambda: node.client().publish("old/gone") == NO_SUBSCRIBERS, "the end of the bindings")
+    expect_only_the_present_subscriptions(earlier)
+    for client in earlier:
+        client.unsubscribe("old/again")
+        client.subscribe("old/#")
+    c.client().publish("old/again", "once")
+    for client in earlier:
+        client.gets("once")
+        client.quiet()
+        client.disconnect()
+    until(lambda: not any(a.queues_with(client.id) for client in earlier), "the end of the queues")
 
 
 @check

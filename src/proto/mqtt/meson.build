@@ -14,6 +14,7 @@ sources += files(
   'conn/connect.c',
   'conn/delivery.c',
   'conn/describe.c',
+  'conn/frozen_bindings.c',
   'conn/held.c',
   'conn/late_wills.c',
   'conn/login.c',

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
+#include "proto/mqtt/conn/frozen_bindings.h"
 #include "proto/mqtt/conn/held.h"
 #include "proto/mqtt/conn/resend.h"
 #include "proto/mqtt/conn/retained_order.h"
@@ -146,6 +147,8 @@ static void flush(struct client *client)
     mqtt_qos2_commit(conn);
     if (UNLIKELY(conn->copies != NULL) && client->state == CLIENT_OPEN)
         mqtt_copies_continue(conn);
+    if (UNLIKELY(conn->frozen != NULL) && client->state == CLIENT_OPEN)
+        mqtt_frozen_continue(conn);
     if (UNLIKELY(conn->order != NULL))
         mqtt_order_end_if_done(conn);
 }
@@ -265,6 +268,8 @@ static void end_subscribing(struct mqtt_conn *conn)
         mqtt_copies_end(conn);
     if (conn->order)
         mqtt_order_end(conn);
+    if (conn->frozen)
+        mqtt_frozen_end(conn);
 }
 
 /* The connection keeps its session, and so its will, until another one asks for the client id (session_steps.c): a

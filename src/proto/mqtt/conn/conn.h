@@ -35,6 +35,10 @@ struct mqtt_request {
     struct mqtt_subscribe
         packet; /* of `filters` only the length is valid: the bytes that are left */
     bool was_subscribed;
+    bool
+        is_frozen; /* This flag and the next two are about the filter in work (frozen_bindings.h). */
+    bool is_spare;
+    bool is_retry;       /* Its first attempt has timed out. */
     bool wants_copies;   /* A filter has asked for retained messages. */
     bool has_met_outage; /* A filter was refused because a majority or a queue is down. */
     uint32_t
@@ -89,6 +93,7 @@ struct mqtt_conn {
     struct mqtt_resend *resend; /* heap; NULL until mqtt_resend_ask */
     struct mqtt_copies *copies; /* It is on the heap while retained messages are left to copy. */
     struct mqtt_order *order;   /* It is on the heap until those copies are delivered. */
+    struct mqtt_frozen *frozen; /* It is on the heap once a binding has been abandoned. */
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct client *client)

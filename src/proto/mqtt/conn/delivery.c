@@ -7,6 +7,7 @@
 #include "core/table.h"
 #include "proto/mqtt/codec/long_topic.h"
 #include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/queues.h"
 
 /* Enough for the properties of most messages, which then need no allocation. */
 #define STACK_BYTES 4096U
@@ -14,7 +15,7 @@
 
 /* ---- subscriptions ---- */
 
-static struct str whole_key(const struct mqtt_delivery *delivery)
+struct str mqtt_delivery_key(const struct mqtt_delivery *delivery)
 {
     return long_key_whole(message_routing_key(delivery->message), delivery->props.hidden);
 }
@@ -32,7 +33,7 @@ static bool is_own(const struct mqtt_conn *conn, const struct mqtt_delivery *del
 static bool applies(const struct mqtt_conn *conn, const struct mqtt_filter *filter,
                     const struct mqtt_delivery *delivery)
 {
-    if ((filter->options.qos > 0) != (delivery->source->options.qos > 0))
+    if (mqtt_queue_of(&filter->options) != mqtt_queue_of(&delivery->source->options))
         return false;
     if (delivery->marks.retained_for.len > 0)
         return str_equals(filter->key, delivery->marks.retained_for);
@@ -66,7 +67,7 @@ static bool merge_options(const struct mqtt_conn *conn, const struct mqtt_delive
 {
     struct match match = {.conn = conn, .delivery = delivery, .options = options};
 
-    mqtt_filters_match(&conn->filters, whole_key(delivery), merge_one, &match);
+    mqtt_filters_match(&conn->filters, mqtt_delivery_key(delivery), merge_one, &match);
     return match.is_found;
 }
 
@@ -110,7 +111,7 @@ static bool needs_slashes(const struct mqtt_conn *conn, const struct mqtt_delive
     if (delivery->source->is_shared)
         return (delivery->source->slashes & dots) != 0;
     if (dots != 0)
-        mqtt_filters_match(&conn->filters, whole_key(delivery), compare_dots, &match);
+        mqtt_filters_match(&conn->filters, mqtt_delivery_key(delivery), compare_dots, &match);
     return match.is_found && !match.takes_dots;
 }
 
@@ -208,7 +209,7 @@ static void put_subscription_ids(const struct mqtt_conn *conn, const struct mqtt
         mqtt_property_put_number(w, MQTT_SUBSCRIPTION_ID, delivery->source->options.id);
     if (delivery->source->is_shared || conn->filters.with_id == 0)
         return;
-    mqtt_filters_match(&conn->filters, whole_key(delivery), put_subscription_id, &match);
+    mqtt_filters_match(&conn->filters, mqtt_delivery_key(delivery), put_subscription_id, &match);
     if (writer_len(w) == len)
         put_ids_of_cc_keys(&match);
 }
@@ -317,7 +318,7 @@ HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delive
         if (delivery->marks.topic.len == 0 && delivery->props.hidden.len > UINT8_MAX)
             return write_with_topic(
                 conn, delivery,
-                mqtt_new_topic(whole_key(delivery), conn->shard->settings->sparkplug));
+                mqtt_new_topic(mqtt_delivery_key(delivery), conn->shard->settings->sparkplug));
     }
     return write_delivery(conn, delivery);
 }

@@ -10,7 +10,7 @@ struct mqtt_conn;
 
 /* The queue that it comes from. */
 struct mqtt_source {
-    struct mqtt_options options; /* of a shared subscription; else only the QoS of the queue */
+    struct mqtt_options options; /* of a shared subscription; else only those that tell the queue */
     uint32_t slashes;            /* of a shared subscription (mqtt_filter_slashes) */
     bool is_shared;
     bool takes_system; /* its filter begins with '$' */
@@ -30,6 +30,8 @@ struct mqtt_delivery {
 
 void mqtt_delivery_read(const struct mqtt_conn *conn, const struct mqtt_source *source,
                         struct message *message, struct mqtt_delivery *out);
+/* Returns the message's whole routing key. */
+struct str mqtt_delivery_key(const struct mqtt_delivery *delivery);
 /* False: it is not wanted, has no topic, or is too large for the client. */
 bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delivery);
 

@@ -6,6 +6,7 @@
 #include "broker/session/client_ack.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/delivery.h"
+#include "proto/mqtt/conn/frozen_bindings.h"
 #include "proto/mqtt/conn/retained_order.h"
 
 /* So many acknowledgements beyond a window may be on their way to a disk. */
@@ -24,9 +25,8 @@ struct outgoing {
     uint16_t id;     /* from the admission on, like the two below */
     uint8_t qos;
     bool is_duplicate;
-    bool is_repeat; /* the client has had it */
-    bool
-        is_outdated; /* It is a retained message that the client must not get (retained_order.h). */
+    bool is_repeat;  /* the client has had it */
+    bool is_dropped; /* See must_drop. */
 };
 
 struct mqtt_outbox *mqtt_outbox_open(struct mqtt_conn *conn)
@@ -91,7 +91,7 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     struct flight flight = {.tag = outgoing->tag};
     struct flight *earlier;
 
-    if (outgoing->is_outdated)
+    if (outgoing->is_dropped)
         return true;
     mqtt_delivery_read(conn, &outgoing->source, &outgoing->message, &delivery);
     if (delivery.publish.message.qos == 2 &&
@@ -210,7 +210,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn)
         if (outbox->admitted == 0 ||
             outgoing_at(outbox, 0)->commit > mqtt_qos2_committed(conn->qos2))
             return;
-        if (outgoing_at(outbox, 0)->is_repeat || outgoing_at(outbox, 0)->is_outdated)
+        if (outgoing_at(outbox, 0)->is_repeat || outgoing_at(outbox, 0)->is_dropped)
             settle(conn, outgoing_at(outbox, 0)->tag, QUEUE_SETTLE_ACK);
         else
             send_outgoing(conn, outgoing_at(outbox, 0));
@@ -235,32 +235,41 @@ static bool send_at_once(struct mqtt_conn *conn, struct mqtt_delivery *delivery,
     return false;
 }
 
+/* Returns true for the message of an abandoned binding, and for an outdated retained one. Both checks count the delivery. */
+static COLD bool must_drop(struct mqtt_conn *conn, struct mqtt_delivery *delivery)
+{
+    bool is_abandoned = conn->frozen && !mqtt_frozen_admit_delivery(conn, delivery);
+
+    delivery->is_wanted &= !is_abandoned;
+    return (conn->order && !mqtt_order_admit_delivery(conn, delivery)) || is_abandoned;
+}
+
 HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *message,
                              uint64_t tag)
 {
     struct mqtt_conn *conn = mqtt_conn_of_channel(subscription->session);
-    const struct mqtt_source *shared = subscription->context;
+    const struct mqtt_source *special = subscription->context; /* A shared or spare queue has it. */
     struct mqtt_source source = {.options.qos = !subscription->no_ack};
     struct mqtt_delivery delivery;
-    bool is_outdated;
+    bool is_dropped;
 
-    if (shared)
-        source = *shared;
+    if (special)
+        source = *special;
     /* Its acknowledgement would wait behind held publishes, which may pass for that reason (held.c). */
     if (UNLIKELY(conn->client.flow.stops & STOP_ALARM) && !subscription->no_ack)
         client_schedule(&conn->client);
     mqtt_delivery_read(conn, &source, message, &delivery);
-    is_outdated = UNLIKELY(conn->order != NULL) && !source.is_shared &&
-                  !mqtt_order_admit_delivery(conn, &delivery);
+    is_dropped =
+        UNLIKELY(conn->order || conn->frozen) && !source.is_shared && must_drop(conn, &delivery);
     if (subscription->no_ack) {
-        if (!is_outdated)
+        if (!is_dropped)
             mqtt_delivery_send(conn, &delivery);
-    } else if (is_outdated || !send_at_once(conn, &delivery, tag)) {
+    } else if (is_dropped || !send_at_once(conn, &delivery, tag)) {
         hold(conn,
              (struct outgoing){.message = message_reference(conn->client.broker->shard, message),
                                .source = source,
                                .tag = tag,
-                               .is_outdated = is_outdated});
+                               .is_dropped = is_dropped});
         mqtt_schedule(conn);
     }
 }

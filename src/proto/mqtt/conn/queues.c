@@ -15,6 +15,7 @@
 #include "core/routing/topic.h"
 #include "core/table.h"
 #include "proto/mqtt/conn/conn.h"
+#include "proto/mqtt/conn/delivery.h"
 
 #include <stdio.h>
 
@@ -23,8 +24,26 @@
 #define VARIANT_RANDOM 0x80000000U
 #define ARGUMENTS_ROOM 64U
 #define BINDING_KEY_ROOM (32U + UINT8_MAX)
+/* No filter has this spelling, so all of them count as others. */
+#define NO_SPELLING UINT64_MAX
 
 /* ---- names ---- */
+
+static bool is_spare_queue(enum mqtt_queue kind)
+{
+    return kind >= MQTT_QUEUE_SPARE_QOS0;
+}
+
+/* The queue for QoS 1 is the next kind. */
+static enum mqtt_queue queue_for_qos0(bool is_spare)
+{
+    return is_spare ? MQTT_QUEUE_SPARE_QOS0 : MQTT_QUEUE_QOS0;
+}
+
+static uint8_t qos_of_queue(enum mqtt_queue kind)
+{
+    return (uint8_t)(kind - queue_for_qos0(is_spare_queue(kind)));
+}
 
 struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_queue kind,
                            struct mqtt_name *out)
@@ -44,16 +63,23 @@ struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_q
     return mqtt_name_str(out);
 }
 
+static uint32_t variant_of(const struct mqtt_session *session, enum mqtt_queue kind)
+{
+    return is_spare_queue(kind) ? session->spare_variant : session->record.variant;
+}
+
 struct str mqtt_own_queue_name(const struct mqtt_session *session, enum mqtt_queue kind,
                                struct mqtt_name *out)
 {
-    return mqtt_queue_name(session->item.key, session->record.variant, kind, out);
+    return mqtt_queue_name(session->item.key, variant_of(session, kind), qos_of_queue(kind), out);
 }
 
 const struct queue_record *mqtt_queue_find(const struct mqtt_session *session, enum mqtt_queue kind)
 {
     struct mqtt_name name;
 
+    if (is_spare_queue(kind) && session->spare_variant == 0)
+        return NULL;
     return view_find_queue(broker_view(session->shard->broker, session->vhost),
                            mqtt_own_queue_name(session, kind, &name));
 }
@@ -66,6 +92,12 @@ const struct queue_record *mqtt_any_durable_queue(const struct mqtt_session *ses
             return queue;
     }
     return NULL;
+}
+
+bool mqtt_has_usual_queue(const struct mqtt_session *session)
+{
+    return (session->record.variant & VARIANT_RANDOM) == 0 &&
+           (mqtt_queue_find(session, MQTT_QUEUE_QOS0) || mqtt_queue_find(session, MQTT_QUEUE_QOS1));
 }
 
 uint32_t mqtt_subscription_queues(const struct mqtt_session *session)
@@ -166,6 +198,11 @@ bool mqtt_avoid_foreign_queues(struct mqtt_session *session)
     return session->record.variant != variant;
 }
 
+static uint32_t random_variant(void)
+{
+    return (uint32_t)token_generate() | VARIANT_RANDOM;
+}
+
 /* The nodes need no etcd for exclusive queues whose names nobody can guess (broker/metadata/ephemeral.h). So a clean session
  * gets such names if it declares its first queue during an outage. */
 static void adapt_queue_names(struct mqtt_session *session)
@@ -177,7 +214,7 @@ static void adapt_queue_names(struct mqtt_session *session)
         mqtt_queue_find(session, MQTT_QUEUE_QOS0) || mqtt_queue_find(session, MQTT_QUEUE_QOS1))
         return;
     if (needs_random)
-        session->record.variant = (uint32_t)token_generate() | VARIANT_RANDOM;
+        session->record.variant = random_variant();
     else
         mqtt_choose_queue_names(session);
     mqtt_session_note_change(session);
@@ -220,7 +257,7 @@ static void declare(struct mqtt_conn *conn, enum mqtt_queue kind, struct str nam
                                     .name = name,
                                     .exclusive = true,
                                     .is_server_named =
-                                        (conn->session->record.variant & VARIANT_RANDOM) != 0};
+                                        (variant_of(conn->session, kind) & VARIANT_RANDOM) != 0};
     uint32_t backlog_max = conn->shard->settings->qos0_backlog_max;
     uint8_t arguments[ARGUMENTS_ROOM];
     struct writer w = writer_of(arguments, sizeof arguments);
@@ -229,7 +266,7 @@ static void declare(struct mqtt_conn *conn, enum mqtt_queue kind, struct str nam
         mqtt_queue_declare_durable(conn, name, &request.operation);
         return;
     }
-    if (kind == MQTT_QUEUE_QOS0 && backlog_max > 0)
+    if (qos_of_queue(kind) == 0 && backlog_max > 0)
         table_put_i64(&w, STR("x-max-length"), backlog_max);
     request.arguments = str_of(arguments, writer_len(&w));
     queue_declare_start(conn->client.broker, &request);
@@ -250,13 +287,38 @@ int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch, ope
     return ERR_AGAIN;
 }
 
+void mqtt_queue_count(struct mqtt_conn *conn, enum mqtt_queue kind, operation_step done)
+{
+    struct mqtt_name name;
+    const struct queue_declare request = {.operation = {.done = done, .context = conn},
+                                          .vhost = conn->channel.vhost,
+                                          .name = mqtt_own_queue_name(conn->session, kind, &name),
+                                          .passive = true,
+                                          .ignores_owner = true};
+
+    client_wait(&conn->client);
+    queue_declare_start(conn->client.broker, &request);
+}
+
+/* Only the consumer's context tells a spare queue from the others. */
+static void mark_as_spare(struct subscription *consumer, uint8_t qos)
+{
+    struct mqtt_source *source = mem_resize(consumer->context, sizeof *source);
+
+    *source = (struct mqtt_source){.options = {.qos = qos, .is_spare = true}};
+    consumer->context = source;
+}
+
 int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
 {
     struct mqtt_name text;
     struct str name;
+    int rc;
 
     adapt_queue_names(conn->session);
-    name = mqtt_queue_name(conn->session_key, conn->session->record.variant, kind, &text);
+    if (is_spare_queue(kind) && conn->session->spare_variant == 0)
+        conn->session->spare_variant = random_variant();
+    name = mqtt_own_queue_name(conn->session, kind, &text);
     if (!mqtt_queue_find(conn->session, kind)) {
         declare(conn, kind, name);
         return ERR_AGAIN;
@@ -264,7 +326,10 @@ int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
     if (conn->is_connected)
         mqtt_session_set_queues(conn->session, conn->session->record.queues |
                                                    mqtt_subscription_queues(conn->session));
-    return mqtt_consume(conn, name, kind == MQTT_QUEUE_QOS0 ? 0 : conn->window, mqtt_request_done);
+    rc = mqtt_consume(conn, name, qos_of_queue(kind) == 0 ? 0 : conn->window, mqtt_request_done);
+    if (rc == 0 && is_spare_queue(kind))
+        mark_as_spare(session_find_subscription(&conn->channel, name), qos_of_queue(kind));
+    return rc;
 }
 
 /* ---- bindings ---- */
@@ -281,12 +346,9 @@ static void walk_begin(struct binding_walk *walk, const struct mqtt_conn *conn,
 {
     static const struct hamt none;
     const struct mqtt_session *session = conn->session;
-    const struct queue_record *queue;
-    struct mqtt_name name;
+    const struct queue_record *queue = mqtt_queue_find(session, kind);
 
     walk->view = broker_view(session->shard->broker, session->vhost);
-    queue = view_find_queue(
-        walk->view, mqtt_queue_name(session->item.key, session->record.variant, kind, &name));
     walk->exchange = conn->shard->exchange;
     hamt_iter_init(&walk->iter, queue ? &queue->bindings_to : &none);
 }
@@ -310,8 +372,9 @@ static struct mqtt_options options_of(const struct binding *binding, enum mqtt_q
 {
     struct mqtt_options options = mqtt_options_read(binding->arguments);
 
-    if (mqtt_queue_for(options.qos) != kind)
-        options.qos = kind == MQTT_QUEUE_QOS1;
+    options.is_spare = is_spare_queue(kind);
+    if (mqtt_queue_of(&options) != kind)
+        options.qos = qos_of_queue(kind);
     return options;
 }
 
@@ -369,7 +432,8 @@ static int start_bind(struct mqtt_conn *conn, struct bind *request)
 
 static bool has_only_qos(const struct mqtt_options *options)
 {
-    return mqtt_options_equal(*options, (struct mqtt_options){.qos = options->qos});
+    return mqtt_options_equal(
+        *options, (struct mqtt_options){.qos = options->qos, .is_spare = options->is_spare});
 }
 
 /* The queue tells QoS 0 and 1, so most bindings of MQTT 3 need no arguments. The caller frees the result. */
@@ -396,8 +460,7 @@ static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt
     struct mqtt_name name;
     int rc;
 
-    request.destination = mqtt_queue_name(conn->session_key, conn->session->record.variant,
-                                          mqtt_queue_for(options->qos), &name);
+    request.destination = mqtt_own_queue_name(conn->session, mqtt_queue_of(options), &name);
     rc = start_bind(conn, &request);
     str_free(request.arguments);
     return rc;
@@ -413,7 +476,7 @@ struct bound {
 static const struct binding *find_own(const struct mqtt_conn *conn, const struct exchange *exchange,
                                       struct str key, const struct mqtt_options *options)
 {
-    const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(options->qos));
+    const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_of(options));
     const struct binding *binding = NULL;
     char room[UINT8_MAX];
 
@@ -429,7 +492,7 @@ static const struct binding *find_own(const struct mqtt_conn *conn, const struct
 /* Finds the bindings that the connection expects. Returns false unless the exchange confirms that there are no others:
  * an AMQP client or an administrator may have bound the session's queues, too. */
 static bool look_up_bound(const struct mqtt_conn *conn, struct str key, uint64_t spelling,
-                          const struct mqtt_options *wanted, struct bound *out)
+                          const struct mqtt_options *wanted, bool is_spare, struct bound *out)
 {
     const struct mqtt_session *session = conn->session;
     const struct exchange *exchange = view_find_exchange(
@@ -440,10 +503,10 @@ static bool look_up_bound(const struct mqtt_conn *conn, struct str key, uint64_t
     if (!exchange || exchange->ops != &topic_exchange_ops)
         return false;
     *out = (struct bound){.has_wanted = wanted && find_own(conn, exchange, key, wanted)};
-    if (known && !(wanted && mqtt_options_equal(*wanted, *known)) &&
+    if (known && known->is_spare == is_spare && !(wanted && mqtt_options_equal(*wanted, *known)) &&
         !mqtt_filters_others_need(&conn->filters, key, spelling, *known))
         out->stale = find_own(conn, exchange, key, known);
-    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+    for (unsigned kind = queue_for_qos0(is_spare); kind <= queue_for_qos0(is_spare) + 1U; kind++) {
         const struct queue_record *queue = mqtt_queue_find(session, kind);
         count += queue ? topic_count_bindings(exchange, key, queue->mark) : 0;
     }
@@ -451,13 +514,13 @@ static bool look_up_bound(const struct mqtt_conn *conn, struct str key, uint64_t
 }
 
 static struct bound search_bound(const struct mqtt_conn *conn, struct str key, uint64_t spelling,
-                                 const struct mqtt_options *wanted)
+                                 const struct mqtt_options *wanted, bool is_spare)
 {
     const struct binding *binding;
     struct binding_walk walk;
     struct bound bound = {0};
 
-    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+    for (unsigned kind = queue_for_qos0(is_spare); kind <= queue_for_qos0(is_spare) + 1U; kind++) {
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));) {
             if (!str_equals(key_of(binding), key))
                 continue;
@@ -471,14 +534,33 @@ static struct bound search_bound(const struct mqtt_conn *conn, struct str key, u
     return bound;
 }
 
-/* The new binding comes before the old one goes, so no message is lost in between. */
-int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, uint64_t spelling,
-                      const struct mqtt_options *options)
+static struct bound find_bound(const struct mqtt_conn *conn, struct str key, uint64_t spelling,
+                               const struct mqtt_options *wanted, bool is_spare)
 {
     struct bound bound;
 
-    if (!look_up_bound(conn, key, spelling, options, &bound))
-        bound = search_bound(conn, key, spelling, options);
+    return look_up_bound(conn, key, spelling, wanted, is_spare, &bound)
+               ? bound
+               : search_bound(conn, key, spelling, wanted, is_spare);
+}
+
+bool mqtt_bindings_have(const struct mqtt_conn *conn, struct str key,
+                        const struct mqtt_options *options)
+{
+    return find_bound(conn, key, NO_SPELLING, options, options->is_spare).has_wanted;
+}
+
+const struct binding *mqtt_bindings_find_unused(const struct mqtt_conn *conn, struct str key)
+{
+    return find_bound(conn, key, NO_SPELLING, NULL, false).stale;
+}
+
+/* The new binding comes before the old one goes, so no message is lost in between. */
+int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, uint64_t spelling,
+                      const struct mqtt_options *options, bool is_spare)
+{
+    struct bound bound = find_bound(conn, key, spelling, options, is_spare);
+
     if (options && !bound.has_wanted)
         return add_binding(conn, key, options);
     if (!bound.stale)

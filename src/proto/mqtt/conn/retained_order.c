@@ -78,21 +78,13 @@ static void on_counted(struct operation *operation, struct broker_shard *here)
 
 int mqtt_order_count_backlog(struct mqtt_conn *conn, enum mqtt_queue kind)
 {
-    struct mqtt_name name;
-    const struct queue_declare request = {.operation = {.done = on_counted, .context = conn},
-                                          .vhost = conn->channel.vhost,
-                                          .name = mqtt_own_queue_name(conn->session, kind, &name),
-                                          .passive = true,
-                                          .ignores_owner = true};
-
     if (conn->request->counted_queues & 1U << kind)
         return 0;
     conn->request->counted_queues |= 1U << kind;
     if (!conn->order)
         conn->order = mem_alloc_zero(sizeof *conn->order);
     conn->order->counting = kind;
-    client_wait(&conn->client);
-    queue_declare_start(conn->client.broker, &request);
+    mqtt_queue_count(conn, kind, on_counted);
     return ERR_AGAIN;
 }
 
@@ -117,7 +109,7 @@ bool mqtt_order_admit_copy(struct mqtt_conn *conn, enum mqtt_queue kind, struct 
 
 bool mqtt_order_admit_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
 {
-    struct queue_order *queue = &conn->order->queues[mqtt_queue_for(delivery->source->options.qos)];
+    struct queue_order *queue = &conn->order->queues[mqtt_queue_of(&delivery->source->options)];
     struct str topic = delivery->publish.message.topic;
     const uint64_t *backlog_end;
 

@@ -540,6 +540,7 @@ static void attach_next(struct mqtt_session *session)
     session->exists = session->is_awaited = true;
     session->is_wanted = session->is_imported = false;
     session->takeover_ms = 0;
+    session->spare_variant = 0;
     session->next = NULL;
     session->conn = conn;
     conn->session = session;

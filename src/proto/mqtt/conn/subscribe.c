@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/state/hidden_headers.h"
+#include "proto/mqtt/conn/frozen_bindings.h"
 #include "proto/mqtt/conn/queues.h"
 #include "proto/mqtt/conn/retained_order.h"
 #include "proto/mqtt/conn/shared.h"
@@ -22,6 +23,7 @@ struct wish {
     struct str long_key; /* heap; it has no data for a filter of the usual length */
     struct mqtt_name key_text;
     bool is_shared;
+    bool is_unsubscribe;
 };
 
 typedef int wish_step(struct mqtt_conn *conn, const struct wish *wish);
@@ -65,32 +67,60 @@ static int record_dots(struct mqtt_conn *conn, const struct wish *wish)
 
 static int consume_queue(struct mqtt_conn *conn, const struct wish *wish)
 {
-    return mqtt_queue_consume(conn, mqtt_queue_for(wish->options.qos));
+    return mqtt_queue_consume(conn, mqtt_queue_of(&wish->options));
 }
 
-static int set_binding(struct mqtt_conn *conn, const struct wish *wish,
-                       const struct mqtt_options *options)
+/* Returns the options that the filter has had until now, or NULL. */
+static const struct mqtt_options *former_options(const struct mqtt_conn *conn,
+                                                 const struct wish *wish)
 {
-    int rc = mqtt_bindings_set(conn, wish->key, wish->spelling, options);
+    return mqtt_filters_get(&conn->filters, wish->key, wish->spelling);
+}
 
-    if (rc != 0)
-        return rc;
-    mqtt_filters_remove(&conn->filters, wish->key, wish->spelling);
-    if (options)
-        mqtt_filters_add(&conn->filters, wish->key, wish->spelling,
-                         mqtt_filter_slashes(wish->filter, conn->shard->settings->sparkplug),
-                         *options);
+/* The choice holds for all later steps, even if the majority returns meanwhile. */
+static int choose_queues(struct mqtt_conn *conn, const struct wish *wish)
+{
+    const struct mqtt_options *former = former_options(conn, wish);
+    struct mqtt_request *request = conn->request;
+
+    request->is_frozen = mqtt_frozen_has_key(conn, wish->key);
+    request->is_spare =
+        (former && former->is_spare) || (request->is_frozen && !wish->is_unsubscribe &&
+                                         mqtt_frozen_needs_spare(conn, wish->key, &wish->options));
     return 0;
 }
 
-static int bind_queue(struct mqtt_conn *conn, const struct wish *wish)
+static int change_bindings(struct mqtt_conn *conn, const struct wish *wish)
 {
-    return set_binding(conn, wish, &wish->options);
+    const struct mqtt_request *request = conn->request;
+
+    if (request->is_frozen && !request->is_spare)
+        return 0;
+    return mqtt_bindings_set(conn, wish->key, wish->spelling,
+                             wish->is_unsubscribe ? NULL : &wish->options, request->is_spare);
 }
 
-static int unbind_queue(struct mqtt_conn *conn, const struct wish *wish)
+static int abandon_binding(struct mqtt_conn *conn, const struct wish *wish)
 {
-    return set_binding(conn, wish, NULL);
+    const struct mqtt_options *former = former_options(conn, wish);
+
+    if (conn->request->is_frozen && former && !former->is_spare &&
+        (wish->is_unsubscribe || !mqtt_options_equal(*former, wish->options)))
+        mqtt_frozen_abandon(conn, wish->key, mqtt_queue_of(former));
+    return 0;
+}
+
+static int change_filter(struct mqtt_conn *conn, const struct wish *wish)
+{
+    mqtt_filters_remove(&conn->filters, wish->key, wish->spelling);
+    if (wish->is_unsubscribe)
+        return 0;
+    mqtt_filters_add(&conn->filters, wish->key, wish->spelling,
+                     mqtt_filter_slashes(wish->filter, conn->shard->settings->sparkplug),
+                     wish->options);
+    if (!conn->request->is_frozen && !conn->request->is_spare)
+        mqtt_frozen_note_bound(conn, wish->key, mqtt_queue_of(&wish->options));
+    return 0;
 }
 
 /* ---- retained messages ---- */
@@ -113,7 +143,7 @@ static bool wants_retained(const struct mqtt_conn *conn, const struct wish *wish
 static int count_backlog(struct mqtt_conn *conn, const struct wish *wish)
 {
     return wants_retained(conn, wish)
-               ? mqtt_order_count_backlog(conn, mqtt_queue_for(wish->options.qos))
+               ? mqtt_order_count_backlog(conn, mqtt_queue_of(&wish->options))
                : 0;
 }
 
@@ -121,7 +151,7 @@ static int ask_for_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
     if (!wants_retained(conn, wish))
         return 0;
-    mqtt_copies_add(conn, wish->key, wish->spelling, mqtt_queue_for(wish->options.qos));
+    mqtt_copies_add(conn, wish->key, wish->spelling, mqtt_queue_of(&wish->options));
     conn->request->wants_copies = true;
     return 0;
 }
@@ -204,6 +234,7 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
     out->filter = mqtt_read_filter(in, type, conn->version, &out->options);
     out->spelling = str_hash(out->filter, 0);
     out->options.id = conn->request->packet.subscription_id;
+    out->is_unsubscribe = type == MQTT_UNSUBSCRIBE;
     out->is_shared = str_starts_with(out->filter, STR(MQTT_SHARE_PREFIX));
     filter = out->is_shared ? mqtt_shared_filter(out->filter) : out->filter;
     /* What a member has not acknowledged goes to another one, which QoS 2 forbids. */
@@ -223,10 +254,12 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
 
 static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
 {
-    static wish_step *const subscribe[] = {check_filter,     check_copies,  record_dots,
-                                           consume_queue,    count_backlog, bind_queue,
-                                           ask_for_retained, copy_retained, NULL};
-    static wish_step *const unsubscribe[] = {unbind_queue, NULL};
+    static wish_step *const subscribe[] = {check_filter,     check_copies,    record_dots,
+                                           choose_queues,    consume_queue,   count_backlog,
+                                           change_bindings,  abandon_binding, change_filter,
+                                           ask_for_retained, copy_retained,   NULL};
+    static wish_step *const unsubscribe[] = {choose_queues, change_bindings, abandon_binding,
+                                             change_filter, NULL};
     static wish_step *const join[] = {check_filter, check_share, record_share, join_share, NULL};
     static wish_step *const leave[] = {cancel_share, leave_share, forget_share, NULL};
 
@@ -235,8 +268,31 @@ static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
     return wish->is_shared ? leave : unsubscribe;
 }
 
+/* In the first seconds of an outage, a change still goes to etcd and times out. A clean session then tries again without etcd. */
+static bool may_retry(const struct mqtt_conn *conn, const struct wish *wish)
+{
+    const struct mqtt_request *request = conn->request;
+
+    return request->refusal.code == REFUSAL_INTERNAL_ERROR && !wish->is_shared &&
+           !request->is_retry && !request->is_frozen && !request->is_spare &&
+           mqtt_frozen_is_clean_in_outage(conn);
+}
+
+/* A bind that has timed out may still arrive, so its binding is abandoned. */
+static int retry(struct mqtt_conn *conn, const struct wish *wish)
+{
+    struct mqtt_request *request = conn->request;
+
+    request->refusal = (struct refusal){0};
+    request->step = 0;
+    request->is_retry = true;
+    if (!wish->is_unsubscribe && mqtt_has_usual_queue(conn->session))
+        mqtt_frozen_abandon(conn, wish->key, mqtt_queue_of(&wish->options));
+    return mqtt_yield(conn);
+}
+
 /* A step that returns 0 is not repeated, but the next one waits for what it has started. */
-static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct wish *wish)
+static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, struct wish *wish)
 {
     wish_step *const *steps = steps_for(type, wish);
     struct mqtt_request *request = conn->request;
@@ -246,13 +302,18 @@ static int take_steps(struct mqtt_conn *conn, enum mqtt_type type, const struct 
             wish->is_shared ? mqtt_shares_have(&conn->session->record, wish->filter)
                             : mqtt_filters_have(&conn->filters, wish->key, wish->spelling);
     while (request->refusal.code == 0 && steps[request->step]) {
-        int rc = steps[request->step](conn, wish);
+        int rc;
+
+        wish->options.is_spare = request->is_spare;
+        rc = steps[request->step](conn, wish);
         if (rc != 0)
             return rc;
         request->step++;
         if (client_is_waiting(&conn->client))
             return ERR_AGAIN;
     }
+    if (may_retry(conn, wish))
+        return retry(conn, wish);
     if (request->refusal.code != 0 && wish->is_shared && !request->was_subscribed)
         mqtt_shares_set(conn->session, wish->filter, NULL);
     return 0;
@@ -280,6 +341,7 @@ static void finish_wish(struct mqtt_conn *conn, enum mqtt_type type, const struc
     request->reasons[request->answered++] = reason;
     request->has_met_outage |= is_outage(conn, &request->refusal);
     request->refusal.code = REFUSAL_NONE;
+    request->is_frozen = request->is_spare = request->is_retry = false;
     request->step = 0;
 }
 

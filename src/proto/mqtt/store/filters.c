@@ -91,12 +91,18 @@ void mqtt_filters_remove(struct mqtt_filters *filters, struct str key, uint64_t 
     }
 }
 
-bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key, uint64_t spelling)
+const struct mqtt_options *mqtt_filters_get(const struct mqtt_filters *filters, struct str key,
+                                            uint64_t spelling)
 {
     for (uint32_t place = find_place(filters, key); has_at(filters, place, key); place++)
         if (is_spelled(&filters->all[place], spelling))
-            return true;
-    return false;
+            return &filters->all[place].options;
+    return NULL;
+}
+
+bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key, uint64_t spelling)
+{
+    return mqtt_filters_get(filters, key, spelling) != NULL;
 }
 
 uint32_t mqtt_filters_count_spellings(const struct mqtt_filters *filters, struct str key)
@@ -244,5 +250,6 @@ struct mqtt_options mqtt_options_read(struct str arguments)
 bool mqtt_options_equal(struct mqtt_options a, struct mqtt_options b)
 {
     return a.id == b.id && a.qos == b.qos && a.no_local == b.no_local &&
-           a.retain_as_published == b.retain_as_published && a.retain_handling == b.retain_handling;
+           a.retain_as_published == b.retain_as_published &&
+           a.retain_handling == b.retain_handling && a.is_spare == b.is_spare;
 }

@@ -46,6 +46,9 @@ bool mqtt_filters_others_need(const struct mqtt_filters *filters, struct str key
                               struct mqtt_options options);
 /* NULL: there is none. The answer is valid until the next change. */
 const struct mqtt_options *mqtt_filters_find(const struct mqtt_filters *filters, struct str key);
+/* This does the same for one spelling. */
+const struct mqtt_options *mqtt_filters_get(const struct mqtt_filters *filters, struct str key,
+                                            uint64_t spelling);
 void mqtt_filters_fini(struct mqtt_filters *filters);
 
 /* Visit the subscriptions that match the key of a topic, without a look at the others. */
