@@ -25,7 +25,7 @@ a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "defin
 a.client().publish("state", "on", retain=True)
 earlier = [b.client(version=version).subscribe("old/#").subscribe("steady") for version in (4, 5)]
 earlier.append(c.client().subscribe("old/#").subscribe("steady"))
-first_filter, slow = c.client(), a.client(receive_max=1).subscribe("backlog")
+first_filter, slow = c.client(), a.client(receive_max=1).subscribe("backlog").subscribe("options")
 subscribers, idle, first_of_returner = [], b.client("idle"), a.client("returner")
 
 
@@ -119,10 +119,11 @@ def expect_only_the_present_subscriptions(readers):
 
 
 @check
-def a_change_of_options_loses_no_waiting_message():
+def the_messages_from_before_an_unsubscribe_are_still_delivered():
     publisher = b.client()
     for number in range(3):
         publisher.publish("backlog", number)
+    slow.unsubscribe("backlog")
     slow.subscribe("backlog", 2, ids=[7]).gets(0, 1, 2)
     publisher.publish("backlog", "exact", 2)
     message = slow.receive()
@@ -131,7 +132,8 @@ def a_change_of_options_loses_no_waiting_message():
 
 
 @check
-def a_user_without_permission_for_random_queue_names_is_told_to_connect_again():
+def a_client_whose_subscription_cannot_change_is_told_to_connect_again():
+    slow.subscribe("options", 0, granted=FAILED).ends(FAILED)
     strict = a.client("strict", login=("strict", "secret")).subscribe("new", granted=FAILED)
     assert "no majority" in strict.suback.props["text"]
     strict.ends(FAILED)

@@ -98,7 +98,7 @@ def a_copy_behind_a_newer_message_in_the_queue_is_dropped():
         publisher.publish(topic, "new")
     reader.unsubscribe("a/#")
     read_until(reader, "filler")
-    until(lambda: b.queues_with(reader.id).popitem()[1]["messages"] == 5, "both copies behind the three messages")
+    until(lambda: b.queues_with(reader.id).popitem()[1].get("messages") == 5, "two copies behind three messages")
     eq([one.payload for one in read_until(reader, "b/0")], [b"new"] * 3)
     leave(reader)
 

@@ -35,14 +35,14 @@ struct mqtt_request {
     struct mqtt_subscribe
         packet; /* of `filters` only the length is valid: the bytes that are left */
     bool was_subscribed;
-    bool
-        is_frozen; /* This flag and the next two are about the filter in work (frozen_bindings.h). */
+    /* These three flags are about the filter in work (frozen_bindings.h). */
+    bool is_frozen;
     bool is_spare;
     bool is_retry;       /* Its first attempt has timed out. */
     bool wants_copies;   /* A filter has asked for retained messages. */
     bool has_met_outage; /* A filter was refused because a majority or a queue is down. */
-    uint32_t
-        counted_queues; /* It has a bit for each queue whose backlog is counted (retained_order.h). */
+    /* This has a bit for each queue whose backlog is counted (retained_order.h). */
+    uint32_t counted_queues;
     uint32_t answered;
     uint8_t reasons[];
 };

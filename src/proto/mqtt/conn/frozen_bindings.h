@@ -21,7 +21,7 @@
 bool mqtt_frozen_is_clean_in_outage(const struct mqtt_conn *conn);
 /* Returns true if the bindings with this key on the session's usual queues must stay as they are. */
 bool mqtt_frozen_has_key(const struct mqtt_conn *conn, struct str key);
-/* Returns true if a subscription with such a key needs a spare queue, because no frozen binding serves it. */
+/* Returns true if a new subscription with such a key needs a spare queue, because no frozen binding serves it. */
 bool mqtt_frozen_needs_spare(const struct mqtt_conn *conn, struct str key,
                              const struct mqtt_options *options);
 /* Abandons the binding with this key on a usual queue. The connection waits for the length of that queue. */

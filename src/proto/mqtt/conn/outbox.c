@@ -26,7 +26,7 @@ struct outgoing {
     uint8_t qos;
     bool is_duplicate;
     bool is_repeat;  /* the client has had it */
-    bool is_dropped; /* See must_drop. */
+    bool is_dropped; /* It is settled without being sent (must_drop). */
 };
 
 struct mqtt_outbox *mqtt_outbox_open(struct mqtt_conn *conn)

@@ -38,8 +38,8 @@ struct mqtt_session {
     uint64_t links_until_ms; /* a will from before this node's start waits so long for its links */
     uint64_t
         takeover_ms; /* when `conn` is closed even if it still retains; 0: nobody has asked yet */
-    uint32_t
-        spare_variant; /* The names of its connection's spare queues have this variant; 0 means there are none. */
+    /* The names of its connection's spare queues have this variant. With 0 there are none. */
+    uint32_t spare_variant;
     uint32_t asked_home; /* the node that was last asked; the cluster's founder has number 0 */
     /* Without a majority, this node has passed over the record of a clean session at `passed_home`. */
     uint32_t passed_home;

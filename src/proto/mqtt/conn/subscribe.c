@@ -77,16 +77,24 @@ static const struct mqtt_options *former_options(const struct mqtt_conn *conn,
     return mqtt_filters_get(&conn->filters, wish->key, wish->spelling);
 }
 
-/* The choice holds for all later steps, even if the majority returns meanwhile. */
+/* The choice holds for all later steps, even if the majority returns meanwhile. A subscription never moves to a spare queue,
+ * because a message on its way to the former one would be dropped. */
 static int choose_queues(struct mqtt_conn *conn, const struct wish *wish)
 {
     const struct mqtt_options *former = former_options(conn, wish);
     struct mqtt_request *request = conn->request;
 
     request->is_frozen = mqtt_frozen_has_key(conn, wish->key);
-    request->is_spare =
-        (former && former->is_spare) || (request->is_frozen && !wish->is_unsubscribe &&
-                                         mqtt_frozen_needs_spare(conn, wish->key, &wish->options));
+    request->is_spare = former && former->is_spare;
+    if (!request->is_frozen || request->is_spare || wish->is_unsubscribe)
+        return 0;
+    if (!former)
+        request->is_spare = mqtt_frozen_needs_spare(conn, wish->key, &wish->options);
+    else if (!mqtt_options_equal(*former, wish->options) ||
+             !mqtt_bindings_have(conn, wish->key, former))
+        (void)refuse(&request->refusal, REFUSAL_INTERNAL_ERROR,
+                     "the options of a subscription cannot change while the cluster has no "
+                     "majority; connect again");
     return 0;
 }
 
@@ -104,8 +112,7 @@ static int abandon_binding(struct mqtt_conn *conn, const struct wish *wish)
 {
     const struct mqtt_options *former = former_options(conn, wish);
 
-    if (conn->request->is_frozen && former && !former->is_spare &&
-        (wish->is_unsubscribe || !mqtt_options_equal(*former, wish->options)))
+    if (conn->request->is_frozen && former && !former->is_spare)
         mqtt_frozen_abandon(conn, wish->key, mqtt_queue_of(former));
     return 0;
 }
@@ -254,10 +261,10 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
 
 static wish_step *const *steps_for(enum mqtt_type type, const struct wish *wish)
 {
-    static wish_step *const subscribe[] = {check_filter,     check_copies,    record_dots,
-                                           choose_queues,    consume_queue,   count_backlog,
-                                           change_bindings,  abandon_binding, change_filter,
-                                           ask_for_retained, copy_retained,   NULL};
+    static wish_step *const subscribe[] = {check_filter,    check_copies,  record_dots,
+                                           choose_queues,   consume_queue, count_backlog,
+                                           change_bindings, change_filter, ask_for_retained,
+                                           copy_retained,   NULL};
     static wish_step *const unsubscribe[] = {choose_queues, change_bindings, abandon_binding,
                                              change_filter, NULL};
     static wish_step *const join[] = {check_filter, check_share, record_share, join_share, NULL};
