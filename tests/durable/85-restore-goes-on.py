@@ -200,11 +200,34 @@ def an_interrupted_restore_adds_each_message_once():
 
 
 @check
-def another_command_warns_that_it_does_not_go_on():
+def another_pattern_goes_on_with_each_queue():
+    def counts():
+        return [ch.count(name) for name in KINDS]
+
+    with Node(SMALL_FILES) as node:
+        path, data, ch = backup_of(node, *KINDS), node.broker.data, node.channel()
+        interrupt_restore(data, 1, path, "--queue=classic")
+        interrupt_restore(data, 5, path, "--queue=classic|priority", "-p", "/")
+        ctl(data, "restore", path, "--queue=^classic$")
+        eq(ch.count("classic"), 300)
+        eq(len(parameters(node)), 1, "only the run with a further queue is unfinished")
+        warnings = restore(node, path)
+        assert "adds only the messages" in warnings and "come twice" not in warnings, warnings
+        eq((counts(), parameters(node)), ([300, 300, 300], []))
+
+        # A queue that no unfinished run has chosen begins anew.
+        interrupt_restore(data, 1, path, "--queue=classic")
+        restore(node, path)
+        eq((counts(), parameters(node)), ([600, 600, 600], []))
+
+
+@check
+def another_backup_warns_that_it_does_not_go_on():
     with Node(SMALL_FILES) as node:
         path = backup_of(node, "classic")
         interrupt_restore(node.broker.data, 2, path, "--queue=classic")
         (parameter,) = parameters(node)
+        back_up(node.broker, path)
         warnings = restore(node, path)
         assert "come twice" in warnings and parameter in warnings, warnings
         ctl(node.broker.data, "clear_global_parameter", parameter)

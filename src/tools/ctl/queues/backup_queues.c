@@ -35,6 +35,7 @@ struct chosen_queue {
     struct contents *contents;           /* The messages are either in a backup ... */
     const struct rescued_queue *rescued; /* ... or in a rescue file. */
     const struct stored_queue *stored;
+    struct restore_id id;
     bool is_missing; /* on the node */
 };
 
@@ -58,6 +59,7 @@ struct transfer {
 struct sending {
     struct transfer *transfer;
     const struct stored_queue *queue;
+    struct restore_id id;
     json_t *messages; /* of a queue */
     uint8_t *entries; /* of a stream: the body of a STREAM_BATCH; heap */
     size_t capacity;
@@ -174,14 +176,15 @@ static void add_chosen(struct transfer *transfer, struct chosen_queue chosen)
 
 /* Several parts may have the letters of a queue, and only one counts. They get a queue of their own,
  * because another queue may have the old name by now. */
-static void choose_letters(struct transfer *transfer, struct contents *contents,
+static void choose_letters(struct transfer *transfer, struct contents *contents, const char *node,
                            const struct stored_queue *deleted)
 {
     struct stored_queue *queue = arena_take(&contents->texts, sizeof *queue);
-    const struct chosen_queue chosen = {.contents = contents, .stored = queue};
+    struct chosen_queue chosen = {.contents = contents, .stored = queue};
 
     *queue = *deleted;
     queue->name = letters_queue_name(&contents->texts, deleted->incarnation, deleted->name);
+    chosen.id = restore_run_id(queue, node);
     for (size_t i = 0; i < transfer->count; i++) {
         struct chosen_queue *other = &transfer->queues[i];
 
@@ -215,7 +218,8 @@ static int choose_deleted_in(struct transfer *transfer, const struct backup *bac
         rc = findings_read_queue(&transfer->findings, &transfer->parts[part], &queue,
                                  &transfer->failure);
         transfer->has_real_queue = true;
-        choose_letters(transfer, contents, &queue);
+        choose_letters(transfer, contents, manifest_text(backup->parts[part].manifest, "node"),
+                       &queue);
     }
     return rc;
 }
@@ -226,6 +230,7 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
     int rc =
         findings_examine(&transfer->findings, &backup->parts[part], examined, &transfer->failure);
     struct contents *contents = examined->contents;
+    const char *node = manifest_text(backup->parts[part].manifest, "node");
 
     if (rc == 0)
         contents->skips_damage = invocation_option(transfer->invocation, "recover") != NULL;
@@ -244,7 +249,9 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         }
         rc = findings_read_queue(&transfer->findings, examined, queue, &transfer->failure);
         transfer->has_real_queue |= !queue->exchange.data;
-        add_chosen(transfer, (struct chosen_queue){.contents = contents, .stored = queue});
+        add_chosen(transfer, (struct chosen_queue){.contents = contents,
+                                                   .stored = queue,
+                                                   .id = restore_run_id(queue, node)});
     }
     return rc == 0 ? choose_deleted_in(transfer, backup, part) : rc;
 }
@@ -338,7 +345,9 @@ static int choose_in_file(struct transfer *transfer, const struct rescue_file *f
         if (!is_in_chosen_vhost(transfer, queue->vhost) ||
             !pattern_matches(&transfer->pattern, stored_queue_name(queue)))
             continue;
-        add_chosen(transfer, (struct chosen_queue){.rescued = &file->queues[i], .stored = queue});
+        add_chosen(transfer, (struct chosen_queue){.rescued = &file->queues[i],
+                                                   .stored = queue,
+                                                   .id = restore_run_id(queue, NULL)});
     }
     return transfer->count > 0
                ? 0
@@ -463,7 +472,7 @@ static int flush(struct sending *sending)
     body = is_stream ? json_pack("{s:o}", "entries",
                                  base64_json(str_of(sending->entries, sending->bytes)))
                      : json_pack("{s:O}", "messages", sending->messages);
-    restore_run_number(&transfer->run, body, sending->sent + 1);
+    restore_run_number(&transfer->run, sending->id, body, sending->sent + 1);
     taken = send_batch(sending, body);
     json_decref(body);
     json_array_clear(sending->messages);
@@ -557,7 +566,8 @@ static void warn_of_retention(const struct sending *sending)
 static int send_queue(struct transfer *transfer, const struct chosen_queue *chosen, json_t *rows)
 {
     const struct stored_queue *queue = chosen->stored;
-    struct sending sending = {.transfer = transfer, .queue = queue, .messages = json_array()};
+    struct sending sending = {
+        .transfer = transfer, .queue = queue, .id = chosen->id, .messages = json_array()};
     int rc = chosen->is_missing ? declare(transfer, queue) : 0;
 
     if (rc == 0 && chosen->rescued)
@@ -618,6 +628,18 @@ static int read_pattern(struct transfer *transfer)
                                  reason);
 }
 
+static int begin_run(struct transfer *transfer, uint32_t source)
+{
+    json_t *ids = json_object();
+    int rc;
+
+    for (size_t i = 0; i < transfer->count; i++)
+        json_object_set_new(ids, transfer->queues[i].id.text, json_null());
+    rc = restore_run_begin(&transfer->run, transfer->invocation, source, ids, &transfer->failure);
+    json_decref(ids);
+    return rc;
+}
+
 /* `rc` is the result of choosing the queues. */
 static int restore_chosen(struct transfer *transfer, uint32_t source, int rc)
 {
@@ -625,7 +647,7 @@ static int restore_chosen(struct transfer *transfer, uint32_t source, int rc)
         rc = check_destinations(transfer);
     if (rc != 0)
         return backup_fail_within(&transfer->failure, rc, "nothing was restored");
-    rc = restore_run_begin(&transfer->run, transfer->invocation, source, &transfer->failure);
+    rc = begin_run(transfer, source);
     return rc == 0 ? send_all(transfer) : rc;
 }
 
