@@ -154,6 +154,7 @@ sources += files(
   'remote/failover.c',
   'remote/failover_publish.c',
   'remote/holdings.c',
+  'remote/holdings_names.c',
   'remote/holdings_turn.c',
   'remote/locator.c',
   'remote/publish_numbered.c',

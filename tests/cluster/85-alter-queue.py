@@ -4,7 +4,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import check, eq, main, until
-from replicated import PERSISTENT, QUORUM, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes
+from replicated import PERSISTENT, QUORUM, bodies, empty, fill, in_sync, mirror, numbers, shows, three_nodes, tool
 
 TRANSIENT = {"delivery_mode": 1}
 a, b, c = three_nodes()
@@ -51,6 +51,42 @@ def a_message_group_keeps_its_consumer():
         eq(other.delivery().body, b"free")
         holder.ack(held.delivery_tag)
         eq(other.delivery().body, b"1")
+
+
+@check
+def the_next_leader_knows_the_deliveries_from_before_the_conversion():
+    def hold(channel, queue):
+        """Opens deliveries of a get, of a cancelled consumer and of a live one. A transaction has acknowledged one."""
+        channel.rpc("tx.select")
+        channel.rpc("basic.qos", prefetch_count=2)
+        held = [channel.get(queue, no_ack=False)]
+        channel.consume(queue, tag="cancelled")
+        held += channel.deliveries(2)
+        channel.rpc("basic.cancel", consumer_tag="cancelled")
+        channel.consume(queue)
+        held += channel.deliveries(2)
+        channel.ack(held[3].delivery_tag)
+        channel.count(queue)
+        return held
+
+    def convert(queue):
+        c.ctl("alter_queue", queue, "--type", "quorum")
+
+    for queue, replicate in ("open", convert), ("mirrored", lambda queue: mirror(c, queue, sync_mode="automatic")):
+        a.declare(queue, {"x-max-priority": 2} if queue == "mirrored" else {})
+        fill(a, queue, numbers(0, 15), {**PERSISTENT, "priority": 1})
+        with a.visit() as local, b.visit() as on_next_leader, c.visit() as on_third:
+            channels = [(channel, hold(channel, queue)) for channel in (local, on_next_leader, on_third)]
+            replicate(queue)
+            until(lambda: in_sync(a, queue) == "abc", "three replicas")
+            tool(a, "queues", "transfer_leadership", queue, b.name)
+            shows(a, queue, on="b")
+            for channel, held in channels:
+                channel.ack(held[-1].delivery_tag, multiple=True)
+                channel.rpc("tx.commit")
+            for channel, _ in channels:
+                channel.quiet()
+        eq(empty(b, queue), [])
 
 
 @check

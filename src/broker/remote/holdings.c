@@ -6,6 +6,7 @@
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
 #include "broker/session/places.h"
+#include "broker/session/subscriptions.h"
 #include "broker/state/peers.h"
 
 /* A commit costs each replica a sync, so settles wait for this time, or until they are so many. */
@@ -289,7 +290,7 @@ static struct holding *holding_of(struct subscription *subscription)
     if (subscription->holding || !holdings_may_claim(subscription))
         return subscription->holding;
     subscription->holding = holding_new(subscription->session, subscription->queue,
-                                        MAX(subscription->standing.epoch, 1U));
+                                        MAX(subscription->standing.epoch, FIRST_EPOCH));
     subscription->holding->subscription = subscription;
     subscription->holding->consumer = subscription->consumer;
     return subscription->holding;
@@ -370,28 +371,59 @@ void holdings_note_delivery(struct subscription *subscription, struct message_na
     }
 }
 
+static bool is_at_leader(const struct holding *holding, struct queue_ref queue, uint32_t epoch)
+{
+    return holding->epoch == epoch && queue_ref_equals(holding->queue, queue);
+}
+
+static struct holding *holding_of_gets(struct session *session, struct queue_ref queue,
+                                       uint32_t epoch)
+{
+    struct holding *holding =
+        session->holdings ? id_map_find(&session->holdings->gets, queue.incarnation) : NULL;
+
+    if (holding && is_at_leader(holding, queue, epoch))
+        return holding;
+    if (holding) {
+        (void)id_map_remove(&session->holdings->gets, queue.incarnation);
+        holding->getter = NULL;
+    }
+    holding = holding_new(session, queue, epoch);
+    holding->getter = session;
+    id_map_add(&session->holdings->gets, queue.incarnation, holding);
+    return holding;
+}
+
 void holdings_note_get(struct session *session, const struct ledger_run *delivery,
                        struct message_name name, uint32_t epoch, bool is_redelivered)
 {
-    uint64_t queue = delivery->queue.incarnation;
     struct holding *holding;
 
     if (name.epoch == 0 || peers_have_older(session->broker->node, PEER_VERSION_0_12))
         return;
-    holding = session->holdings ? id_map_find(&session->holdings->gets, queue) : NULL;
-    if (holding &&
-        (holding->epoch != epoch || !queue_ref_equals(holding->queue, delivery->queue))) {
-        (void)id_map_remove(&session->holdings->gets, queue);
-        holding->getter = NULL;
-        holding = NULL;
-    }
-    if (!holding) {
-        holding = holding_new(session, delivery->queue, epoch);
-        holding->getter = session;
-        id_map_add(&session->holdings->gets, queue, holding);
-    }
+    holding = holding_of_gets(session, delivery->queue, epoch);
     id_map_add(&session->holdings->by_tag, delivery->tag,
                add_delivery(holding, name, delivery->position, is_redelivered));
+}
+
+/* The delivery of a consumer that has ended is held like one of basic.get. */
+void holding_adopt(struct session *session, const struct ledger_run *run, struct message_name name)
+{
+    struct subscription *subscription;
+    struct held_delivery *delivery;
+    struct holding *holding;
+
+    if (session->holdings && id_map_find(&session->holdings->by_tag, run->tag))
+        return;
+    subscription = subscriptions_find_consumer(session, run->queue, run->consumer);
+    holding = subscription ? holding_of(subscription) : NULL;
+    if (!holding || !is_at_leader(holding, run->queue, name.epoch))
+        holding = holding_of_gets(session, run->queue, name.epoch);
+    delivery = add_delivery(holding, name, run->position, false);
+    delivery->has_consumer = holding->subscription != NULL;
+    id_map_add(&session->holdings->by_tag, run->tag, delivery);
+    if (delivery->has_consumer)
+        subscription->delivered = name; /* A single active consumer keeps its place by this. */
 }
 
 bool holdings_locate(const struct session *session, struct ledger_run *delivery)
@@ -497,7 +529,7 @@ static bool has_any(const struct session *session, const struct ledger_run *run)
     return false;
 }
 
-/* A part of the run may be older than the queue's group, and have no names. */
+/* A part of the run may be older than the queue's group, and have no names yet. */
 bool holdings_settle(struct session *session, const struct ledger_run *run,
                      enum queue_settle_how how)
 {

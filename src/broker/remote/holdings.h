@@ -40,6 +40,15 @@ bool holdings_locate(const struct session *session, struct ledger_run *delivery)
 enum delivery_fate holdings_fate(const struct session *session, const struct ledger_run *run);
 void holdings_session_end(struct session *session);
 
+/* ---- deliveries from before the queue was replicated (holdings_names.c) ---- */
+
+/* The queue founds its group in this turn. Thread: the queue's shard. */
+void holdings_note_founding(struct broker_shard *here, const struct queue *queue);
+/* Takes what session_events.relay_names has sent. The ids are positions on the link to `home`, and ascend.
+ * Thread: the link shard. */
+void holdings_take_names(struct broker_shard *here, uint32_t home,
+                         const struct delivery_name *names, uint32_t count);
+
 /* ---- the service (holdings_turn.c) ---- */
 
 /* This is replica_events.make_claims. */

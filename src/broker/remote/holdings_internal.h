@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What holdings.c and holdings_turn.c share. */
+/* What the files of holdings share. */
 #ifndef TOKKI_BROKER_HOLDINGS_INTERNAL_H
 #define TOKKI_BROKER_HOLDINGS_INTERNAL_H
 
@@ -9,6 +9,8 @@
 #include "broker/state/service.h"
 
 #define NO_POSITION UINT64_MAX
+/* The epoch of the leader that founds a group. */
+#define FIRST_EPOCH 1U
 
 /* A delivery is on one list of its holding:
  *
@@ -76,6 +78,8 @@ struct holdings {
     struct id_map by_queue; /* a link of the ring `peers`, by the queue's incarnation */
     struct list due;
     struct pool deliveries;
+    struct ring founded; /* of struct delivery_name: queues whose open deliveries need names */
+    struct timer naming_timer;
 };
 
 static inline struct holdings *holdings_of(const struct broker_shard *here)
@@ -106,5 +110,12 @@ void holding_forfeit(struct held_delivery *delivery, bool has_failed);
 void holding_forfeit_all(struct list *deliveries, bool has_failed);
 void holding_move_all(struct list *to, struct list *from);
 void holding_free(struct holding *holding);
+/* One open delivery of the queue's first leader gets its name, unless it has one. */
+void holding_adopt(struct session *session, const struct ledger_run *run, struct message_name name);
+
+/* ---- holdings_names.c ---- */
+
+/* This is the callback of holdings.naming_timer. */
+void holdings_tell_founded(struct timer *timer);
 
 #endif

@@ -348,6 +348,7 @@ void holdings_init(struct broker_shard *here)
 
     all->here = here;
     list_init(&all->due);
+    timer_init(&all->naming_timer, holdings_tell_founded);
     pool_init(&all->deliveries, sizeof(struct held_delivery), DELIVERIES_PER_PAGE);
 }
 
@@ -377,6 +378,8 @@ void holdings_free(struct broker_shard *here)
         give_up(holding, true);
         holding_free(holding);
     }
+    timer_stop(&here->shard->timers, &all->naming_timer);
+    mem_free(all->founded.items);
     mem_free(all->by_queue.slots);
     pool_fini(&all->deliveries);
 }

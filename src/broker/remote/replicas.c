@@ -49,6 +49,7 @@ static struct replica *found(struct broker_shard *here, const struct vhost_view 
     struct replica_policy policy = replicas_policy(here, view, queue);
 
     queue->state = QUEUE_LIVE;
+    holdings_note_founding(here, queue);
     return replica_found(replicas_host(here), queue, &policy, is_new);
 }
 

@@ -30,6 +30,12 @@ enum late_answer {
 
 struct takers;
 
+/* The name that a delivery gets when its queue becomes replicated (remote/holdings_names.c). */
+struct delivery_name {
+    uint64_t id;       /* It says which delivery is meant. */
+    uint64_t sequence; /* of its message, in the first epoch */
+};
+
 /* What the protocol does for its sessions; all set, called on the session's shard. */
 struct session_events {
     /* Write a delivery. `message` is borrowed; who keeps its bytes takes a message_hold. */
@@ -66,6 +72,10 @@ struct session_events {
     void (*returned)(struct subscription *subscription, uint32_t places);
     /* A session with GATE_RELAYING forwards the pings of byte_window.h to the other node, and releases them. */
     void (*pinged)(struct subscription *subscription, struct byte_ping ping);
+    /* With GATE_RELAYING, else NULL: tells the other node the names of open deliveries. The ids are tags, and ascend. */
+    void (*relay_names)(struct session *session, const struct delivery_name *names, uint32_t count);
+    /* Calls `fn` with the runs that an open transaction has taken out of the ledger. May be NULL. */
+    void (*visit_uncommitted)(struct session *session, ledger_fn fn, void *context);
     /* The protocol has no channels, so the session is in no limit, count, listing or event of channels. */
     bool is_channel_less;
     /* Its messages may have MQTT's private headers in their older form (core/mqtt_names.h). */

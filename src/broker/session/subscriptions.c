@@ -162,6 +162,32 @@ struct subscription *session_find_subscription_by_id(const struct session *sessi
     return NULL;
 }
 
+static bool is_consumer(const struct subscription *subscription, struct queue_ref queue,
+                        struct consumer_ref consumer)
+{
+    return has_consumer(subscription) && subscription->consumer.slot == consumer.slot &&
+           subscription->consumer.generation == consumer.generation &&
+           queue_ref_equals(subscription->queue, queue);
+}
+
+struct subscription *subscriptions_find_consumer(struct session *session, struct queue_ref queue,
+                                                 struct consumer_ref consumer)
+{
+    struct list *first;
+
+    if (!session->index) {
+        LIST_FOR_EACH (link, &session->subscriptions)
+            if (is_consumer(CONTAINER_OF(link, struct subscription, link), queue, consumer))
+                return CONTAINER_OF(link, struct subscription, link);
+        return NULL;
+    }
+    first = id_map_find(&session->index->by_queue, queue.incarnation);
+    for (struct list *link = first; link; link = link->next == first ? NULL : link->next)
+        if (is_consumer(CONTAINER_OF(link, struct subscription, peers), queue, consumer))
+            return CONTAINER_OF(link, struct subscription, peers);
+    return NULL;
+}
+
 /* ---- listings ---- */
 
 /* While it is a member's turn, its session has a reader with the same tag. */

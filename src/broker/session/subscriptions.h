@@ -12,6 +12,9 @@ void subscriptions_remove(struct subscription *subscription);
 /* It has its consumer, and enters the ring of `peers`. Leaving is fine for one that is in none. */
 void subscriptions_join_peers(struct subscription *subscription);
 void subscriptions_leave_peers(struct subscription *subscription);
+/* Returns the subscription that has this consumer of `queue` now, or NULL. */
+struct subscription *subscriptions_find_consumer(struct session *session, struct queue_ref queue,
+                                                 struct consumer_ref consumer);
 
 /* What listings and events tell of a subscription. The stream protocol's are shown as their client has asked for them,
  * and not as the broker reads the stream for them. */

@@ -98,7 +98,8 @@ static void deliver_stamped(struct subscription *subscription, struct message *m
     {                                                                                              \
         .deliver = (delivery), .confirm = on_confirm, .unroutable = publish_return,                \
         .cancelled = on_cancelled, .timed_out = on_timed_out, .overdue = channel_on_overdue,       \
-        .describe = channel_describe, .can_pause = can_pause                                       \
+        .describe = channel_describe, .can_pause = can_pause,                                      \
+        .visit_uncommitted = transaction_visit_settles                                             \
     }
 
 /* There are two tables, so that a delivery needs no test for the interceptor. */

@@ -169,6 +169,8 @@ void transaction_free(struct amqp_channel *channel);
 /* How many publishes and settles wait for the commit. */
 void transaction_count(const struct transaction *transaction, uint64_t *publishes,
                        uint64_t *settles);
+/* This is session_events.visit_uncommitted. */
+void transaction_visit_settles(struct session *session, ledger_fn fn, void *context);
 bool transaction_has_publishes(const struct transaction *transaction);
 /* Adds the memory of its publishes to `out`. */
 void transaction_count_memory(const struct transaction *transaction, struct unfinished *out);

@@ -159,6 +159,14 @@ void transaction_count(const struct transaction *transaction, uint64_t *publishe
         *settles += transaction->settles[i].run.count;
 }
 
+void transaction_visit_settles(struct session *session, ledger_fn fn, void *context)
+{
+    const struct transaction *tx = CONTAINER_OF(session, struct amqp_channel, session)->transaction;
+
+    for (size_t i = 0; tx && i < tx->settle_count; i++)
+        fn(&tx->settles[i].run, context);
+}
+
 /* ---- commit, rollback ---- */
 
 static void drop_publishes(struct amqp_channel *channel)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/limits/alarm.h"
+#include "broker/remote/holdings.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
 #include "broker/state/peer_versions.h"
@@ -123,6 +124,26 @@ static HOT enum link_progress on_deliver(struct peer_client *client, struct curs
     return LINK_TAKEN;
 }
 
+static enum link_progress on_names(struct peer_client *client, struct cursor *in)
+{
+    struct ring names = {0};
+    uint64_t last = 0;
+    bool is_valid;
+
+    do {
+        uint64_t tag = cursor_u64(in);
+
+        *RING_PUSH(&names, struct delivery_name) =
+            (struct delivery_name){client->base + tag, cursor_u64(in)};
+        is_valid = !in->failed && tag > last && tag <= LANE_REST;
+        last = tag;
+    } while (is_valid && !cursor_is_done(in));
+    if (is_valid)
+        holdings_take_names(client->links->here, client->home, names.items, names.count);
+    mem_free(names.items);
+    return is_valid ? LINK_TAKEN : LINK_BROKEN;
+}
+
 static void on_state(struct peer_client *client, uint32_t state, uint32_t room)
 {
     uint32_t changed = client->state ^ state;
@@ -190,6 +211,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return question_on_answer(client, in);
     if (type == PEER_OVERFLOW)
         return on_overflow(client, in);
+    if (type == PEER_NAMES)
+        return on_names(client, in);
     if (type == PEER_EPHEMERAL)
         return ephemeral_links_receive(client, in);
     return on_note(client, type, in);

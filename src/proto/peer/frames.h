@@ -53,6 +53,7 @@
  *                   counted and confirmed like a PUBLISH_SAFELY (broker/remote/publish_numbered.h); since version 6
  *     DELIVER   <-  consumer:32 tag:64 message      since version 9 the tag's top byte is the lane of a classic queue
  *     DELIVER_NAMED <- consumer:32 tag:64 sequence:64 epoch:32 message      of a replicated queue; since version 9
+ *     NAMES     <-  [tag:64 sequence:64 ...]      of open deliveries whose queue has become replicated; tags ascend; since version 9
  *     REPLY     ->  shard:16 slot:32 generation:32 token:64 message      a direct reply
  *     REPLY_FROM -> vhost:32 and the same, with the reply_vhost_number of the sender; since version 9
  *     QUESTION  ->  struct peer_question
@@ -104,6 +105,7 @@ enum peer_frame {
     PEER_TARGET,
     PEER_KEEP,
     PEER_REPEAT,
+    PEER_NAMES,
 };
 
 #define PEER_VERSION_LOWEST 1U
@@ -118,6 +120,8 @@ enum peer_frame {
 #define PEER_IMAGE_MAX (384U * 1024U)
 #define PEER_PIECE_MAX (256U * 1024U)
 #define PEER_NOTE_BYTES (PEER_FRAME_HEADER + 17U)
+/* One entry of a NAMES frame has so many bytes. */
+#define PEER_NAMES_ENTRY_BYTES 16U
 #define PEER_QUESTION_MAX (2U * 256U + 64U + 256U)
 
 enum peer_state {

@@ -97,6 +97,27 @@ static void on_overflowed(struct session *session, uint64_t tag, struct str queu
         stream_write(&link->stream, frame, writer_len(&w));
 }
 
+static void on_relay_names(struct session *session, const struct delivery_name *names,
+                           uint32_t count)
+{
+    struct peer_link *link = &server_of(session)->wire;
+
+    while (count > 0 && link_is_open(link) && link->version >= PEER_VERSION_0_12) {
+        uint32_t in_frame = MIN(count, PEER_PIECE_MAX / PEER_NAMES_ENTRY_BYTES);
+        size_t bytes = (size_t)in_frame * PEER_NAMES_ENTRY_BYTES;
+        uint8_t *frame = mem_alloc(PEER_FRAME_HEADER + bytes);
+        struct writer w = writer_of(frame, PEER_FRAME_HEADER + bytes);
+
+        peer_frame_begin(&w, PEER_NAMES, bytes);
+        for (count -= in_frame; in_frame > 0; in_frame--, names++) {
+            writer_u64(&w, names->id);
+            writer_u64(&w, names->sequence);
+        }
+        stream_write(&link->stream, frame, writer_len(&w));
+        mem_free(frame);
+    }
+}
+
 static void tell(struct subscription *subscription, enum peer_frame type, uint32_t count)
 {
     link_send_note(&server_of(subscription->session)->wire, type,
@@ -155,6 +176,7 @@ static const struct session_events session_events = {
     .asked = on_asked,
     .returned = on_returned,
     .pinged = on_pinged,
+    .relay_names = on_relay_names,
 };
 
 /* ---- frames ---- */
