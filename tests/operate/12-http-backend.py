@@ -28,7 +28,7 @@ pause = threading.Event().wait
 
 def rules(kind, f):
     user = f["username"]
-    if user == "torn" and user in answers:
+    if user in ("torn", "throng") and user in answers:
         return answers[user](f)
     if user in answers:
         return answers[user]() if callable(answers[user]) else answers[user]
@@ -259,14 +259,46 @@ def a_permission_in_use_ends_with_a_denial_but_not_with_an_outage():
         released.set()
         until(publisher.is_refused, "the refusal after the outage", patience=40)
 
+    def does_not_wait_for_a_renewal():
+        """The timeout is ten minutes. The crowd is larger than its user's share of the workers."""
+        asked, answered = [], threading.Event()
+
+        def hang_but_for_logins(fields):
+            if fields.get("name") == "amq.topic":
+                asked.append(fields)
+                answered.wait()
+                return "deny"
+            return "allow"
+
+        with Configured(f"auth_backends.1 = http\nauth_http.request_timeout = 600000\n{service.settings()}") as own:
+            crowd = [Publisher("throng", port=own.port) for _ in range(280)]
+
+            def are_refused(publishers):
+                for publisher in publishers:
+                    publisher.ch.publish("amq.topic", "free.key", b"x")
+                return any([each.ch.wait("basic.ack", "channel.close").name != "basic.ack" for each in publishers])
+
+            def all_have_renewed():
+                assert not are_refused(crowd)
+                return time.monotonic() > too_old
+
+            answers["throng"], too_old = hang_but_for_logins, time.monotonic() + 16
+            try:
+                until(all_have_renewed, "the renewals", patience=60)
+                assert len(asked) > 16
+                enter("throng", port=own.port).channel().queue()
+            finally:
+                answered.set()
+            until(lambda: are_refused(crowd[:1]), "the denial", patience=40)
+
     def behind_a_cache():
         cache = "auth_backends.1 = cache\nauth_cache.cached_backend = http\nauth_cache.cache_ttl = 1\n"
         with Configured(cache + service.settings()) as own:
             outlasts_an_outage("cached", port=own.port)
 
-    with ThreadPoolExecutor(7) as pool:
+    with ThreadPoolExecutor(8) as pool:
         cases = [pool.submit(ends_with, *case) for case in (("denied", "deny"), ("forbidden", (403, "")))]
-        cases += map(pool.submit, (gets_nothing_new, does_not_wait_for_retries, behind_a_cache))
+        cases += map(pool.submit, (gets_nothing_new, does_not_wait_for_retries, does_not_wait_for_a_renewal, behind_a_cache))
         cases.append(pool.submit(outlasts_an_outage, "limited", (429, "")))
         try:
             for case in cases:

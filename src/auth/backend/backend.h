@@ -79,7 +79,8 @@ struct auth_backend {
     bool is_instant;       /* it answers all but logins at once, so a shard may ask */
     bool authorizes_tags;  /* its tags count even if another backend checks the password */
     _Atomic bool stops;    /* who waits gives up */
-    _Atomic uint32_t probes; /* retries under way for logins whose last request hung */
+    _Atomic uint64_t answered_ms; /* when it last answered a question about a permission */
+    _Atomic uint32_t probes;      /* retries under way for logins whose last request hung */
 };
 
 /* Ask; once the backend stops nobody knows. `answer` is filled, and to be given back by answer_fini. */

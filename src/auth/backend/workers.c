@@ -2,7 +2,8 @@
 /* A queue of work for each owner, and the threads that empty these queues in turns.
  *
  * Work counts either against the quota of its class or against that of the burst. So owners whose work hangs in a burst
- * leave the others as much of their class as they would without one. */
+ * leave the others as much of their class as they would without one. Renewals wait apart from an owner's other work, so
+ * whatever exists twice below is indexed by `is_renewal`. */
 #include "auth/backend/workers.h"
 
 #include "base/clock.h"
@@ -22,25 +23,28 @@
 
 /* A limit on the work that runs at a time, and the owners who wait for their turn under that limit. */
 struct quota {
-    struct list turns; /* of seats */
-    uint32_t running;
+    struct list turns[2]; /* of struct turn */
+    uint32_t running[2];
     uint32_t most;
     uint32_t most_of_owner;
 };
 
 /* One owner's use of one quota. */
 struct seat {
-    struct list turn; /* linked while work waits and the owner may have another thread */
+    struct turn {
+        struct list link; /* linked while work waits and the owner may have another thread */
+        struct seat *seat;
+    } turns[2];
     struct quota *quota;
     struct share *share;
-    uint32_t running;
+    uint32_t running[2];
 };
 
 /* One owner's work. Owner: the workers. Thread: any, under their mutex. Freed by: run_next, when none waits or runs. */
 struct share {
     uint64_t owner;
-    struct work *first;
-    struct work *last;
+    struct work *first[2];
+    struct work *last[2];
     struct seat in_class;
     struct seat in_burst;
 };
@@ -61,6 +65,7 @@ struct workers {
     /* Under the mutex. */
     struct work_class classes[2]; /* by may_use_reserve */
     bool is_reserve_next;         /* the classes take turns, too */
+    bool is_renewal_next;         /* and so do renewals and other work */
     struct quota burst;
     uint64_t burst_due_ns;  /* The burst may begin work from then on. */
     uint64_t burst_over_ns; /* Threads beyond limits.most end from then on. */
@@ -75,52 +80,77 @@ static void *run(void *arg);
 
 /* ---- under the mutex ---- */
 
-static void update_turn(struct seat *seat)
+static bool has_room(const uint32_t running[2], uint32_t most, bool is_renewal)
 {
-    if (!seat->share->first || seat->running >= seat->quota->most_of_owner)
-        list_remove(&seat->turn);
-    else if (!list_is_linked(&seat->turn))
-        list_push_back(&seat->quota->turns, &seat->turn);
+    return running[false] + running[true] < most &&
+           (!is_renewal || running[true] < most - most / 4);
+}
+
+static void update_turn(struct seat *seat, bool is_renewal)
+{
+    struct list *link = &seat->turns[is_renewal].link;
+
+    if (!seat->share->first[is_renewal] ||
+        !has_room(seat->running, seat->quota->most_of_owner, is_renewal))
+        list_remove(link);
+    else if (!list_is_linked(link))
+        list_push_back(&seat->quota->turns[is_renewal], link);
 }
 
 static void update_turns(struct share *share)
 {
-    update_turn(&share->in_class);
-    update_turn(&share->in_burst);
+    for (unsigned i = 0; i < 2; i++) {
+        update_turn(&share->in_class, i);
+        update_turn(&share->in_burst, i);
+    }
 }
 
-static bool has_turn(const struct quota *quota)
+/* `shared` is what runs under `most`, which is a limit of this quota and others. NULL: no work of the quota may begin. */
+static struct turn *next_in(const struct workers *workers, const struct quota *quota,
+                            const uint32_t shared[2], uint32_t most)
 {
-    return !list_is_empty(&quota->turns) && quota->running < quota->most;
-}
+    for (unsigned i = 0; i < 2; i++) {
+        bool is_renewal = i ^ workers->is_renewal_next;
 
-/* NULL: no work may begin now, except in the burst. */
-static struct quota *next_class(struct workers *workers)
-{
-    if (workers->classes[false].quota.running + workers->classes[true].quota.running >=
-        workers->limits.most)
-        return NULL;
-    for (unsigned i = 0; i < ARRAY_LEN(workers->classes); i++) {
-        struct quota *quota = &workers->classes[i ^ workers->is_reserve_next].quota;
-        if (has_turn(quota))
-            return quota;
+        if (!list_is_empty(&quota->turns[is_renewal]) &&
+            has_room(quota->running, quota->most, is_renewal) && has_room(shared, most, is_renewal))
+            return CONTAINER_OF(quota->turns[is_renewal].next, struct turn, link);
     }
     return NULL;
 }
 
-/* NULL: no work may begin now. A burst pauses while clients get no descriptors, because the rest is the node's reserve. */
-static struct quota *next_quota(struct workers *workers, uint64_t now_ns)
+static struct turn *next_in_burst(const struct workers *workers)
 {
-    struct quota *quota = next_class(workers);
+    return next_in(workers, &workers->burst, workers->burst.running, workers->burst.most);
+}
 
-    if (quota || !has_turn(&workers->burst) || now_ns < workers->burst_due_ns)
-        return quota;
+/* NULL: no work may begin now, except in the burst. */
+static struct turn *next_in_classes(const struct workers *workers)
+{
+    const uint32_t *without = workers->classes[false].quota.running;
+    const uint32_t *with = workers->classes[true].quota.running;
+    const uint32_t running[] = {without[false] + with[false], without[true] + with[true]};
+    struct turn *turn = NULL;
+
+    for (unsigned i = 0; !turn && i < ARRAY_LEN(workers->classes); i++)
+        turn = next_in(workers, &workers->classes[i ^ workers->is_reserve_next].quota, running,
+                       workers->limits.most);
+    return turn;
+}
+
+/* NULL: no work may begin now. A burst pauses while clients get no descriptors, because the rest is the node's reserve. */
+static struct turn *next_turn(struct workers *workers, uint64_t now_ns)
+{
+    struct turn *turn = next_in_classes(workers);
+
+    if (turn || !next_in_burst(workers) || now_ns < workers->burst_due_ns)
+        return turn;
     if (!descriptor_suffices_for_client()) {
         workers->burst_due_ns = now_ns + BURST_DELAY_NS;
         return NULL;
     }
     workers->burst_over_ns = now_ns + BURST_LINGER_NS;
-    return &workers->burst;
+    return next_in_burst(workers);
 }
 
 static bool start_thread(struct workers *workers)
@@ -137,7 +167,7 @@ static bool start_thread(struct workers *workers)
 /* Finds a thread for the next work, if there is any. That thread does the same when it begins. */
 static void call_thread(struct workers *workers)
 {
-    if (!next_class(workers) && !has_turn(&workers->burst))
+    if (!next_in_classes(workers) && !next_in_burst(workers))
         return;
     if (workers->idle > 0)
         pthread_cond_signal(&workers->changed);
@@ -145,35 +175,50 @@ static void call_thread(struct workers *workers)
         (void)start_thread(workers); /* Without a new thread, the work waits for a running one. */
 }
 
-/* It releases the mutex while the work runs. */
-static void run_next(struct workers *workers, struct quota *quota)
+static bool is_unused(const struct share *share)
 {
-    struct seat *seat = CONTAINER_OF(list_pop_front(&quota->turns), struct seat, turn);
+    for (unsigned i = 0; i < 2; i++)
+        if (share->first[i] || share->in_class.running[i] > 0 || share->in_burst.running[i] > 0)
+            return false;
+    return true;
+}
+
+/* It releases the mutex while the work runs. */
+static void run_next(struct workers *workers, struct turn *turn)
+{
+    struct seat *seat = turn->seat;
+    bool is_renewal = turn == &seat->turns[true];
+    struct quota *quota = seat->quota;
     struct share *share = seat->share;
-    struct work *work = share->first;
+    struct work *work = share->first[is_renewal];
     struct work_class *class = &workers->classes[work->may_use_reserve];
 
-    share->first = work->next;
-    seat->running++;
-    quota->running++;
+    list_remove(&turn->link);
+    share->first[is_renewal] = work->next;
+    seat->running[is_renewal]++;
+    quota->running[is_renewal]++;
     if (quota == &class->quota)
         workers->is_reserve_next = !work->may_use_reserve;
+    workers->is_renewal_next = !is_renewal;
     update_turns(share);
     call_thread(workers);
     pthread_mutex_unlock(&workers->mutex);
     work->run(work);
     pthread_mutex_lock(&workers->mutex);
-    quota->running--;
-    seat->running--;
+    quota->running[is_renewal]--;
+    seat->running[is_renewal]--;
     update_turns(share);
-    if (!share->first && share->in_class.running == 0 && share->in_burst.running == 0)
+    if (is_unused(share))
         mem_free(id_map_remove(&class->shares, share->owner));
 }
 
 static void seat_init(struct seat *seat, struct share *share, struct quota *quota)
 {
     *seat = (struct seat){.quota = quota, .share = share};
-    list_init(&seat->turn);
+    for (unsigned i = 0; i < 2; i++) {
+        seat->turns[i].seat = seat;
+        list_init(&seat->turns[i].link);
+    }
 }
 
 static void queue(struct workers *workers, struct work *work)
@@ -189,12 +234,12 @@ static void queue(struct workers *workers, struct work *work)
         id_map_add(&class->shares, work->owner, share);
     }
     work->next = NULL;
-    if (share->first)
-        share->last->next = work;
+    if (share->first[work->is_renewal])
+        share->last[work->is_renewal]->next = work;
     else
-        share->first = work;
-    share->last = work;
-    if (list_is_empty(&workers->burst.turns))
+        share->first[work->is_renewal] = work;
+    share->last[work->is_renewal] = work;
+    if (list_is_empty(&workers->burst.turns[false]) && list_is_empty(&workers->burst.turns[true]))
         workers->burst_due_ns = clock_mono_ns() + BURST_DELAY_NS;
     update_turns(share);
     call_thread(workers);
@@ -204,7 +249,7 @@ static void queue(struct workers *workers, struct work *work)
 static bool await_work(struct workers *workers, uint64_t now_ns)
 {
     bool is_extra = workers->count > workers->limits.most;
-    bool awaits_burst = has_turn(&workers->burst);
+    bool awaits_burst = next_in_burst(workers) != NULL;
 
     if (workers->stops || (is_extra && !awaits_burst && now_ns >= workers->burst_over_ns))
         return false;
@@ -231,9 +276,9 @@ static void *run(void *arg)
     workers->idle--;
     for (;;) {
         uint64_t now_ns = clock_mono_ns();
-        struct quota *quota = next_quota(workers, now_ns);
-        if (quota)
-            run_next(workers, quota);
+        struct turn *turn = next_turn(workers, now_ns);
+        if (turn)
+            run_next(workers, turn);
         else if (!await_work(workers, now_ns))
             break;
     }
@@ -252,7 +297,8 @@ static void *run(void *arg)
 static void quota_init(struct quota *quota, uint32_t most, uint32_t most_of_owner)
 {
     *quota = (struct quota){.most = most, .most_of_owner = most_of_owner};
-    list_init(&quota->turns);
+    list_init(&quota->turns[false]);
+    list_init(&quota->turns[true]);
 }
 
 struct workers *workers_new(struct workers_limits limits)

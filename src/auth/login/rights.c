@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/call.h"
+#include "io/shard.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -20,6 +21,10 @@
 #define REFUSAL_MS 1000U
 /* A backend that takes this long to give no answer hangs. */
 #define SILENCE_MS 1000U
+/* A backend that was slow before gets so many times as long, so that its clients go on waiting for each answer. */
+#define SLOWNESS_FACTOR 4U
+/* So often an inquiry that waits for renewals looks whether the backend is silent. */
+#define LOOK_MS 250U
 /* A permission that the login has not needed for this long does not outlast an outage. */
 #define IN_USE_MS 60000U
 /* A renewal that has waited this long for a worker is put off, so that its client can go on. */
@@ -61,6 +66,10 @@ struct rights {
     uint64_t opened;               /* questions so far */
     uint64_t answered;
     uint64_t last_retry;      /* the number of the newest question that no inquiry waits for */
+    uint64_t last_new;        /* the number of the newest question that renews no permission */
+    uint64_t waits_since_ms;  /* for a worker, or with `is_asking` for the backend */
+    uint64_t slowest_ms;      /* how long recent answers have taken at most */
+    bool is_asking;           /* a request is under way */
     uint64_t silent_until_ms; /* the backend hangs, and is not asked until then */
     uint64_t outage_ms;       /* when the last request met an outage; 0 if it was answered */
     bool hangs;               /* the last request that was sent got no answer for long */
@@ -225,6 +234,8 @@ static void open_again(struct rights *rights, struct kept *kept)
         rights->open = kept;
     rights->last_open = kept;
     rights->opened++;
+    if (!kept->is_granted)
+        rights->last_new = rights->opened;
 }
 
 /* ---- asking ---- */
@@ -269,8 +280,36 @@ static bool is_in_outage(const struct rights *rights, uint64_t now_ms)
            (now_ms - rights->outage_ms < RIGHTS_KEEP_MS || rights->answered < rights->last_retry);
 }
 
+/* Returns whether the backend seems to hang, before a timeout proves it. A login that waits for a worker can only go by
+ * the answers that others get. Under the mutex. */
+static bool is_silent(const struct rights *rights, uint64_t now_ms)
+{
+    uint64_t since_ms = rights->waits_since_ms;
+
+    if (rights->is_doubted || (!rights->is_asking && !rights->is_at_work))
+        return false;
+    if (!rights->is_asking)
+        since_ms = MAX(since_ms, atomic_load(&rights->backend->answered_ms));
+    return now_ms >= since_ms + MAX((uint64_t)SILENCE_MS, SLOWNESS_FACTOR * rights->slowest_ms);
+}
+
+static bool is_renewal_next(const struct rights *rights)
+{
+    return rights->open && rights->open->is_granted;
+}
+
+/* The caller must put the work, once it has released the mutex. Under the mutex. */
+static void prepare_work(struct rights *rights)
+{
+    rights->is_at_work = true;
+    rights->work.is_renewal = is_renewal_next(rights);
+    if (!rights->is_asking)
+        rights->waits_since_ms = clock_mono_ms();
+}
+
 /* Opens the question again if its answer is too old. The client does not wait for a retry that follows an outage closely,
- * because a backend that hangs would stall it for one timeout after the other. Under the mutex. */
+ * because a backend that hangs would stall it for one timeout after the other. Nor does it wait for a renewal while the backend
+ * is silent, but any answer ends that. Under the mutex. */
 static enum verdict use(struct rights *rights, struct kept *kept)
 {
     uint64_t now_ms = clock_mono_ms();
@@ -283,7 +322,12 @@ static enum verdict use(struct rights *rights, struct kept *kept)
             rights->last_retry = rights->opened;
     }
     kept->used_ms = now_ms;
-    return kept->is_stale && !rights->is_doubted ? VERDICT_YES : kept->verdict;
+    if (kept->is_stale && !rights->is_doubted)
+        return VERDICT_YES;
+    if (kept->verdict != VERDICT_UNKNOWN || !kept->is_granted || !is_silent(rights, now_ms))
+        return kept->verdict;
+    rights->last_retry = rights->opened;
+    return VERDICT_YES;
 }
 
 enum verdict rights_ask(struct rights *rights, const struct question *question)
@@ -303,7 +347,8 @@ enum verdict rights_ask(struct rights *rights, const struct question *question)
     verdict = use(rights, kept);
     rights->last_asked = kept;
     begins = rights->answered < rights->last_retry && !rights->is_at_work;
-    rights->is_at_work |= begins;
+    if (begins)
+        prepare_work(rights);
     pthread_mutex_unlock(&rights->mutex);
     if (begins)
         workers_put(rights_ref(rights)->backend->workers, &rights->work);
@@ -362,6 +407,20 @@ static void take_answer(struct rights *rights, struct kept *kept, const struct a
     rights->outage_ms = answer->is_outage ? kept->answered_ms : 0;
 }
 
+/* The request that began then has ended. Under the mutex. */
+static void note_duration(struct rights *rights, const struct answer *answer, uint64_t began_ms)
+{
+    uint64_t now_ms = clock_mono_ms();
+
+    rights->hangs = answer->is_outage && now_ms - began_ms >= SILENCE_MS;
+    if (rights->hangs)
+        rights->silent_until_ms = now_ms + REFUSAL_MS;
+    if (answer->is_outage)
+        return;
+    rights->slowest_ms = MAX(now_ms - began_ms, rights->slowest_ms - rights->slowest_ms / 8);
+    atomic_store(&rights->backend->answered_ms, now_ms);
+}
+
 /* Returns why the backend is not asked this question, or NULL. A retry that holds up nobody is sent even after another question
  * has hung, or that one could hide a denial for ever. Under the mutex. */
 static const char *reason_to_skip(const struct rights *rights, const struct kept *kept,
@@ -406,6 +465,10 @@ static bool answer_one(struct rights *rights, bool is_awaited)
         bool is_probe = kept->is_stale && rights->hangs;
         bool is_sent;
 
+        /* A client that went on while it waited for a worker is not stopped by the start of its request. */
+        if (!is_silent(rights, began_ms))
+            rights->waits_since_ms = began_ms;
+        rights->is_asking = true;
         rights->open = kept->opened;
         pthread_mutex_unlock(&rights->mutex);
         is_sent = !reason && ask_backend(rights, kept, is_probe, &answer);
@@ -416,9 +479,9 @@ static bool answer_one(struct rights *rights, bool is_awaited)
         pthread_mutex_lock(&rights->mutex);
         take_answer(rights, kept, &answer, began_ms);
         if (is_sent)
-            rights->hangs = answer.is_outage && kept->answered_ms - began_ms >= SILENCE_MS;
-        if (is_sent && rights->hangs)
-            rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;
+            note_duration(rights, &answer, began_ms);
+        rights->is_asking = false;
+        rights->waits_since_ms = kept->answered_ms;
         is_stale = kept->is_stale;
         rights->answered++;
     }
@@ -521,7 +584,9 @@ void rights_answer(struct rights *rights, const struct question *question, enum 
 struct inquiry {
     struct inquiry *next; /* that waits */
     uint64_t began_ms;
-    uint64_t last; /* the number of the newest question that it waits for */
+    uint64_t last;      /* the number of the newest question that it waits for */
+    uint64_t last_new;  /* rights.last_new at its start */
+    struct timer timer; /* the shard's */
     struct call call;
     _Atomic uint32_t refs;
     struct rights *rights;
@@ -548,7 +613,7 @@ static void tell(struct call *call, struct shard *here)
     struct inquiry *inquiry = CONTAINER_OF(call, struct inquiry, call);
     void (*done)(void *context) = inquiry->done;
 
-    (void)here;
+    timer_stop(&here->timers, &inquiry->timer);
     if (done) {
         inquiry->done = NULL;
         done(inquiry->context);
@@ -576,6 +641,7 @@ static bool tell_ready(struct rights *rights)
         call_start(&first->call, first->shard, tell);
     }
     goes_on = rights->is_at_work = first != NULL || rights->answered < rights->last_retry;
+    rights->work.is_renewal = is_renewal_next(rights);
     pthread_mutex_unlock(&rights->mutex);
     return goes_on;
 }
@@ -598,6 +664,44 @@ static void find_out(struct work *work)
         rights_unref(rights);
 }
 
+/* Returns false if a worker has taken it already. Under the mutex. */
+static bool stop_waiting(struct rights *rights, const struct inquiry *inquiry)
+{
+    struct inquiry *before = NULL;
+
+    for (struct inquiry **at = &rights->waiting; *at; before = *at, at = &before->next) {
+        if (*at != inquiry)
+            continue;
+        *at = inquiry->next;
+        if (rights->last_waiting == inquiry)
+            rights->last_waiting = before;
+        return true;
+    }
+    return false;
+}
+
+/* An inquiry ends early if the backend is silent and only renewals are left, because its client keeps those permissions
+ * meanwhile. The worker goes on with them. */
+static void look_for_silence(struct timer *timer)
+{
+    struct inquiry *inquiry = CONTAINER_OF(timer, struct inquiry, timer);
+    struct rights *rights = inquiry->rights;
+    bool ends;
+
+    pthread_mutex_lock(&rights->mutex);
+    ends = rights->answered >= inquiry->last_new && is_silent(rights, clock_mono_ms()) &&
+           stop_waiting(rights, inquiry);
+    if (ends) {
+        rights->last_retry = MAX(rights->last_retry, inquiry->last);
+        renew(rights, inquiry->began_ms);
+    }
+    pthread_mutex_unlock(&rights->mutex);
+    if (ends)
+        call_start(&inquiry->call, inquiry->shard, tell);
+    else
+        timer_start(&inquiry->shard->timers, timer, inquiry->shard->now_ms + LOOK_MS);
+}
+
 /* Behind those that wait. */
 static void wait_for_answers(struct rights *rights, struct inquiry *inquiry)
 {
@@ -605,13 +709,15 @@ static void wait_for_answers(struct rights *rights, struct inquiry *inquiry)
 
     pthread_mutex_lock(&rights->mutex);
     inquiry->last = rights->opened;
+    inquiry->last_new = rights->last_new;
     if (rights->waiting)
         rights->last_waiting->next = inquiry;
     else
         rights->waiting = inquiry;
     rights->last_waiting = inquiry;
     begins = !rights->is_at_work;
-    rights->is_at_work = true;
+    if (begins)
+        prepare_work(rights);
     pthread_mutex_unlock(&rights->mutex);
     if (begins)
         workers_put(rights_ref(rights)->backend->workers, &rights->work);
@@ -629,12 +735,16 @@ struct inquiry *inquiry_start(struct rights *rights, struct shard *here,
     inquiry->shard = here;
     inquiry->done = done;
     inquiry->context = context;
+    timer_init(&inquiry->timer, look_for_silence);
     wait_for_answers(rights, inquiry);
+    if (inquiry->last_new < inquiry->last)
+        timer_start(&here->timers, &inquiry->timer, here->now_ms + LOOK_MS);
     return inquiry;
 }
 
 void inquiry_forget(struct inquiry *inquiry)
 {
+    timer_stop(&inquiry->shard->timers, &inquiry->timer);
     inquiry->done = NULL;
     inquiry_unref(inquiry);
 }

@@ -60,7 +60,8 @@ void rights_answer(struct rights *rights, const struct question *question, enum 
 /* Owner: who started it, until `done` or inquiry_forget. */
 struct inquiry;
 
-/* Answer the open questions beside the shards; then `done` is called on `here`, in a later turn. */
+/* Answer the open questions beside the shards; then `done` is called on `here`, in a later turn. That is sooner if the backend
+ * is silent, and rights_ask has a verdict without it. */
 MUST_CHECK struct inquiry *inquiry_start(struct rights *rights, struct shard *here,
                                          void (*done)(void *context), void *context);
 /* `done` is not called any more. Before that, on the same shard. */
