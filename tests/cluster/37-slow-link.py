@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The link to one node is slow: a burst for its replica stops no other queue, and is not refused. timeout: 200
+# The link to one node is slow: a burst for its replica stops no other queue, and is not refused. timeout: 240
 import concurrent.futures
 import os
 import time
@@ -51,6 +51,30 @@ def a_mirrored_queue_waits_for_its_slow_mirror_while_other_queues_deliver():
             eq(consumer.delivery().body, b"%d" % number)
         assert not answers.done()
         eq((answers.result(), count_in_sync("mirrored")), ({"basic.ack"}, 3))
+
+
+@check
+def a_drain_waits_for_the_backlog_of_a_slow_mirror():
+    """The backlog takes longer than a drain and a publisher wait for a new leader. Each confirm brings a new publish."""
+    window, sent, confirmed = 200, 0, 0
+    mirror(a, "drained", sync_mode="automatic")
+    declare("drained", {})
+    with network.slow(c, 2), concurrent.futures.ThreadPoolExecutor(1) as thread, b.visit() as channel:
+        channel.rpc("confirm.select")
+        send(b, "drained", [BODY] * 2)
+        drain = None
+        while confirmed < sent or not drain:
+            if confirmed < window:
+                for sent in range(sent + 1, confirmed + window + 1):
+                    channel.publish("", "drained", BODY, PERSISTENT)
+            drain = drain or thread.submit(a.tool, "drain", tool="rabbitmq-upgrade")
+            answer = channel.wait("basic.ack", "basic.nack", patience=90)
+            eq(answer.name, "basic.ack")
+            confirmed = answer.delivery_tag
+        eq(drain.result()[0], 0)
+        eq(channel.count("drained"), sent + 2)
+    eq(a.tool("revive", tool="rabbitmq-upgrade")[0], 0)
+    eq(count_in_sync("drained"), 3)
 
 
 @check

@@ -9,10 +9,13 @@
 
 /* What is not handed over by then fails over like after a crash. */
 #define HANDOVER_MS 10000U
+/* That time does not run while a slow replica gets its backlog, but a drain ends after this one. */
+#define DRAIN_MAX_MS 150000U
 #define POLL_US 10000U
 
 struct handover_state {
     bool is_under_way;
+    bool is_throttling;
     uint32_t movable;
 };
 
@@ -31,6 +34,7 @@ static void visit(struct call *call, struct shard *shard)
     if (ask->begins)
         replica_host_hand_over(host, ask->is_leaving);
     ask->state->is_under_way |= replica_host_is_handing_over(host);
+    ask->state->is_throttling |= replica_host_is_throttling(host);
     ask->state->movable += replica_host_count_movable(host);
     call_end(call, 0);
 }
@@ -58,6 +62,7 @@ static bool can_move_queues(const struct node *node, bool is_leaving)
 uint32_t replicas_hand_over_all(struct node *node, bool is_leaving)
 {
     uint64_t end_ms = clock_mono_ms() + HANDOVER_MS;
+    const uint64_t latest_ms = clock_mono_ms() + DRAIN_MAX_MS;
     struct handover_state state = {0};
     bool begins = true;
 
@@ -67,6 +72,8 @@ uint32_t replicas_hand_over_all(struct node *node, bool is_leaving)
         state = visit_all(node, begins, is_leaving);
         if (!state.is_under_way && (is_leaving || state.movable == 0))
             return state.movable;
+        if (state.is_throttling && !is_leaving)
+            end_ms = MIN(clock_mono_ms() + HANDOVER_MS, latest_ms);
         begins = !state.is_under_way;
         usleep(POLL_US);
     }

@@ -10,6 +10,10 @@
  * move. Dead letters in flight get their confirms, so that the successor does not send them again. Their target may be a queue
  * that is preparing too, and whose dead letters come here.
  *
+ * All that must be short, because clients wait only so long for a leader. So if a member is behind a slow link, THROTTLING
+ * comes first. The queue serves as usual, until that member has been sent its backlog. Confirms are held back until CLOSED,
+ * or the publishers would replace the backlog as fast as it goes (rule 54).
+ *
  * If the successor falls out of sync meanwhile, or an auto-delete queue loses its last consumer, the leader goes on as before. */
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/lane/dead.h"
@@ -22,6 +26,8 @@
 #define DRAIN_MS 3000U
 /* Dead letters may have to wait for a move of their target. */
 #define DEAD_LETTERS_MS (DRAIN_MS + 1000U)
+/* A backlog that has not gone by then is fed by publishers that do not wait for confirms. */
+#define THROTTLING_MS 120000U
 #define STEP_MS 10U
 /* A copy that still cannot read some messages when the lead comes back keeps it for so long, and then for longer each time. */
 #define UNREADABLE_PAUSE_MS 2000U
@@ -37,6 +43,61 @@ static bool can_lead(const struct leader *leader, uint32_t node)
 static bool keeps_consumers(struct replica_host *host)
 {
     return !host->is_leaving && host->events->has_consumer_claims(host);
+}
+
+static bool is_slow(const struct feed *feed)
+{
+    return host_now(feed->replica->host) < feed->peer->window.slow_until_ms;
+}
+
+static bool needs_slow_member(const struct leader *leader)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (leader->feeds[i]->is_needed && is_slow(leader->feeds[i]))
+            return true;
+    return false;
+}
+
+/* What has been sent fits into the window, and so arrives within about a second. */
+static bool has_backlog(const struct leader *leader)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct feed *feed = leader->feeds[i];
+
+        if (feed->is_needed && feed->state == FEED_MATCHED &&
+            feed->sent_round < leader->replica->round)
+            return true;
+    }
+    return false;
+}
+
+static void begin_preparing(struct leader *leader)
+{
+    dead_hold(leader->replica->queue);
+    leader->handover = HANDOVER_PREPARING;
+    leader->handover_ms = host_now(leader->replica->host);
+}
+
+/* Publishers that have just had their confirms get a moment to show their next backlog. A node that stops cannot wait. */
+static void throttle(struct leader *leader)
+{
+    struct replica_host *host = leader->replica->host;
+    uint64_t waited_ms = host_now(host) - leader->handover_ms;
+
+    if (has_backlog(leader) && waited_ms < THROTTLING_MS && !host->is_leaving)
+        leader->holds_confirms = true;
+    else if (waited_ms >= SILENCE_MS)
+        begin_preparing(leader);
+}
+
+/* The next commit tells of the earlier ones too. Only a commit shows that this leader may still confirm (rule 25). */
+static void release_confirms(struct leader *leader)
+{
+    if (!leader->holds_confirms)
+        return;
+    leader->holds_confirms = false;
+    leader->is_changed = true;
+    replica_mark_dirty(leader->replica);
 }
 
 static bool is_prepared(const struct leader *leader)
@@ -107,6 +168,9 @@ void handover_look(struct leader *leader)
         leader->handover = HANDOVER_NONE;
         leader->must_plan = true;
         dead_release(replica->queue);
+        release_confirms(leader);
+    } else if (leader->handover == HANDOVER_THROTTLING) {
+        throttle(leader);
     } else if (leader->handover == HANDOVER_PREPARING && is_prepared(leader)) {
         leader->handover = HANDOVER_DRAINING;
         leader->must_plan = true;
@@ -115,6 +179,7 @@ void handover_look(struct leader *leader)
         undelivered_send(members_feed(leader, leader->successor));
         leader->is_changed = true;
         replica_mark_dirty(replica);
+        release_confirms(leader);
     } else if (leader->handover == HANDOVER_CLOSED && leader->rounds.count == 0 &&
                !leader->is_changed) {
         propose_successor(leader, members_feed(leader, leader->successor));
@@ -131,9 +196,10 @@ enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
         return REPLICA_IS_LEADER;
     if (!can_lead(leader, node))
         return group_find(&replica->group, node) ? REPLICA_NOT_IN_SYNC : REPLICA_NO_MEMBER;
-    dead_hold(replica->queue);
-    leader->handover = HANDOVER_PREPARING;
+    leader->handover = HANDOVER_THROTTLING;
     leader->handover_ms = host_now(replica->host);
+    if (!needs_slow_member(leader))
+        begin_preparing(leader);
     leader->successor = node;
     leader->must_plan = true;
     replica_mark_dirty(replica);
@@ -160,9 +226,7 @@ static enum fitness fitness_of(struct replica *replica, uint32_t node)
         return FITNESS_NONE;
     if (host->events->is_drained(host, node))
         return host->is_leaving ? FITNESS_DRAINED : FITNESS_NONE;
-    return host_now(host) < members_feed(replica->leader, node)->peer->window.slow_until_ms
-               ? FITNESS_SLOW
-               : FITNESS_GOOD;
+    return is_slow(members_feed(replica->leader, node)) ? FITNESS_SLOW : FITNESS_GOOD;
 }
 
 /* Goes round the group from the index `start`, and returns the first member whose fitness is `least` or better, or NULL. */
@@ -298,6 +362,17 @@ bool replica_host_is_handing_over(const struct replica_host *host)
         const struct replica *replica = CONTAINER_OF(link, struct replica, link);
         const struct leader *leader = replica->queue->state == QUEUE_LIVE ? replica->leader : NULL;
         if (leader && (leader->handover != HANDOVER_NONE || leader->must_plan || replica->proposed))
+            return true;
+    }
+    return false;
+}
+
+bool replica_host_is_throttling(const struct replica_host *host)
+{
+    LIST_FOR_EACH (link, &host->all) {
+        const struct leader *leader = CONTAINER_OF(link, struct replica, link)->leader;
+
+        if (leader && leader->handover == HANDOVER_THROTTLING && leader->holds_confirms)
             return true;
     }
     return false;

@@ -141,6 +141,8 @@ void replica_host_plan_again(struct replica_host *host);
 void replica_host_hand_over(struct replica_host *host, bool is_leaving);
 /* Is any of that still under way? */
 bool replica_host_is_handing_over(const struct replica_host *host);
+/* Returns whether a handover waits for a slow member that is getting its backlog. */
+bool replica_host_is_throttling(const struct replica_host *host);
 /* How many queues are led here although another member could take them? */
 uint32_t replica_host_count_movable(struct replica_host *host);
 /* The shard stops. All that waits for a commit is refused. */

@@ -71,7 +71,7 @@ static bool may_deliver(struct leader *leader)
 {
     const struct replica *replica = leader->replica;
 
-    if (leader->handover != HANDOVER_NONE || leader->wants_end ||
+    if (leader->handover >= HANDOVER_PREPARING || leader->wants_end ||
         leader->committed < leader->purge_round)
         return false;
     if (replica->copy.awaits_claims ||
@@ -347,7 +347,7 @@ static void commit(struct leader *leader)
     leader->is_stuck = false;
     replica->election.tries = 0;
     replace_last_values(leader);
-    tell_clients(replica->queue, round, false);
+    tell_clients(replica->queue, UNLIKELY(leader->holds_confirms) ? 0 : round, false);
 }
 
 struct commit_lag replica_commit_lag(const struct replica *replica)

@@ -139,7 +139,13 @@ struct leader_ending {
 };
 
 /* handover.c draws them. */
-enum handover_step { HANDOVER_NONE, HANDOVER_PREPARING, HANDOVER_DRAINING, HANDOVER_CLOSED };
+enum handover_step {
+    HANDOVER_NONE,
+    HANDOVER_THROTTLING,
+    HANDOVER_PREPARING,
+    HANDOVER_DRAINING,
+    HANDOVER_CLOSED
+};
 
 /* Owner: the replica, for one epoch. Freed by: leader_end. */
 struct leader {
@@ -182,7 +188,8 @@ struct leader {
     struct ring senders;      /* numbered.c */
     enum handover_step handover;
     uint32_t successor;
-    uint64_t handover_ms;
+    uint64_t handover_ms; /* when THROTTLING or PREPARING began */
+    bool holds_confirms;  /* Clients are not told of commits (rule 54). */
     uint32_t feed_count;
     struct feed *feeds[GROUP_MEMBERS_MAX];
     struct lane_pace *paces; /* heap: one for each lane */
