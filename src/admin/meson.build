@@ -110,6 +110,7 @@ sources += files(
   'jobs/backup_watch.c',
   'jobs/backups.c',
   'jobs/job_choice.c',
+  'jobs/job_rewind.c',
   'jobs/job_undo.c',
   'jobs/jobs.c',
   'jobs/orders.c',

@@ -18,6 +18,7 @@ sources += files(
   'control/browse_read.c',
   'control/browse_stream.c',
   'control/draft.c',
+  'control/history_check.c',
   'control/import.c',
   'control/import_pieces.c',
   'control/messages_change.c',

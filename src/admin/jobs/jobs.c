@@ -61,6 +61,7 @@ struct job {
     uint64_t done;
     uint64_t left; /* chosen, but delayed or taken by no queue */
     char reason[REFUSAL_TEXT_MAX];
+    char warning[JOB_WARNING_MAX]; /* of the order, or of a rewind's check */
     struct drop_risk risk;
 };
 
@@ -146,26 +147,14 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 
 /* ---- as JSON ---- */
 
-/* Each replica keeps only the history that it saw, so another node may have what this one lacks. */
-static bool is_empty_rewind_in_cluster(const struct job *job)
-{
-    return job->choice.action == JOB_REWIND && job->node->agreed && job->state == JOB_IS_DONE &&
-           job->done == 0 && job->left == 0;
-}
-
-/* Joins the warning that the order came with, if any, and that of a target which may drop messages. */
+/* Joins the job's own warning, if any, and that of a target which may drop messages. */
 static json_t *describe_warning(const struct job *job)
 {
-    const char *given = json_string_in(job->order, "warning");
     char text[JOB_WARNING_MAX + sizeof job->risk.queue + 100];
 
-    if (is_empty_rewind_in_cluster(job))
-        return json_string("the queue's leader has no such messages. If its node was down or had "
-                           "no replica at that time, move the lead to an older replica with "
-                           "transfer_leadership, and try again");
     if (job->risk.kind == DROPS_NOTHING)
-        return json_string(given);
-    (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", given, *given ? "; " : "",
+        return json_of_text(str_from_c(job->warning));
+    (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", job->warning, *job->warning ? "; " : "",
                    job->risk.queue, drop_risk_text(&job->risk));
     return json_of_text(str_from_c(text));
 }
@@ -462,6 +451,16 @@ static int check_destination(const struct job *job, struct refusal *refusal)
     return rc;
 }
 
+static void check_history(struct job *job)
+{
+    char warning[JOB_WARNING_MAX];
+
+    job_check_history(job->node, job->program, job->order, warning);
+    pthread_mutex_lock(&job->jobs->mutex);
+    (void)snprintf(job->warning, sizeof job->warning, "%s", warning);
+    pthread_mutex_unlock(&job->jobs->mutex);
+}
+
 static int work(struct job *job, struct refusal *refusal)
 {
     struct browsing browsing;
@@ -473,6 +472,8 @@ static int work(struct job *job, struct refusal *refusal)
     browsing.body_max = job_body_max(&job->choice);
     if (rc == 0 && job->choice.action == JOB_UNDO)
         rc = job_begin_undo(job->node, job->order, &browsing.queue);
+    if (rc == 0 && job->choice.action == JOB_REWIND)
+        check_history(job);
     while (rc == 0 && !browsing.is_over && wait_until(job, 0) && has_rights(job)) {
         rc = browse_next(&browsing);
         if (rc == 0)
@@ -569,6 +570,7 @@ static struct job *make_job(struct jobs *jobs, struct node *node, const struct c
     job->choice =
         (struct job_choice){action, job->order, json_text(json_object_get(job->order, "queue"))};
     job->rate = (uint64_t)json_integer_value(json_object_get(order, "rate"));
+    (void)snprintf(job->warning, sizeof job->warning, "%s", json_string_in(order, "warning"));
     return job;
 }
 

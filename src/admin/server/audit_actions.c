@@ -187,6 +187,7 @@ static const struct audit_action actions[] = {
     {"POST", "/api/cluster/admit", .name = NULL},
     {"POST", "/api/cluster/dismiss", .name = NULL},
     {"POST", "/api/cluster/force", .name = NULL},
+    {"POST", "/api/cluster/history", .name = NULL},
     {"POST", "/api/node/checkpoint", .name = NULL},
     {"POST", "/api/node/store-transient", .name = NULL},
     {"POST", "/api/node/replica-orders", .name = NULL},

@@ -345,12 +345,6 @@ void feed_send_seal(struct feed *feed)
                                           .value = feed->sent_round});
 }
 
-static bool is_empty(const struct queue *queue)
-{
-    struct queue_counts counts = queue_count(queue);
-    return counts.ready + counts.unacked + counts.dead + counts.delayed == 0;
-}
-
 /* Consumers of a quorum queue can free no disk space while it has no majority. */
 static bool lacks_majority(const struct replica *replica)
 {
@@ -371,7 +365,7 @@ static bool waits_for_disk_space(const struct feed *feed)
 
     if (!host->events->has_disk_alarm(host, feed->peer->node) || lacks_majority(feed->replica))
         return false;
-    if (!is_empty(feed->replica->queue))
+    if (replica_count_messages(feed->replica) > 0)
         log_warn_rarely(
             "a replica is paused by the disk alarm; it catches up when the alarm clears",
             QUEUE_FORMAT, QUEUE_ARG(feed->replica));
@@ -528,8 +522,8 @@ struct feed *feed_new(struct replica *replica, uint32_t node)
     feed->replica = replica;
     feed->lanes = mem_alloc_zero(lanes_size(replica));
     feed->peer = host_peer(replica->host, node);
-    feed->may_sync =
-        feed->peer->reach == REACH_UP && (replica->leader->is_new || is_empty(replica->queue));
+    feed->may_sync = feed->peer->reach == REACH_UP &&
+                     (replica->leader->is_new || replica_count_messages(replica) == 0);
     list_init(&feed->waiting);
     return feed;
 }

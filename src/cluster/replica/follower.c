@@ -98,6 +98,7 @@ void follower_describe(struct replica *replica)
     uint8_t old = replica->may_be_old ? NOTE_MAY_BE_OLD : 0;
     const struct lane *lane;
 
+    replica->following.messages = replica_count_messages(replica);
     history_describe(replica);
     for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
         describe_lane(replica, lane);
@@ -237,16 +238,25 @@ static COLD void on_annotate(struct replica *replica, struct lane *lane,
             replica->host->events->has_disk_alarm(replica->host, replica->host->node));
 }
 
+/* The drops before a CUT are of messages that were settled without this copy. */
+static COLD void on_cut(struct replica *replica, struct lane *lane, const struct replica_note *note)
+{
+    if (replica_count_messages(replica) != replica->following.messages)
+        replica_note_missed_acks(replica);
+    lane_copy_cut(lane, note->first); /* rule 7 */
+    replica->following.messages = replica_count_messages(replica);
+    if (lane->keys && OBEYS(replica, RULE_STALEID)) { /* rule 61 */
+        lane_forget_ids(lane, lane_copy_position(lane, note->value));
+        lane_forget_transient_ids(lane, lane_copy_position(lane, note->end));
+    }
+    history_begin_empty(replica);
+}
+
 static void obey(struct replica *replica, struct lane *lane, const struct replica_note *note)
 {
     switch (note->kind) {
     case NOTE_CUT:
-        lane_copy_cut(lane, note->first);                 /* rule 7 */
-        if (lane->keys && OBEYS(replica, RULE_STALEID)) { /* rule 61 */
-            lane_forget_ids(lane, lane_copy_position(lane, note->value));
-            lane_forget_transient_ids(lane, lane_copy_position(lane, note->end));
-        }
-        history_begin_empty(replica);
+        on_cut(replica, lane, note);
         break;
     case NOTE_DROP:
         on_drop(lane, note);

@@ -67,12 +67,13 @@ static uint64_t find_common(const struct comparison *c)
 /* No earlier leader has settled a message of this term. A crash between a delay and its message leaves such a hole. */
 static void on_hole(struct comparison *c, uint64_t first, uint64_t end)
 {
-    if (c->takes_holes && first < spans_last(&c->lane->spans)->first)
-        lane_copy_edit(c->lane,
-                       &(struct lane_edit){LANE_DROPPED, lane_copy_position(c->lane, first),
-                                           lane_copy_position(c->lane, end), 0});
-    else
+    if (!c->takes_holes || first >= spans_last(&c->lane->spans)->first) {
         c->first_hole = MIN(c->first_hole, first);
+        return;
+    }
+    lane_copy_edit(c->lane, &(struct lane_edit){LANE_DROPPED, lane_copy_position(c->lane, first),
+                                                lane_copy_position(c->lane, end), 0});
+    replica_note_missed_acks(c->feed->replica);
 }
 
 static void on_surplus(struct comparison *c, uint64_t first, uint64_t end)

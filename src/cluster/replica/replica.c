@@ -2,6 +2,7 @@
 /* The life of a replica: it learns of groups and epochs, and leads or follows as they say. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/features/past.h"
 #include "core/queue/lane/keys.h"
 
 /* A proposal whose outcome is open is sent again after this time. */
@@ -40,6 +41,51 @@ lsn_t replica_sync_log(struct replica *replica)
 {
     struct stage *stage = replica->host->queues->stage;
     return replica->queue->settings.durable && stage_keeps(stage) ? stage_all(stage) : 0;
+}
+
+/* ---- what a rewind finds here ---- */
+
+void replica_note_missed_acks(struct replica *replica)
+{
+    replica->missed_acks_s = past_now_s(replica->host->queues);
+}
+
+bool replica_has_acks_since(const struct replica *replica, uint32_t from_s)
+{
+    return group_copy_of(&replica->group, replica->host->node) != 0 &&
+           (replica->missed_acks_s == 0 || replica->missed_acks_s < from_s);
+}
+
+uint64_t replica_count_messages(const struct replica *replica)
+{
+    struct queue_counts counts = queue_count(replica->queue);
+
+    return counts.ready + counts.unacked + counts.dead + counts.delayed;
+}
+
+/* This holds for the first members of a new queue, which join it after its first publishes. */
+static bool has_every_sequence(const struct replica *replica)
+{
+    uint64_t sequences = 0;
+    const struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
+        sequences += lane_copy_end(lane);
+    return sequences ==
+           replica_count_messages(replica) + queue_past_totals(replica->queue, PAST_ACKED).count;
+}
+
+/* A copy that catches up gets no messages that are gone. */
+static void note_own_membership(struct replica *replica, const struct replica_group *next)
+{
+    uint32_t node = replica->host->node;
+
+    if (!group_find(&replica->group, node) && group_find(next, node) &&
+        (replica->group.revision != 0 || replica->queue->copy_id == 0))
+        replica->added_s = past_now_s(replica->host->queues);
+    if (group_copy_of(&replica->group, node) == 0 && group_copy_of(next, node) != 0 &&
+        !has_every_sequence(replica))
+        replica_note_missed_acks(replica);
 }
 
 /* ---- proposals ---- */
@@ -180,6 +226,7 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
     if (group_copy_of(&replica->group, replica->host->node) ==
         0) /* rule 43: it may have missed marks */
         replica->delivered_epoch = MAX(replica->delivered_epoch, replica->group.epoch);
+    note_own_membership(replica, group);
     replica->group = *group;
     replica->group_ms = host_now(replica->host);
     if (group->has_expired || !names_this_run(replica, group))

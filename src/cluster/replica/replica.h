@@ -52,6 +52,7 @@ struct replica {
         uint32_t feed;
         uint64_t revision;        /* of that HELLO */
         struct history_gap gap;   /* what NOTE_UNWITNESSED has said about the next one */
+        uint64_t messages;        /* so many it had, as far as the comparison has come */
         uint32_t rescued_epoch;   /* NOTE_HAS_RESCUED holds for the leader of this epoch */
         uint64_t due_ms;          /* the next message is held until then; 0: it is not */
         struct receipt announced; /* for the messages that come next ... */
@@ -71,6 +72,9 @@ struct replica {
         uint64_t due_ms; /* when it asks to lead; 0: there is a leader */
         uint32_t tries;  /* since the queue last worked */
     } election;
+    /* Seconds of the wall clock. A start sets the first, unless nothing is missing, and forgets the second. */
+    uint32_t missed_acks_s;   /* until then, its history for rewinds may lack messages; 0: never */
+    uint32_t added_s;         /* when it became a member; 0: before its node started */
     uint32_t delivered_epoch; /* the last whose leader may have delivered, as far as it knows */
     struct {
         uint32_t epoch; /* the newest whose leader has asked for this node's claims */
@@ -103,6 +107,9 @@ bool replica_may_lack_transient(const struct replica *replica);
 /* Rule 60: returns true only if this replica has every confirmed message that was not dropped. `synced_copy` is
  * group_copy_of for this node, in the newest group. */
 bool replica_has_all(const struct replica *replica, uint64_t synced_copy);
+
+/* Returns whether this replica has seen every acknowledgement from that second on, so that a rewind finds them here. */
+bool replica_has_acks_since(const struct replica *replica, uint32_t from_s);
 
 /* What the cluster has agreed on. An older or equal revision is ignored; revisions may be left out. */
 void replica_set_group(struct replica *replica, const struct replica_group *group);

@@ -263,6 +263,10 @@ void window_note_ack(struct replica_peer *peer, uint64_t bytes, uint64_t now_ms)
 /* ---- replica.c ---- */
 
 void replica_look(struct replica *replica);
+/* It has dropped messages that may have been acknowledged, and has not kept them for a rewind. */
+void replica_note_missed_acks(struct replica *replica);
+/* Returns the number of messages in any state, without retired ones. */
+uint64_t replica_count_messages(const struct replica *replica);
 void replica_look_in(struct replica *replica, uint64_t ms);
 void replica_send(struct replica *replica, uint32_t node, struct replica_note note);
 /* Ask for `next` in place of the present group. There must be no other open proposal. */

@@ -348,6 +348,16 @@ static void rewind_queue(struct request *request)
     json_decref(order);
 }
 
+static void compare_history(struct request *request)
+{
+    json_t *answer = job_compare_history(request->node, request->body);
+
+    if (answer)
+        request_answer(request, answer);
+    else
+        request_end(request, ERR_NOT_FOUND);
+}
+
 /* All is checked first, so that a refusal leaves no queue behind. */
 static int declare_fork(const struct request *request, const json_t *order, uint16_t shard,
                         struct refusal *refusal)
@@ -506,6 +516,8 @@ static const struct admin_operation rewind_operations[] = {
     ROUTE("POST", "/api/queues/*/*/rewind", rewind_queue, FOR_MANAGEMENT,
           .help = "deliver acknowledged messages again: {\"from\": 1769855400, \"to\": 1769856300}",
           .vhost = 1, .is_parallel = true, .reach = REACH_HOME, .needs_leader = true),
+    ROUTE("POST", JOB_HISTORY_PATH, compare_history, FOR_TOOLS, .is_parallel = true,
+          .only_reads = true),
 };
 const struct route_table rewind_routes = ROUTE_TABLE(rewind_operations);
 
