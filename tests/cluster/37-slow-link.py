@@ -55,7 +55,7 @@ def a_mirrored_queue_waits_for_its_slow_mirror_while_other_queues_deliver():
 
 @check
 def a_drain_waits_for_the_backlog_of_a_slow_mirror():
-    """The backlog takes longer than a drain and a publisher wait for a new leader. Each confirm brings a new publish."""
+    """The backlog takes longer than a drain or a publisher waits for a new leader. Confirms bring new publishes."""
     window, sent, confirmed = 200, 0, 0
     mirror(a, "drained", sync_mode="automatic")
     declare("drained", {})

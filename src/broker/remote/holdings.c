@@ -417,13 +417,13 @@ void holding_adopt(struct session *session, const struct ledger_run *run, struct
         return;
     subscription = subscriptions_find_consumer(session, run->queue, run->consumer);
     holding = subscription ? holding_of(subscription) : NULL;
-    if (!holding || !is_at_leader(holding, run->queue, name.epoch))
+    if (holding && is_at_leader(holding, run->queue, name.epoch))
+        subscription->delivered = name; /* A single active consumer keeps its place by this. */
+    else
         holding = holding_of_gets(session, run->queue, name.epoch);
     delivery = add_delivery(holding, name, run->position, false);
     delivery->has_consumer = holding->subscription != NULL;
     id_map_add(&session->holdings->by_tag, run->tag, delivery);
-    if (delivery->has_consumer)
-        subscription->delivered = name; /* A single active consumer keeps its place by this. */
 }
 
 bool holdings_locate(const struct session *session, struct ledger_run *delivery)

@@ -50,8 +50,10 @@ static bool find_sequence(const struct session_walk *walk, const struct ledger_r
                                                       : delivery->queue.incarnation};
     const struct delivery_name *found;
 
-    if (is_far != naming->is_of_link ||
-        (is_far && peer_home(node, delivery->queue.slot) != naming->home))
+    if (is_far != naming->is_of_link)
+        return false;
+    if (is_far && (delivery->queue.slot >= PEERS_MAX ||
+                   peer_home(node, delivery->queue.slot) != naming->home))
         return false;
     found = bsearch(&wanted, naming->names, naming->count, sizeof wanted, compare_ids);
     if (found)
