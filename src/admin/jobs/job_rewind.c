@@ -129,8 +129,8 @@ static void ask_others(struct node *node, const struct program_access *program, 
     json_t *question = write_question(order, check);
     json_t *answers = json_array_size(names) == 0
                           ? NULL
-                          : program->send_to_each(program->program, names, "POST", JOB_HISTORY_PATH,
-                                                  question, ANSWER_MS);
+                          : program->send_to_each(program->program, names, "POST",
+                                                  "/api/cluster/history", question, ANSWER_MS);
 
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));

@@ -114,13 +114,11 @@ struct queue_scope job_scope(const struct job_choice *choice);
 
 /* ---- job_rewind.c ---- */
 
-/* The route by which a leader's node asks the others. */
-#define JOB_HISTORY_PATH "/api/cluster/history"
-
 /* Writes why the rewind of `order` may lack messages and what to do, or "" if it is complete. It may wait for other nodes. */
 void job_check_history(struct node *node, const struct program_access *program, const json_t *order,
                        char warning[JOB_WARNING_MAX]);
-/* Answers that route. The answer is the caller's. NULL: this node has no such replica, or the question is malformed. */
+/* Answers the question that this asks of another node. The answer is the caller's.
+ * NULL: this node has no such replica, or the question is malformed. */
 json_t *job_compare_history(struct node *node, const json_t *question);
 
 /* ---- job_undo.c. Errors: those of undo_list ---- */

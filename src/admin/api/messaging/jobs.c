@@ -516,7 +516,7 @@ static const struct admin_operation rewind_operations[] = {
     ROUTE("POST", "/api/queues/*/*/rewind", rewind_queue, FOR_MANAGEMENT,
           .help = "deliver acknowledged messages again: {\"from\": 1769855400, \"to\": 1769856300}",
           .vhost = 1, .is_parallel = true, .reach = REACH_HOME, .needs_leader = true),
-    ROUTE("POST", JOB_HISTORY_PATH, compare_history, FOR_TOOLS, .is_parallel = true,
+    ROUTE("POST", "/api/cluster/history", compare_history, FOR_TOOLS, .is_parallel = true,
           .only_reads = true),
 };
 const struct route_table rewind_routes = ROUTE_TABLE(rewind_operations);
