@@ -13,7 +13,7 @@ if not TOKKI:
 ADMIN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/admin")
 # All routes that are no GET and still have no record. A new one needs a reason to stand here.
 CHANGE_NOTHING = r"(/api)?/login|.*/preview|/api/exchanges/\*/\*/(route|publish)"
-BETWEEN_NODES = r"/api/backup/part.*|/api/cluster/(admit|dismiss|force)|/api/node/(checkpoint|replica-orders)"
+BETWEEN_NODES = r"/api/backup/part.*|/api/cluster/(admit|dismiss|force|history)|/api/node/(checkpoint|replica-orders)"
 BETWEEN_NODES += "|/api/node/store-transient"
 READS = r".*/browse|/api/definitions.*|/api/all-configuration|/api/biography/.*|/api/trace-files/(node/\*/)?\*"
 READS += r"|.*/delayed|.*/dead-letter-reasons"
