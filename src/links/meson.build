@@ -85,6 +85,7 @@ sources += files(
   'run/topology_route.c',
   'run/unbindings.c',
   'run/upstream_claim.c',
+  'run/upstream_mark.c',
   'run/upstream_queue.c',
   'run/vouchers.c',
   'run/wind_down.c',

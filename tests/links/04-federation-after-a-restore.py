@@ -93,6 +93,26 @@ def a_renamed_copy_leaves_the_backlog_to_its_original():
 
 
 @check
+def a_copy_that_ends_its_link_leaves_the_queue_to_its_original():
+    with Node("old") as old, Node("old", starts=False) as restored, Node("clone", starts=False) as clone:
+        up, down = federate(old)
+        (queue,) = up.names("queues")
+        back_up(old, path := os.path.join(old.directory, "backup"))
+        old.halt()
+        ctl(restored.data, "restore", path)
+        shutil.copytree(old.data, clone.data, dirs_exist_ok=True)
+        clone.configure(f"cluster_name = {old.name}")
+        for copy in restored, clone:
+            copy.start()
+            site = links.Site(copy, down.vhost)
+            site.links(1)
+            site.api.delete(f"/policies/{site.vhost}/federate")
+            until(lambda: b"with the same name has used it" in copy.log() or not up.names("queues"), "the cleanup")
+            eq(up.names("queues"), [queue])
+            copy.halt()
+
+
+@check
 def a_promoted_standby():
     with tempfile.TemporaryDirectory() as place:
         old = enable_federation(Site(place=place, starts=False))

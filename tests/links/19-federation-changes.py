@@ -294,7 +294,7 @@ def but_leaves_the_old_one_to_a_cluster_that_keeps_the_name():
         twin.links(1)
         up.fill("k", numbers(20), "x")
         eq(down.bodies("out", 20), numbers(20))
-        until(lambda: b"is left to its other consumer" in broker.log(), "the warning", 3 * SLOW)
+        until(lambda: b"is left to another cluster" in broker.log(), "the warning", 3 * SLOW)
         eq(twin.bodies("out", 20), numbers(20))
         until(lambda: "former" not in twin.claim(link), "the claim without the old queue")
         eq(ours.halt(), [])
@@ -305,6 +305,38 @@ def but_leaves_the_old_one_to_a_cluster_that_keeps_the_name():
         ours.start()
         eq(down.bodies("out", 20), numbers(20))
     down.api.delete(f"/vhosts/{down.vhost}")
+
+
+@check
+def also_while_that_cluster_is_disconnected_and_the_last_one_deletes_the_queue():
+    with start_ours() as broker:
+        for ending in "policy", "rename", "rename after a restart":
+            ctl(broker, "set_cluster_name", "ours")
+            up, down, cable = restricted()
+            name, twin, its_cable = name_for(down), listen(Site(broker, down.vhost)), Cable(other.port)
+            has_left = lambda: re.search(f"'{name}' (stays|is left)".encode(), broker.log())
+            with cable.unplugged():
+                twin.set("federation-upstream", "up", uri=up.uri_at(its_cable.port))
+                twin.federate("^x$")
+                twin.await_claims()
+                with its_cable.unplugged():
+                    until(lambda: up.consumers(name) == 0)
+                    up.fill("k", numbers(20), "x")
+                    if ending == "rename after a restart":
+                        eq(broker.halt(), [])
+                        broker.start()
+                    if ending == "policy":
+                        twin.api.delete(f"/policies/{twin.vhost}/federate")
+                        twin.links(0)
+                    else:
+                        ctl(broker, "set_cluster_name", "twin")
+                until(lambda: has_left() or name not in upstream_queues(up), "the twin's decision", 3 * SLOW)
+                eq(up.ch.count(name), 20, ending)
+            eq(down.bodies("out", 20), numbers(20))
+            for site in twin, down:
+                site.api.delete(f"/vhosts/{site.vhost}")
+            leaves_nothing(up)
+            eq([exchange for exchange in up.names("exchanges") if exchange.startswith("federation")], [])
 
 
 @check

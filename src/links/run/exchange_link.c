@@ -18,10 +18,13 @@
 #include "links/run/former_queue.h"
 #include "links/run/host.h"
 #include "links/run/queue_cleanup.h"
+#include "links/run/upstream_mark.h"
 
 #include <stdio.h>
 
 #define CHECK_MS 30000U
+#define IDENTITY_POLL_MS 10U
+#define IDENTITY_PATIENCE_MS 3000U
 
 static const struct exchange *find_exchange(const struct bridge *bridge)
 {
@@ -122,6 +125,9 @@ static void bind_and_consume(void *context, const struct end_reply *reply)
                                          .exchange = str_from_c(self->collector)};
 
     (void)reply;
+    upstream_mark_add(upstream, self->queue.bound);
+    if (self->queue.is_renamed)
+        upstream_mark_add(upstream, self->queue.former);
     if (self->queue.former[0] != '\0')
         mirror_bindings(bridge);
     end_ask(upstream, AMQP_QUEUE_BIND, &bind, NULL);
@@ -266,6 +272,23 @@ static void prepare(struct bridge *bridge)
     upstream_queue_name(bridge, take_lock);
 }
 
+/* A link needs the cluster's identity for its mark. A cluster without a majority cannot store one, and its link then runs
+ * without a mark until it reconnects. */
+static uint32_t await_identity(struct bridge *bridge)
+{
+    struct exchange_link *self = exchange_link_of(bridge);
+    const struct broker_shard *broker = bridge_broker(bridge);
+    char text[UPSTREAM_CLAIM_ID_BYTES];
+
+    if (self->identity_due_ms == 0 && upstream_claim_create_identity(bridge->host))
+        self->identity_due_ms = broker->shard->now_ms + IDENTITY_PATIENCE_MS;
+    if (broker->shard->now_ms < self->identity_due_ms &&
+        upstream_claim_identity(broker->node, text).len == 0)
+        return IDENTITY_POLL_MS;
+    self->identity_due_ms = 0;
+    return 0;
+}
+
 /* ---- watching and leaving ---- */
 
 /* Nothing tells a consumer that its queue gets no messages any more. A missing exchange fails the link, which then
@@ -341,5 +364,6 @@ const struct bridge_kind exchange_link_kind = {
     .catalog_changed = catalog_changed,
     .stopping = stopping,
     .failing = former_queue_note_failure,
+    .wait_ms = await_identity,
     .fini = fini,
 };

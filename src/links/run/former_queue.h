@@ -3,9 +3,10 @@
  *
  * RabbitMQ's link never touches that queue again, so the link's user may have no permission for it.
  *
- * Another cluster may still have the former name. Its link is a *rival*, and the queue and its collectors are left to it. But a
- * consumer may also belong to the link's own last connection. So the link binds its new queue, and waits without consuming
- * until the other consumer has gone, or has stayed for longer than that connection can. */
+ * Another cluster may still have the former name. Its link is a *rival*, and the queue and its collectors are left to it. A
+ * rival that leaves no mark (upstream_mark.h), as RabbitMQ does not, is known only by its consumer. But a consumer may also
+ * belong to the link's own last connection. So the link binds its new queue, and waits without consuming until the other
+ * consumer has gone, or has stayed for longer than that connection can. */
 #ifndef TOKKI_LINKS_RUN_FORMER_QUEUE_H
 #define TOKKI_LINKS_RUN_FORMER_QUEUE_H
 

@@ -6,6 +6,7 @@
 #include "broker/metadata/agreed.h"
 #include "broker/state/peers.h"
 #include "links/run/bridge_ends.h"
+#include "links/run/upstream_mark.h"
 
 #include <stdio.h>
 
@@ -194,6 +195,22 @@ static void begin_deleting(struct queue_cleanup *self)
 
 static void count_next(struct queue_cleanup *self);
 
+/* All queues lose this cluster's mark even if they stay, so that the last cluster to leave can delete them. */
+static void on_unmarked(void *context, const struct end_reply *reply)
+{
+    struct queue_cleanup *self = context;
+
+    self->has_other_mark |= upstream_mark_has_others(reply);
+    if (++self->next < self->name_count)
+        count_next(self);
+    else if (self->has_consumer)
+        retry(self, "it has a consumer");
+    else if (self->has_other_mark)
+        finish(self, "another cluster with the same name has used it");
+    else
+        begin_deleting(self);
+}
+
 /* Without a successor, the consumer may be the connection of the link that has ended. It may also be the link of
  * another cluster, so the claim is given up at once. */
 static void on_counted(void *context, const struct end_reply *reply)
@@ -204,19 +221,17 @@ static void on_counted(void *context, const struct end_reply *reply)
     if (reply->consumer_count > 0) {
         if (!self->is_link_wanted)
             upstream_claim_drop(self->host, self->link_id);
-        self->counts_again = true;
+        self->counts_again = self->has_consumer = true;
         self->attempts = MAX(self->attempts, ATTEMPTS_OF_SECONDS);
     }
     if (reply->consumer_count > 0 && self->successor != SUCCESSOR_NONE)
         finish(self, NULL);
     else if (is_refused(self, reply))
         retry(self, "the upstream refuses to show it");
-    else if (reply->consumer_count > 0)
-        retry(self, "it has a consumer");
-    else if (++self->next < self->name_count)
-        count_next(self);
+    else if (reply->code == 0)
+        upstream_mark_remove(self->end, self->names[self->next], on_unmarked);
     else
-        begin_deleting(self);
+        on_unmarked(self, &(struct end_reply){0});
 }
 
 static void count_next(struct queue_cleanup *self)
@@ -241,6 +256,7 @@ static void attempt(struct queue_cleanup *self)
     }
     wake_in(self, REMOTE_START_MS);
     self->next = 0;
+    self->has_consumer = self->has_other_mark = false;
     count_next(self);
 }
 

@@ -3,7 +3,7 @@
  *
  * A queue that stays would fill without a reader. But a link from an upstream with a new name or URI may use the same queue,
  * and its backlog. So where that is possible, the cleanup waits for the other link. It spares all queues if one has a consumer,
- * which may also be the link of another cluster with the same name. It also spares them if another upstream with
+ * or the mark of another cluster with the same name (upstream_mark.h). It also spares them if another upstream with
  * resource-cleanup-mode never may use them.
  *
  * The link's claim is dropped when the cleanup has ended. Until then, any node can resume the cleanup. */

@@ -4,33 +4,35 @@
 
 #include "broker/ops/operation_setting.h"
 #include "broker/state/claim_name.h"
+#include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "links/run/bridge_ends.h"
 #include "links/run/host.h"
 
 #include <stdio.h>
 
-#define ID_TEXT_BYTES 17U
-#define NAME_BYTES (sizeof CLAIM_NAME_PREFIX + ID_TEXT_BYTES)
+#define CLAIM_NAME_BYTES (sizeof CLAIM_NAME_PREFIX + UPSTREAM_CLAIM_ID_BYTES)
+#define IDENTITY_NAME STR(CLAIM_NAME_PREFIX "identity")
 /* A link that has run at more URIs forgets the last ones of its list. */
 #define PLACES_MAX 16U
 /* An entry of a table needs at most this much for a short key and a text of 255 bytes. */
 #define ENTRY_BYTES 300U
 #define VALUE_BYTES ((2 * PLACES_MAX + 10) * ENTRY_BYTES)
 
-static struct str name_of(uint64_t link_id, char text[NAME_BYTES])
+static struct str name_of(uint64_t link_id, char text[CLAIM_NAME_BYTES])
 {
-    snprintf(text, NAME_BYTES, CLAIM_NAME_PREFIX "%016llx", (unsigned long long)link_id);
+    snprintf(text, CLAIM_NAME_BYTES, CLAIM_NAME_PREFIX "%016llx", (unsigned long long)link_id);
     return str_from_c(text);
 }
 
 /* A place stays the same when the login or the options of its URI change. */
-static struct str place_key(struct str uri, char text[ID_TEXT_BYTES])
+static struct str place_key(struct str uri, char text[UPSTREAM_CLAIM_ID_BYTES])
 {
     char shown[ADDRESS_SHOWN_MAX];
 
     address_show(uri, shown);
-    snprintf(text, ID_TEXT_BYTES, "%016llx", (unsigned long long)str_hash(str_from_c(shown), 0));
+    snprintf(text, UPSTREAM_CLAIM_ID_BYTES, "%016llx",
+             (unsigned long long)str_hash(str_from_c(shown), 0));
     return str_from_c(text);
 }
 
@@ -61,7 +63,7 @@ static bool is_own_node(const struct node *node, struct str name)
 bool upstream_claim_read(const struct node *node, const struct setting *parameter,
                          struct upstream_claim *out)
 {
-    char name[NAME_BYTES];
+    char name[CLAIM_NAME_BYTES];
     struct str value;
 
     if (!is_claim_name(parameter->name))
@@ -85,7 +87,7 @@ bool upstream_claim_read(const struct node *node, const struct setting *paramete
 
 static const struct setting *find_parameter(const struct node *node, uint64_t link_id)
 {
-    char name[NAME_BYTES];
+    char name[CLAIM_NAME_BYTES];
 
     return settings_find(catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER,
                          name_of(link_id, name), STR(""));
@@ -101,7 +103,7 @@ bool upstream_claim_find(const struct node *node, uint64_t link_id, struct upstr
 bool upstream_claim_has_place(const struct upstream_claim *claim, struct str uri,
                               struct str *cluster)
 {
-    char key[ID_TEXT_BYTES];
+    char key[UPSTREAM_CLAIM_ID_BYTES];
     struct str place = table_of(claim->places, place_key(uri, key));
 
     *cluster = text_of(place, "cluster");
@@ -140,22 +142,30 @@ static void on_changed(struct operation *operation, struct broker_shard *here)
     host->storing--;
 }
 
-/* An empty `value` deletes the claim. */
-static void change(struct bridge_host *host, uint64_t link_id, struct str value)
+/* An empty `value` deletes the parameter. */
+static void change_parameter(struct bridge_host *host, struct str name, struct str value,
+                             enum setting_condition condition)
 {
-    char name[NAME_BYTES];
     const struct setting_change request = {
         .operation = {.done = on_changed, .context = host},
         .vhost = STR(""),
         .setting = {.kind = SETTING_GLOBAL_PARAMETER,
-                    .name = name_of(link_id, name),
+                    .name = name,
                     .second = STR(""),
-                    .value = value},
+                    .value = value,
+                    .condition = condition},
         .is_deletion = value.len == 0,
     };
 
     host->storing++;
     setting_change_start(host->site.broker, &request);
+}
+
+static void change(struct bridge_host *host, uint64_t link_id, struct str value)
+{
+    char name[CLAIM_NAME_BYTES];
+
+    change_parameter(host, name_of(link_id, name), value, SETTING_ANY);
 }
 
 static void put_place(struct writer *w, struct str key, struct str cluster, struct str vhost)
@@ -174,7 +184,7 @@ static void put_places(struct writer *w, const struct exchange_link *link, struc
     size_t uri_count = definition_uri_count(bridge->plan.definition, "uri");
     size_t mark = table_begin_nested(w, STR("places"), 'F');
     size_t begin = writer_len(w);
-    char text[ID_TEXT_BYTES];
+    char text[UPSTREAM_CLAIM_ID_BYTES];
     uint32_t count = 0;
 
     if (bridge->state == BRIDGE_RUNNING) {
@@ -230,4 +240,47 @@ void upstream_claim_drop(struct bridge_host *host, uint64_t link_id)
 {
     if (find_parameter(host->site.broker->node, link_id))
         change(host, link_id, STR(""));
+}
+
+/* ---- the cluster's identity ---- */
+
+static const struct setting *find_identity(const struct node *node)
+{
+    return settings_find(catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER, IDENTITY_NAME,
+                         STR(""));
+}
+
+/* A single node that finds another node's name may be a copy of that node's data directory, so it derives its own identity. */
+struct str upstream_claim_identity(const struct node *node, char text[UPSTREAM_CLAIM_ID_BYTES])
+{
+    const struct setting *parameter = find_identity(node);
+    struct str value;
+    uint64_t identity;
+
+    if (!parameter)
+        return STR("");
+    value = table_of(parameter->value, STR("value"));
+    identity = table_number(value, STR("number"));
+    if (!node->agreed && !is_own_node(node, text_of(value, "node")))
+        identity = str_hash(node->settings.name, identity);
+    snprintf(text, UPSTREAM_CLAIM_ID_BYTES, "%016llx", (unsigned long long)identity);
+    return str_from_c(text);
+}
+
+/* Several links may do this at once, and the first one wins. The number is small enough for JSON. */
+bool upstream_claim_create_identity(struct bridge_host *host)
+{
+    const struct node *node = host->site.broker->node;
+    uint8_t bytes[2 * ENTRY_BYTES];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    size_t mark = table_begin_nested(&w, STR("value"), 'F');
+
+    if (find_identity(node) || peers_have_older(node, PEER_VERSION_0_12))
+        return false;
+    table_put_i64(&w, STR("number"), (int64_t)(token_generate() >> 11));
+    if (!node->agreed)
+        table_put_longstr(&w, STR("node"), node->settings.name);
+    table_end(&w, mark);
+    change_parameter(host, IDENTITY_NAME, writer_text(&w), SETTING_MUST_BE_NEW);
+    return true;
 }

@@ -12,6 +12,9 @@
 
 #include "links/run/exchange_link.h"
 
+/* An id or an identity has this size as a text. */
+#define UPSTREAM_CLAIM_ID_BYTES 17U
+
 /* The texts are the catalog's, for this turn. Each has at most 255 bytes, except `places`. */
 struct upstream_claim {
     uint64_t link_id;
@@ -45,5 +48,11 @@ void upstream_claim_recall(const struct upstream_claim *claim, struct upstream_q
  * this again at each check. */
 void upstream_claim_store(struct exchange_link *link);
 void upstream_claim_drop(struct bridge_host *host, uint64_t link_id);
+
+/* Returns the identity under which this cluster marks its upstream queues (upstream_mark.h), or "" if it has none yet. It lies
+ * in `text`. A copy of a cluster has the original's id, so the identity is a random number that is stored like a claim. */
+struct str upstream_claim_identity(const struct node *node, char text[UPSTREAM_CLAIM_ID_BYTES]);
+/* Begins to store an identity, and returns true, unless the cluster has one or an older node. */
+MUST_CHECK bool upstream_claim_create_identity(struct bridge_host *host);
 
 #endif

@@ -3,6 +3,7 @@
 #include "links/run/upstream_queue.h"
 
 #include "links/run/former_queue.h"
+#include "links/run/upstream_mark.h"
 
 #include <stdio.h>
 
@@ -51,7 +52,7 @@ static void set_former(struct upstream_queue *queue, const char *name)
 {
     if (strcmp(queue->former, name) == 0)
         return;
-    snprintf(queue->former, sizeof queue->former, "%s", name);
+    memmove(queue->former, name, strlen(name) + 1);
     queue->reads_former = name[0] != '\0';
     queue->is_renamed = queue->is_former_quiet = false;
     queue->rival_seen_ms = 0;
@@ -113,6 +114,8 @@ static void adopt_cluster_name(struct bridge *bridge, bool empties_present_queue
         set_former(queue, "");
         return;
     }
+    if (strcmp(queue->former, queue->name) == 0) /* The cluster has an earlier name again. */
+        set_former(queue, "");
     memcpy(queue->cluster_name, link->cluster_name, sizeof link->cluster_name);
     queue->attempts = 0;
     finish(bridge);
@@ -123,6 +126,14 @@ static void warn_of_rival(const char *name)
     log_to(LOG_FEDERATION, LOG_WARN,
            "The upstream's queue '%s' is left to its other consumer, although it has this "
            "cluster's former name",
+           name);
+}
+
+static void warn_of_other_mark(const char *name)
+{
+    log_to(LOG_FEDERATION, LOG_WARN,
+           "The upstream's queue '%s' is left to another cluster that has used it; if that cluster "
+           "is gone, move the queue's messages with a shovel, and delete it",
            name);
 }
 
@@ -216,6 +227,25 @@ static void on_counted_after_recall(void *context, const struct end_reply *reply
                      on_substitute_counted_after_recall);
 }
 
+/* The link would take the bindings and the backlog of another cluster if it went on under the former name. */
+static void on_unmarked_before_rename(void *bridge, const struct end_reply *reply)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (upstream_mark_has_others(reply)) {
+        warn_of_other_mark(queue->name);
+        if (!queue->is_renamed)
+            set_former(queue, "");
+        adopt_cluster_name(bridge, false);
+    } else if (queue->is_recalled) {
+        try_counting(bridge, queue->name, on_counted_after_recall);
+    } else if (queue->former[0] == '\0') {
+        try_counting(bridge, queue->name, on_counted_before_rename);
+    } else {
+        finish(bridge);
+    }
+}
+
 void upstream_queue_name(struct bridge *bridge, end_replied *then)
 {
     struct exchange_link *link = exchange_link_of(bridge);
@@ -230,10 +260,8 @@ void upstream_queue_name(struct bridge *bridge, end_replied *then)
         return;
     else if (has_former_name && strcmp(queue->refused, queue->name) == 0)
         leave_forbidden_name(bridge);
-    else if (has_former_name && queue->is_recalled)
-        try_counting(bridge, queue->name, on_counted_after_recall);
-    else if (has_former_name && queue->former[0] == '\0')
-        try_counting(bridge, queue->name, on_counted_before_rename);
+    else if (has_former_name)
+        upstream_mark_remove(bridge->mover.source, queue->name, on_unmarked_before_rename);
     else
         finish(bridge);
 }
@@ -513,15 +541,31 @@ static void on_former_counted(void *context, const struct end_reply *reply)
     declare_own_name(bridge);
 }
 
+/* Another cluster may have begun to use the queue since the rename. If none has, the link marks the queue again. */
+static void on_former_unmarked(void *bridge, const struct end_reply *reply)
+{
+    struct upstream_queue *queue = queue_of(bridge);
+
+    if (upstream_mark_has_others(reply)) {
+        warn_of_other_mark(queue->former);
+        set_former(queue, "");
+        declare_own_name(bridge);
+    } else {
+        try_counting(bridge, queue->former, on_former_counted);
+    }
+}
+
 void upstream_queue_declare(struct bridge *bridge, end_replied *then)
 {
     struct upstream_queue *queue = queue_of(bridge);
 
     queue->then = then;
-    if (queue->former[0] != '\0' && !is_former_forbidden(queue))
-        try_counting(bridge, queue->former, on_former_counted);
-    else
+    if (queue->former[0] == '\0' || is_former_forbidden(queue))
         declare_own_name(bridge);
+    else if (queue->is_renamed)
+        upstream_mark_remove(bridge->mover.source, queue->former, on_former_unmarked);
+    else
+        try_counting(bridge, queue->former, on_former_counted);
 }
 
 /* ---- while the link runs ---- */
