@@ -204,6 +204,26 @@ def an_auto_delete_source_stays_if_it_is_slow_or_has_room_for_only_two_connectio
         here.delete_shovel()
 
 
+@check
+def a_full_connection_limit_keeps_neither_a_local_shovel_nor_its_placeholder_out():
+    cable, here, target = Cable(ours.port), Site(ours), Site(ours)
+    here.ch.queue("in", exclusive=False, durable=True, auto_delete=True)
+    here.ch.rpc("confirm.select")
+    here.shovel(src_uri=here.local, src_queue="in", dest_uri=target.uri_at(cable.port), dest_queue="out",
+                reconnect_delay=1)
+    for number in 1, 2:
+        with cable.unplugged():
+            here.status(reason="destination")
+            here.ch.publish("", "in", str(number))
+            here.ch.confirms(1, number)
+            until(lambda: (here.ch.count("in"), here.consumers("in")) == (1, 1), "the placeholder alone")
+            here.api.put(f"/vhost-limits/{here.vhost}/max-connections", {"value": 2})
+        target.expect_with_duplicates("out", [str(number)])
+        here.status(state="running", pending=0)
+        until(lambda: (here.ch.count("in"), here.consumers("in")) == (0, 1), "the shovel alone")
+    here.delete_shovel()
+
+
 class FailingCable(Cable):
     """It passes the first connection and refuses the next ones. The attempt `hanging` waits until `flows` is set."""
 

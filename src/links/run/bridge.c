@@ -502,6 +502,9 @@ static void open_source(struct bridge *bridge)
     set_state(bridge, BRIDGE_STARTING);
     wind_down_end(bridge);
     source_keeper_note_destination(bridge);
+    /* Only a placeholder's connection is worth joining. One that is still closing would keep its exclusive queues. */
+    if (!bridge->keeper.placeholder)
+        bridge->local_source_key = token_generate();
     if (!(source = open_end(bridge, true, why))) {
         fail(bridge, true, why);
         return;
@@ -649,6 +652,7 @@ struct bridge *bridge_new(struct bridge_host *host, const struct bridge_plan *pl
     bridge->is_reversed = plan->kind->starts_reversed;
     bridge->mover.mode = ack_mode_of(plan->definition);
     bridge->turns[0] = bridge->turns[1] = (uint32_t)token_generate();
+    bridge->local_source_key = token_generate();
     bridge->since_s = clock_wall_s();
     timer_init(&bridge->timer, on_timer);
     start_timer(bridge, delay_ms);

@@ -125,6 +125,7 @@ struct bridge {
     struct deferred end;
     uint32_t turns[2];            /* choose among several URIs: of the destination, of the source */
     uint32_t failures;            /* in a row */
+    uint64_t local_source_key;    /* A local source and its keeper share a connection by this. */
     uint64_t declares_source_ms;  /* not before this time */
     uint64_t patience_ms;         /* with the end that is being set up ... */
     uint64_t answers;             /* ... and its count at the last look */

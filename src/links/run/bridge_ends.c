@@ -106,6 +106,8 @@ struct end *bridge_open_address(const struct bridge *bridge, const struct end_ow
 
     if (shared_title && !(is_source && bridge->reads_alone))
         address->sharing_key = sharing_key(bridge, address, is_source);
+    else if (is_source && address_is_local(address))
+        address->sharing_key = str_hash(bridge_uri(bridge, true), bridge->local_source_key) | 1;
     if (bridge->amqp10_definition.len > 0 && !address_is_local(address))
         return bridge_open_as_amqp10(owner, address, title, bridge->amqp10_definition, why);
     if (definition_says(plan->definition, is_source ? "src-protocol" : "dest-protocol", "amqp10")) {

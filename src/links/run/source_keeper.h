@@ -9,6 +9,9 @@
  *   - A quorum queue expires despite declarations, so a placeholder visits a queue with a known expiry now and then.
  *     It also visits an unused remote queue that may be a quorum queue, because AMQP does not show policies.
  *
+ * At a local source, all these ends share the source's connection, so a connection limit keeps none of them out. A remote
+ * placeholder lends its connection to nobody: a server closes it for a channel above its limit, which would delete the queue.
+ *
  * No other queue gets a placeholder, because it keeps exclusive consumers out, and can become the single active one.
  * AMQP 1.0 neither declares nor describes a queue, so the watcher always speaks AMQP 0-9-1, which RabbitMQ has on the same port. */
 #ifndef TOKKI_LINKS_RUN_SOURCE_KEEPER_H
