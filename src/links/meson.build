@@ -53,6 +53,7 @@ sources += files(
   'run/forwarding_requests.c',
   'run/forwarding_retries.c',
   'run/host.c',
+  'run/kept_backlog.c',
   'run/listed_limits.c',
   'run/migrated_message.c',
   'run/memory_survey.c',

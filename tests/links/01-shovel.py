@@ -173,6 +173,33 @@ def the_queue_of_a_source_exchange_outlives_the_destination():
 
 
 @check
+def and_an_edit_that_keeps_the_source():
+    for (here, source, uri), mode in itertools.product(ends(), ("on-confirm", "on-publish")):
+        target, own_queues = Site(ours), lambda: [name for name in source.names("queues") if "amq.gen" in name]
+        shovel = {"src_uri": uri, "src_exchange": "amq.topic", "src_exchange_key": "k", "ack_mode": mode}
+        here.shovel(dest_uri=target.uri, dest_queue="out", src_prefetch_count=5, **shovel)
+        here.api.delete(f"/vhosts/{target.vhost}")
+        here.status(reason="NOT_ALLOWED")
+        source.fill("k", numbers(10), "amq.topic")
+        here.shovel(state=None, dest_uri=target.uri, dest_queue="wrong", **shovel)
+        here.status(dest_queue="wrong", reason="NOT_ALLOWED")
+        source.fill("k", numbers(10, 10), "amq.topic")
+        for queue, later, wanted in ("first", ["20"], numbers(21)), ("second", ["21"], ["21"]):
+            here.shovel(state=None, dest_uri=here.local, dest_queue=queue, **shovel)
+            here.status(dest_queue=queue, state="running")
+            source.fill("k", later, "amq.topic")
+            eq(here.bodies(queue, len(wanted)), wanted)
+            here.status(pending=0)
+        (kept,) = own_queues()
+        here.shovel(dest_uri=here.local, dest_queue="first", **shovel | {"src_exchange_key": "other"})
+        until(lambda: kept not in own_queues(), "a new queue for another key")
+        here.status(src_exchange_key="other", state="running")
+        here.shovel(state="terminated", dest_uri=target.uri, dest_queue="out", **shovel | {"src_exchange_key": "other"})
+        here.delete_shovel()
+        until(lambda: not own_queues(), "the end of a queue that no shovel has taken over")
+
+
+@check
 def queues_are_declared_unless_predeclared():
     for here, source, uri in ends():
         shovel = {"src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}

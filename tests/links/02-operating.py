@@ -23,14 +23,15 @@ def the_same_definition_with_keys_in_another_order_restarts_nothing():
     value = {"src_uri": site.local, "src_exchange": "x", "src_exchange_key": "#", "src_prefetch_count": 1}
     value |= {"dest_uri": site.local, "dest_queue": "out", "src_consumer_args": {"a": 1, "b": 2}}
     site.shovel(**value)
+    tags = lambda: {row["consumer_tag"] for row in site.api.get(f"/consumers/{site.vhost}")}
+    (tag,) = until(tags)
     site.fill("k", numbers(3), "x")
-    queues = site.names("queues")
     site.set("shovel", "s", **dict(sorted({**value, "src_consumer_args": {"b": 2, "a": 1}}.items())))
     site.shovel("later", src_uri=site.local, src_queue="a", dest_uri=site.local, dest_queue="b")
-    eq(site.names("queues"), sorted([*queues, "a", "b"]))
+    assert tag in tags()
     site.expect_with_duplicates("out", numbers(3))
     site.set("shovel", "s", **{**value, "src_consumer_args": {"a": 2, "b": 1}})
-    until(lambda: not set(queues) <= set(site.names("queues")), "a restart for a real change")
+    until(lambda: tag not in tags(), "a restart for a real change")
     site.delete_shovel(), site.delete_shovel("later")
 
 

@@ -43,6 +43,14 @@ void end_close(struct end *end)
     end->ops->close(end);
 }
 
+struct end *end_open_heir(struct end *end, const struct end_owner *owner)
+{
+    struct end *heir = end->ops->open_heir(end, owner);
+
+    memcpy(heir->own_queue, end->own_queue, sizeof heir->own_queue);
+    return heir;
+}
+
 void end_fail(struct end *end, const char *format, ...)
 {
     char reason[END_ERROR_MAX];
@@ -53,6 +61,7 @@ void end_fail(struct end *end, const char *format, ...)
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
+    end->has_failed = true;
     end->owner.events->failed(end->owner.context, end, reason);
 }
 

@@ -18,6 +18,7 @@
 
 struct address;
 struct end;
+struct end_owner;
 struct intake_router;
 struct retry_target;
 
@@ -106,6 +107,8 @@ struct end_ops {
     void (*drain)(struct end *end);
     /* `is_paused` has changed. Deliveries that were read already may still come. */
     void (*pause)(struct end *end);
+    /* Returns a new end on the same connection (end_open_heir). Only an end that can have an `own_queue` has this. */
+    struct end *(*open_heir)(struct end *end, const struct end_owner *owner);
     /* Leave in good order and free the end, but not before this turn ends. */
     void (*close)(struct end *end);
 };
@@ -151,6 +154,7 @@ struct end {
     bool is_asking; /* the first request is under way */
     bool is_starting_requests;
     bool is_closed; /* the owner hears nothing more */
+    bool has_failed;
     bool is_paused;
     bool is_stuck;
     bool has_no_acks;     /* A source consumes without acknowledgements. */
@@ -162,7 +166,8 @@ struct end {
     /* The owner of a local source may set this before it consumes (divided_balance_adopt). */
     bool follows_sharding;
     bool gives_no_credit; /* Its owner sets this for a placeholder (run/source_keeper.h). */
-    /* The owner of a source may set these two. */
+    /* The owner of a source may set these three. */
+    char own_queue[256]; /* An heir can take this exclusive queue over. "": there is none. */
     enum end_urgency urgency;
     bool owns_queue; /* The queue and its messages go when the end is closed. */
     bool
@@ -199,6 +204,10 @@ MUST_CHECK struct end *end_open_stream(const struct end_owner *owner, const stru
 MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str vhost,
                                      struct str url, struct str definition,
                                      char why[END_ERROR_MAX]);
+
+/* Returns a new end that takes over the connection and the `own_queue` of `end`, which must not have failed. The caller closes
+ * `end` in this turn, which returns its unsettled deliveries to the queue. No event comes before this returns. */
+MUST_CHECK struct end *end_open_heir(struct end *end, const struct end_owner *owner);
 
 /* Tells how listings name the connection of an end of end_open_local. Returns the number of its channel. */
 struct connection_names;

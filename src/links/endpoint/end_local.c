@@ -564,6 +564,42 @@ static void join(struct local_end *self, struct connection *connection)
     list_insert_before(next, &self->link);
 }
 
+static struct end *open_session(const struct end_ops *ops, const struct end_owner *owner,
+                                struct connection *connection, const char vhost[256])
+{
+    static const struct session_events events = {
+        .deliver = on_deliver,
+        .confirm = on_confirm,
+        .cancelled = on_cancelled,
+        .timed_out = on_timed_out,
+        .describe = describe_session,
+    };
+    struct broker_shard *broker = owner->site->broker;
+    struct local_end *self = mem_alloc_zero(sizeof *self);
+
+    end_init(&self->end, ops, owner);
+    self->end.is_local = true;
+    list_init(&self->watcher.link);
+    list_init(&self->permissions.link);
+    list_init(&self->sharding.link);
+    self->watcher.on_alarm = on_alarm;
+    join(self, connection);
+    session_open(&self->session, broker, connection, connection->vhost, &connection->identity,
+                 &events);
+    if (!connection->identity.is_broker)
+        catalog_watch_start(broker, &self->permissions, on_catalog_change);
+    memcpy(self->end.vhost, vhost, sizeof self->end.vhost);
+    snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%.*s",
+             STR_ARG(node_cluster_name(broker->node)));
+    end_set_open(&self->end);
+    return &self->end;
+}
+
+static struct end *local_open_heir(struct end *end, const struct end_owner *owner)
+{
+    return open_session(end->ops, owner, local_end_of(end)->connection, end->vhost);
+}
+
 struct end *end_open_local(const struct end_owner *owner, const struct address *address,
                            struct str title, char why[END_ERROR_MAX])
 {
@@ -575,36 +611,10 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
         .buffered_bytes = local_waiting_bytes,
         .settle = local_settle,
         .pause = local_pause,
+        .open_heir = local_open_heir,
         .close = local_close,
     };
-    static const struct session_events events = {
-        .deliver = on_deliver,
-        .confirm = on_confirm,
-        .cancelled = on_cancelled,
-        .timed_out = on_timed_out,
-        .describe = describe_session,
-    };
-    struct broker_shard *broker = owner->site->broker;
     struct connection *connection = find_or_connect(owner->site, address, title, why);
-    struct local_end *self;
 
-    if (!connection)
-        return NULL;
-    self = mem_alloc_zero(sizeof *self);
-    end_init(&self->end, &ops, owner);
-    self->end.is_local = true;
-    list_init(&self->watcher.link);
-    list_init(&self->permissions.link);
-    list_init(&self->sharding.link);
-    self->watcher.on_alarm = on_alarm;
-    join(self, connection);
-    session_open(&self->session, broker, connection, connection->vhost, &connection->identity,
-                 &events);
-    if (!connection->identity.is_broker)
-        catalog_watch_start(broker, &self->permissions, on_catalog_change);
-    memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
-    snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%.*s",
-             STR_ARG(node_cluster_name(broker->node)));
-    end_set_open(&self->end);
-    return &self->end;
+    return connection ? open_session(&ops, owner, connection, address->uri.vhost) : NULL;
 }

@@ -486,6 +486,37 @@ static void remote_close(struct end *end)
     remote_channel_leave(channel_of(end));
 }
 
+static struct remote_end *remote_new(const struct end_ops *ops, const struct end_owner *owner,
+                                     const char vhost[256])
+{
+    static const struct remote_channel_events events = {
+        .connected = on_connected,
+        .method = on_method,
+        .content = on_content,
+        .is_urgent = is_urgent,
+        .received = on_received,
+        .crashed = on_crashed,
+        .left = on_left,
+    };
+    struct remote_end *self = mem_alloc_zero(sizeof *self);
+
+    end_init(&self->end, ops, owner);
+    timer_init(&self->ack_timer, on_ack_timer);
+    memcpy(self->end.vhost, vhost, sizeof self->end.vhost);
+    self->arrival.expects = AMQP_FRAME_METHOD;
+    self->channel = (struct remote_channel){.end = &self->end, .events = &events};
+    remote_consumer_init(&self->consumer, &self->channel);
+    return self;
+}
+
+static struct end *remote_open_heir(struct end *end, const struct end_owner *owner)
+{
+    struct remote_end *heir = remote_new(end->ops, owner, end->vhost);
+
+    remote_channel_inherit(&heir->channel, channel_of(end));
+    return &heir->end;
+}
+
 struct end *end_open_remote(const struct end_owner *owner, const struct address *address,
                             struct str title, char why[END_ERROR_MAX])
 {
@@ -498,25 +529,11 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
         .settle = remote_settle,
         .flush_acks = remote_flush_acks,
         .pause = remote_pause,
+        .open_heir = remote_open_heir,
         .close = remote_close,
     };
-    static const struct remote_channel_events events = {
-        .connected = on_connected,
-        .method = on_method,
-        .content = on_content,
-        .is_urgent = is_urgent,
-        .received = on_received,
-        .crashed = on_crashed,
-        .left = on_left,
-    };
-    struct remote_end *self = mem_alloc_zero(sizeof *self);
+    struct remote_end *self = remote_new(&ops, owner, address->uri.vhost);
 
-    end_init(&self->end, &ops, owner);
-    timer_init(&self->ack_timer, on_ack_timer);
-    memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
-    self->arrival.expects = AMQP_FRAME_METHOD;
-    self->channel = (struct remote_channel){.end = &self->end, .events = &events};
-    remote_consumer_init(&self->consumer, &self->channel);
     if (!remote_channel_join(&self->channel, address, title, why)) {
         mem_free(self);
         return NULL;

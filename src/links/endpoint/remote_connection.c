@@ -20,6 +20,7 @@
 struct channel_slot {
     struct remote_channel *channel; /* NULL while the slot waits for channel.close-ok */
     bool is_taken;
+    bool has_answered; /* RabbitMQ repeats the close for a timeout, but allows only one answer. */
 };
 
 /* Owner: its ends. Thread: their shard. Freed by: free_if_unused. */
@@ -77,7 +78,7 @@ static void connect_channel(struct remote_connection *self, struct remote_channe
         i++;
     ARRAY_RESERVE(self->slots, self->slot_capacity, i + 1, 1);
     self->slot_count = MAX(self->slot_count, i + 1);
-    self->slots[i] = (struct channel_slot){channel, true};
+    self->slots[i] = (struct channel_slot){.channel = channel, .is_taken = true};
     self->taken_slots++;
     channel->number = (uint16_t)(i + 1);
     memcpy(end->cluster_name, self->cluster_name, sizeof end->cluster_name);
@@ -216,6 +217,20 @@ static void on_opened(struct amqp_client *client)
     }
 }
 
+/* A connection that is not shared outlives a channel only for that channel's heir. */
+static void follow_close(struct remote_connection *self, struct channel_slot *slot, uint16_t number,
+                         uint32_t method)
+{
+    if (method == AMQP_CHANNEL_CLOSE && !slot->has_answered) {
+        slot->has_answered = true;
+        amqp_client_send(&self->client, number, AMQP_CHANNEL_CLOSE_OK, NULL);
+    } else if (method == AMQP_CHANNEL_CLOSE_OK) {
+        free_slot(self, slot);
+        if (!self->is_shared)
+            connect_channel(self, channel_of(self->channels.next));
+    }
+}
+
 static void on_method(struct amqp_client *client, uint16_t number, uint32_t method,
                       const union amqp_args *args)
 {
@@ -230,10 +245,8 @@ static void on_method(struct amqp_client *client, uint16_t number, uint32_t meth
         return;
     if (slot->channel)
         slot->channel->events->method(slot->channel, number, method, args);
-    else if (method == AMQP_CHANNEL_CLOSE)
-        amqp_client_send(client, number, AMQP_CHANNEL_CLOSE_OK, NULL);
-    else if (method == AMQP_CHANNEL_CLOSE_OK)
-        free_slot(self, slot);
+    else
+        follow_close(self, slot, number, method);
 }
 
 static void on_content(struct amqp_client *client, const struct amqp_frame *frame)
@@ -356,6 +369,17 @@ bool remote_channel_join(struct remote_channel *channel, const struct address *a
         return false;
     attach(self, channel);
     return true;
+}
+
+/* The events of a connection that is not shared go to the first channel of its list. */
+void remote_channel_inherit(struct remote_channel *heir, const struct remote_channel *channel)
+{
+    struct remote_connection *self = channel->connection;
+
+    heir->connection = self;
+    heir->client = &self->client;
+    list_push_front(&self->channels, &heir->link);
+    self->open_ends++;
 }
 
 /* The crashed client keeps its address until the turn ends, and then frees its connection. */

@@ -45,6 +45,9 @@ MUST_CHECK bool remote_channel_join(struct remote_channel *channel, const struct
                                     struct str title, char why[END_ERROR_MAX]);
 /* Moves the channel from its crashed connection to a new one. False: `why` says what is wrong. */
 MUST_CHECK bool remote_channel_reconnect(struct remote_channel *channel, char why[END_ERROR_MAX]);
+/* Takes the place of a channel that shares nothing, and that leaves in this turn. The heir is connected when the server has
+ * closed that channel. */
+void remote_channel_inherit(struct remote_channel *heir, const struct remote_channel *channel);
 /* The connection closes with its last end. */
 void remote_channel_leave(struct remote_channel *channel);
 /* Call this when the end was paused or resumed. */

@@ -8,6 +8,7 @@
 #include "broker/state/names.h"
 #include "links/run/bridge_ends.h"
 #include "links/run/host.h"
+#include "links/run/kept_backlog.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -115,6 +116,8 @@ static void finish_stop(struct bridge *bridge)
         source_keeper_stop(bridge);
     if (bridge->plan.kind->stopping)
         bridge->plan.kind->stopping(bridge);
+    if (why == BRIDGE_LEAVES && !bridge->host->is_stopping)
+        kept_backlog_add(bridge);
     mover_close(&bridge->mover);
     if (why >= BRIDGE_LEAVES && !reopens) {
         tell(bridge, LOG_INFO, "has stopped", "");
@@ -466,6 +469,7 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
         bridge_end_owner(bridge, is_source ? &of_source : &of_destination);
     struct str uri = bridge_uri(bridge, is_source);
     struct address address;
+    struct end *kept;
 
     if (address_is_http(uri))
         return end_open_http(&owner, plan->vhost ? plan->vhost->name : STR(""), uri,
@@ -476,6 +480,8 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     bridge->patience_ms = SETUP_TIMEOUTS * address.timeout_ms;
     if (bridge->patience_ms > 0)
         start_timer(bridge, bridge->patience_ms);
+    if (is_source && (kept = kept_backlog_take(bridge, &owner)))
+        return kept;
     return bridge_open_address(bridge, &owner, &address, is_source, why);
 }
 

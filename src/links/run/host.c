@@ -3,6 +3,7 @@
 #include "links/run/host.h"
 
 #include "broker/state/names.h"
+#include "links/run/kept_backlog.h"
 #include "links/run/queue_cleanup.h"
 #include "links/run/stream_offset.h"
 
@@ -28,7 +29,7 @@ void host_forget(struct bridge_host *host, struct bridge *bridge)
     host_wake(host);
 }
 
-/* Tools write the keys of an unchanged definition in any order, and a restart would delete a src-exchange shovel's backlog. */
+/* Tools write the keys of an unchanged definition in any order, and a restart may repeat messages. */
 static bool is_same_definition(struct str a, struct str b)
 {
     return str_equals(a, b) ||
@@ -47,6 +48,8 @@ void host_want(struct bridge_host *host, const struct bridge_plan *plan, uint64_
 {
     struct bridge *bridge = host_find(host, id);
 
+    if (is_here)
+        kept_backlog_want(host, plan, id);
     if (bridge ? bridge->scan == host->scan : !is_here)
         return;
     if (!bridge) {
@@ -72,6 +75,7 @@ static void stop_unwanted(struct bridge_host *host, enum bridge_stop why)
             if (bridge->scan != host->scan)
                 bridge_stop(bridge, why);
         }
+    kept_backlogs_drop_unwanted(host);
 }
 
 /* A shovel must not declare a queue that the import is about to bring with its own arguments. */
@@ -136,6 +140,7 @@ void host_init(struct bridge_host *host, struct broker_shard *broker,
     host->site.broker = broker;
     host->site.settings = settings;
     host->site.spools = (struct spool_site){.broker = broker, .space = spool_space};
+    list_init(&host->backlogs);
     list_init(&host->site.waiting_links);
     list_init(&host->site.turns);
     list_init(&host->site.local_connections);

@@ -14,6 +14,7 @@ struct bridge_host {
     struct list buckets[HOST_BUCKETS]; /* struct bridge, by id */
     uint32_t count;
     struct list cleanups[HOST_BUCKETS]; /* queue_cleanup.h, by exchange */
+    struct list backlogs;               /* kept_backlog.h */
     uint32_t
         storing; /* offsets and claims on their way to the catalog: a stop waits for them ... */
     uint32_t storing_last; /* ... and a scan for those of shovels that have stopped */

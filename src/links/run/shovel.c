@@ -345,13 +345,25 @@ static bool awaits_stream(const struct bridge *bridge)
            definition_bytes(definition, "src-queue-args").len == 0;
 }
 
+static void on_own_queue_declared(void *context, const struct end_reply *reply)
+{
+    struct shovel *self = shovel_of(context);
+    struct end *source = self->bridge.mover.source;
+    struct str definition = self->bridge.plan.definition;
+    const struct amqp_queue_bind bind = {.queue = reply->queue,
+                                         .exchange = definition_bytes(definition, "src-exchange"),
+                                         .routing_key =
+                                             definition_bytes(definition, "src-exchange-key")};
+
+    snprintf(self->queue, sizeof self->queue, "%.*s", STR_ARG(reply->queue));
+    memcpy(source->own_queue, self->queue, sizeof source->own_queue);
+    end_ask(source, AMQP_QUEUE_BIND, &bind, on_source_ready);
+}
+
 static void prepare_source(struct bridge *bridge)
 {
     struct end *source = bridge->mover.source;
     struct str definition = bridge->plan.definition;
-    const struct amqp_queue_bind bind = {.exchange = definition_bytes(definition, "src-exchange"),
-                                         .routing_key =
-                                             definition_bytes(definition, "src-exchange-key")};
 
     source->owns_queue = definition_bytes(definition, "src-queue").len == 0 &&
                          !definition_bytes(definition, "src-address").data;
@@ -362,12 +374,13 @@ static void prepare_source(struct bridge *bridge)
                   definition_bytes(definition, "src-queue-args"),
                   expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge) ||
                       awaits_stream(bridge));
-    if (bind.exchange.data) {
+    if (!definition_bytes(definition, "src-exchange").data)
+        end_then(source, on_source_ready);
+    else if (source->own_queue[0] != '\0') /* It has the backlog of the former definition. */
+        end_count(source, str_from_c(source->own_queue), on_own_queue_declared);
+    else
         end_ask(source, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){.exclusive = true},
-                on_source_declared);
-        end_ask(source, AMQP_QUEUE_BIND, &bind, NULL);
-    }
-    end_then(source, on_source_ready);
+                on_own_queue_declared);
 }
 
 /* ---- beginning and end ---- */
