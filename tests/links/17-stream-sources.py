@@ -163,6 +163,38 @@ def a_shovel_with_an_offset_puts_no_classic_queue_in_place_of_its_stream():
 
 
 @check
+def a_missing_stream_is_declared_as_a_stream_and_a_missing_queue_is_not():
+    first = {"src_consumer_args": {"x-stream-offset": "first"}}
+    cases = ("stream", True, {}), ("stream", False, {}), ("stream", False, first), ("classic", False, {})
+    shovels = []
+    for queue_type, is_local, source in cases:
+        here, cable = Site(ours), Cable(ours.port)
+        there = here if is_local else Site(other)
+        there.queue("in", x_queue_type=queue_type)
+        definition = dict(src_uri=there.local if is_local else there.uri, src_queue="in", dest_queue="out",
+                          dest_uri=here.uri_at(cable.port), **source)
+        here.shovel(**definition)
+        shovels.append((here, there, cable, definition, queue_type))
+        there.fill("in", ["old"], headers={"x-stream-offset": 0})
+    for here, there, cable, definition, queue_type in shovels:
+        eq(here.bodies("out", 1), ["old"])
+        until(lambda: stored(here) == [1], "the stored offset")
+        with cable.unplugged():
+            here.shovel(state=None, reconnect_delay=1, **definition | {"dest_queue": "next"})
+            here.status(dest_queue="next", state="terminated")
+            there.ch.rpc("queue.delete", queue="in")
+        here.status(state="running")
+        there.queue("in", x_queue_type=queue_type)
+        there.fill("in", ["new"])
+        eq(here.bodies("next", 1), ["new"])
+        here.delete_shovel()
+    here.shovel(src_uri=there.uri, src_queue="unborn", dest_uri=here.local, dest_queue="out", **first)
+    there.fill(there.queue("unborn", x_queue_type="stream"), ["a"])
+    eq(here.bodies("out", 1), ["a"])
+    here.delete_shovel()
+
+
+@check
 def a_shovel_keeps_a_position_for_each_cluster_of_its_uris():
     here, sources = Site(ours), [(Site(broker), Cable(broker.port)) for broker in (ours, other)]
     definition = dict(src_uri=[site.uri_at(cable.port) for site, cable in sources], dest_uri=here.local,

@@ -303,6 +303,7 @@ static void check_offset(struct str definition, struct mistakes *mistakes)
                                                  NUMBER("cluster", 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_DETECTED, 0, INT64_MAX),
                                                  NUMBER(SHOVEL_OFFSET_IMPORTED, 0, 1),
+                                                 NUMBER("proven", 0, 1),
                                                  NUMBER("mark", 0, INT64_MAX),
                                                  NUMBER("written", 0, INT64_MAX),
                                                  NUMBER("filter", 0, INT64_MAX),

@@ -335,14 +335,31 @@ static void declare_queue(struct end *end, struct str name, struct str arguments
         end_ensure(end, AMQP_QUEUE_DECLARE, &declare, NULL);
 }
 
-/* A classic queue in place of a missing stream would refuse the shovel's offset, and keep the application from declaring
- * the stream again. So a shovel that has asked for an offset waits for its source, unless it has arguments to declare it with. */
+/* A stream without arguments in place of a missing one could keep the application from declaring its own again.
+ * So a shovel that has asked for an offset waits for its source, unless it has arguments to declare it with. */
 static bool awaits_stream(const struct bridge *bridge)
 {
     struct str definition = bridge->plan.definition;
 
     return bridge->redelivery.reads_stream && stream_offset_is_given(definition) &&
            definition_bytes(definition, "src-queue-args").len == 0;
+}
+
+/* A missing stream is declared as a stream, so that it takes its publishers' messages, and the shovel can resume in it. */
+static void declare_source(struct bridge *bridge)
+{
+    struct str definition = bridge->plan.definition;
+    struct str arguments = definition_bytes(definition, "src-queue-args");
+    char of_stream[32];
+    struct writer w = writer_of(of_stream, sizeof of_stream);
+
+    if (arguments.len == 0 && stream_offset_expects_stream(bridge)) {
+        table_put_longstr(&w, STR("x-queue-type"), STR("stream"));
+        arguments = writer_text(&w);
+    }
+    declare_queue(bridge->mover.source, definition_bytes(definition, "src-queue"), arguments,
+                  expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge) ||
+                      awaits_stream(bridge));
 }
 
 static void on_own_queue_declared(void *context, const struct end_reply *reply)
@@ -370,10 +387,7 @@ static void prepare_source(struct bridge *bridge)
     declare_all(source, definition_bytes(definition, "src-declarations"),
                 definition_bytes(definition, "src-queue"), on_source_declared);
     source->urgency = source->owns_queue ? END_URGENT_ALL : END_URGENT_CHANNEL_CLOSE;
-    declare_queue(source, definition_bytes(definition, "src-queue"),
-                  definition_bytes(definition, "src-queue-args"),
-                  expects_queue(bridge, "src-predeclared") || !bridge_may_declare_source(bridge) ||
-                      awaits_stream(bridge));
+    declare_source(bridge);
     if (!definition_bytes(definition, "src-exchange").data)
         end_then(source, on_source_ready);
     else if (source->own_queue[0] != '\0') /* It has the backlog of the former definition. */

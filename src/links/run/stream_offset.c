@@ -159,19 +159,28 @@ static void set_elsewhere(struct stream_offset *offset, struct str positions)
         str_dup(positions.len > 0 && positions.len <= ELSEWHERE_BYTES_MAX ? positions : STR(""));
 }
 
-static void load(struct stream_offset *offset, const struct bridge *bridge)
+/* Returns an empty table unless something is stored for the bridge's present source. */
+static struct str stored_value(const struct bridge *bridge)
 {
     const struct setting *setting = find_stored(bridge);
     struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
-    struct table_value elsewhere;
 
     if (definition_number(value, "source", -1) != source_hash(bridge->plan.definition) &&
         !is_owned_by_move(bridge))
-        value = STR("");
+        return STR("");
+    return value;
+}
+
+static void load(struct stream_offset *offset, const struct bridge *bridge)
+{
+    struct str value = stored_value(bridge);
+    struct table_value elsewhere;
+
     read_position(offset, bridge, value);
     offset->stored = offset->next;
     offset->since_s = definition_number(value, "since", 0);
     offset->detected_at = definition_number(value, SHOVEL_OFFSET_DETECTED, 0);
+    offset->is_proven = definition_number(value, "proven", 0) != 0;
     if (definition_find(value, "elsewhere", &elsewhere) && elsewhere.tag == 'F')
         set_elsewhere(offset, elsewhere.bytes);
 }
@@ -219,6 +228,8 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
         table_put_i64(&w, STR("since"), offset->since_s);
     if (offset->detected_at != 0)
         table_put_i64(&w, STR(SHOVEL_OFFSET_DETECTED), offset->detected_at);
+    if (offset->is_proven)
+        table_put_i64(&w, STR("proven"), 1);
     if (offset->elsewhere.len > 0)
         table_put(&w, STR("elsewhere"),
                   &(struct table_value){.tag = 'F', .bytes = offset->elsewhere});
@@ -612,6 +623,16 @@ void stream_offset_note_failure(struct stream_offset *offset, struct bridge *bri
 bool stream_offset_is_given(struct str definition)
 {
     return has_offset(definition_bytes(definition, "src-consumer-args"));
+}
+
+/* An offset alone proves nothing, because a queue that is filled from a stream delivers offsets too. */
+bool stream_offset_expects_stream(const struct bridge *bridge)
+{
+    struct str stored = stored_value(bridge);
+
+    return stream_offset_is_given(bridge->plan.definition) ||
+           definition_number(stored, "stream", 0) != 0 ||
+           definition_number(stored, "proven", 0) != 0;
 }
 
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge)

@@ -40,7 +40,7 @@ struct stream_offset {
     bool is_presumed;
     bool is_probing;       /* The consumer that is starting has the probe's argument. */
     bool skips_probe;      /* The next consumer goes without it. */
-    bool is_proven;        /* The server has refused a probe. */
+    bool is_proven;        /* The server has refused a probe. This is stored with the offset. */
     bool is_refuted;       /* The server has refused an offset. */
     bool may_crash_server; /* Either refusal would come as an internal error (end_can_refuse). */
     /* An attach of AMQP 1.0 has failed while `may_crash_server` was set, so the source may be a queue (stream_recheck.h). Until
@@ -59,6 +59,8 @@ struct stream_offset {
 uint32_t stream_offset_handover_ms(const struct node *node, const struct bridge_plan *plan);
 /* Returns whether a shovel's definition has x-stream-offset. */
 bool stream_offset_is_given(struct str definition);
+/* Returns whether the definition or the stored offset proves that the source is meant to be a stream. */
+bool stream_offset_expects_stream(const struct bridge *bridge);
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, struct bridge *bridge);
 /* An owner that sets `detects_streams` calls this with the reply to each new consumer. It returns true if the source has
