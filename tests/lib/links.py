@@ -209,11 +209,14 @@ class Cable:
     def hold(self, data):
         time.sleep(self.latency)
 
+    def alter(self, data):
+        return data
+
     def relay(self, source, sink):
         with contextlib.suppress(OSError):
             while (data := source.recv(65536)) and self.flows.wait():
                 self.hold(data)
-                sink.sendall(data)
+                sink.sendall(self.alter(data))
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)
 

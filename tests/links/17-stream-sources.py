@@ -56,6 +56,23 @@ def a_remote_stream_is_resumed_after_a_failure_and_by_a_new_definition():
         until(lambda: not stored(here))
 
 
+@only("tokkimq", "rabbitmq3")
+def so_is_one_at_a_broker_that_calls_itself_rabbitmq_3_10():
+    here, there, cable = Site(ours), Site(other), Cable(other.port)
+    cable.alter = lambda data: data.replace(b"3.13.", b"3.10.").replace(b"tokkimq_version", b"another_version")
+    here.shovel(src_uri=there.uri_at(cable.port), src_queue=there.queue("in", x_queue_type="stream"),
+                dest_uri=here.local, dest_queue="out")
+    there.fill("in", ["a"])
+    eq(here.bodies("out", 1), ["a"])
+    with cable.unplugged():
+        here.status(state="terminated")
+        there.fill("in", ["b"])
+    here.status(state="running")
+    there.fill("in", ["c"])
+    eq(here.bodies("out", 2), ["b", "c"])
+    here.delete_shovel()
+
+
 @check
 def a_distant_stream_keeps_delivering_after_it_was_resumed():
     here, there, cable, _ = shovel("stream", AMQP10)

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "core/table.h"
 
 #include <stdio.h>
@@ -183,6 +184,17 @@ void remote_channel_update_pause(struct remote_channel *channel)
 
 /* ---- events of the client ---- */
 
+/* The queues of RabbitMQ refuse x-stream-offset from 3.10 on, if not earlier. */
+static bool is_at_least_3_10(struct str version)
+{
+    uint64_t major;
+    uint64_t minor;
+
+    return text_to_number(text_cut(&version, '.'), UINT32_MAX, &major) &&
+           text_to_number(text_cut(&version, '.'), UINT32_MAX, &minor) &&
+           (major > 3 || (major == 3 && minor >= 10));
+}
+
 static void on_greeted(struct amqp_client *client, struct str properties)
 {
     struct remote_connection *self = connection_of(client);
@@ -199,8 +211,8 @@ static void on_greeted(struct amqp_client *client, struct str properties)
                              !str_starts_with(text, STR("3.")));
     self->refuses_queue_offsets =
         self->is_rabbitmq &&
-        (self->stores_amqp10 || (table_find_longstr(properties, STR("version"), &text) &&
-                                 str_starts_with(text, STR("3.13."))));
+        (self->stores_amqp10 ||
+         (table_find_longstr(properties, STR("version"), &text) && is_at_least_3_10(text)));
 }
 
 /* An end that finds no free channel gets another connection when its link tries again. */
