@@ -190,6 +190,7 @@ def a_bad_server_fails_only_its_shovel():
         (opened, "a request got no answer"),
         (opened + frame(1, b"\0\x3c"), "malformed method"),
         (opened + method(1, "basic.ack", delivery_tag=9) + method(1, "tx.select-ok"), "unexpected tx.select-ok"),
+        (running + method(1, "channel.close", reply_code=406, reply_text="cut 주문".encode()[:-1]), "cut 주"),
         (opened + deliver + header(0), "before the consumer"),
         (running + frame(3, b"body"), "malformed message"),
         (running + deliver + deliver, "unexpected basic.deliver"),

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/content.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -210,13 +211,25 @@ static void on_handshake(struct amqp_client *client, const struct amqp_method *m
     }
 }
 
+/* RabbitMQ 3.10 cuts a long refusal within a character. Links expect refusals, so that must not end the connection. */
+static bool decode_method(const struct amqp_method *method, struct cursor *in,
+                          union amqp_args *args)
+{
+    int rc = amqp_method_decode(method, in, args);
+
+    if (rc != -EILSEQ || method->id != AMQP_CHANNEL_CLOSE)
+        return rc == 0;
+    args->channel_close.reply_text = str_valid_utf8(args->channel_close.reply_text);
+    return true;
+}
+
 static void on_method(struct amqp_client *client, uint16_t channel, struct str payload)
 {
     struct cursor in = cursor_of_str(payload);
     const struct amqp_method *method = amqp_method_find(cursor_u32(&in));
     union amqp_args args;
 
-    if (!method || amqp_method_decode(method, &in, &args) != 0) {
+    if (!method || !decode_method(method, &in, &args)) {
         amqp_client_fail(client, "the server sent a malformed method");
     } else if (method->id == AMQP_CONNECTION_CLOSE) {
         amqp_client_send(client, 0, AMQP_CONNECTION_CLOSE_OK, NULL);
