@@ -131,13 +131,17 @@ def a_paused_cluster_serves_again_when_the_older_node_has_joined_it():
     eq(old.halt(), [])
     first.wipe()
     first.start()
+    first.ctl("set_parameter", "shovel", "s", '{"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://"}')
+    until(lambda: "running" in first.ctl("shovel_status"), "the shovel")
     old.start(wait=False)
     await_pause(first)
+    until(lambda: "running" not in first.ctl("shovel_status"), "the shovel's stop")
     old.wipe()
     old.start()
     for node in first, old:
         until(lambda: answers(node.port), "the listener")
         node.declare("served")
+    until(lambda: "running" in first.ctl("shovel_status"), "the shovel's return")
     eq(old.halt() + first.halt(), [])
 
 

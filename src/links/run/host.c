@@ -2,6 +2,7 @@
 /* A scan marks the bridges that are wanted, starts the missing ones and stops the rest. */
 #include "links/run/host.h"
 
+#include "broker/control/administration.h"
 #include "broker/state/names.h"
 #include "links/run/kept_backlog.h"
 #include "links/run/queue_cleanup.h"
@@ -84,6 +85,12 @@ static bool is_importing(const struct node *node)
     return catalog_settings(node->catalog)->kinds[SETTING_IMPORT].entries.count > 0;
 }
 
+/* Such a node is going to be reset, so its links must not bring it messages. */
+static bool yields_to_older_cluster(const struct node *node)
+{
+    return (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER) != 0;
+}
+
 static void on_scan(struct timer *timer)
 {
     struct bridge_host *host = CONTAINER_OF(timer, struct bridge_host, timer);
@@ -93,7 +100,10 @@ static void on_scan(struct timer *timer)
     /* An atomic exchange, so that the scan sees the changes of every thread that found the flag already set. */
     (void)atomic_exchange(&host->is_woken, false);
     memory_survey_start(host);
-    if (!is_importing(broker->node) && host->storing_last == 0) {
+    if (yields_to_older_cluster(broker->node)) {
+        host->scan++;
+        stop_unwanted(host, BRIDGE_LEAVES);
+    } else if (!is_importing(broker->node) && host->storing_last == 0) {
         host->scan++;
         host->started = 0;
         plans_walk(host);

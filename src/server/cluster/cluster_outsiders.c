@@ -161,10 +161,12 @@ static void set_outsiders(struct cluster_life *life, const char names[AWAITED_MA
 static void keep_paused(struct outsider_watch *watch)
 {
     stay_new_for(watch->life, NEW_MS);
-    if (!watch->has_closed_all)
-        watch->has_closed_all =
-            node_pause(watch->node, SUSPENDED_BY_OLDER_CLUSTER,
-                       "node is paused: it has formed a second cluster beside an older one");
+    if (watch->has_closed_all)
+        return;
+    watch->has_closed_all =
+        node_pause(watch->node, SUSPENDED_BY_OLDER_CLUSTER,
+                   "node is paused: it has formed a second cluster beside an older one");
+    node_tell_watcher(watch->node); /* Its shovels and federation links stop. */
 }
 
 static void end_pause(struct outsider_watch *watch)
@@ -180,6 +182,7 @@ static void end_pause(struct outsider_watch *watch)
              "node=%s", watch->paused_by);
     watch->paused_by[0] = '\0';
     watch->has_closed_all = false;
+    node_tell_watcher(watch->node);
 }
 
 /* The older cluster's nodes usually restart during the repair, so their silence must not end the pause. */
@@ -187,7 +190,7 @@ static void update_pause(struct outsider_watch *watch, const struct roll *roll, 
 {
     if (older[0] != '\0' && watch->paused_by[0] == '\0')
         log_error(
-            "this node closes its listeners and connections, because it has just formed a "
+            "this node closes its listeners, connections and links, because it has just formed a "
             "second cluster beside an older one. To join the older one, repair that first, "
             "and run stop_app, force_reset, join_cluster and start_app here. To save messages "
             "that this node has taken, or to keep this cluster, restart this node",
