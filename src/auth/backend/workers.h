@@ -12,8 +12,8 @@ struct work {
     void (*run)(struct work *work);
     uint64_t owner; /* a hash of the user or vhost whose share it takes; owners take turns */
     bool may_use_reserve;
-    bool
-        is_renewal; /* Such work gets only three quarters of each limit, so logins go on while it hangs. */
+    /* Such work gets only three quarters of each limit, so logins go on while it hangs. */
+    bool is_renewal;
     struct work *next;
 };
 

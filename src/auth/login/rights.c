@@ -23,7 +23,7 @@
 #define SILENCE_MS 1000U
 /* A backend that was slow before gets so many times as long, so that its clients go on waiting for each answer. */
 #define SLOWNESS_FACTOR 4U
-/* So often an inquiry that waits for renewals looks whether the backend is silent. */
+/* An inquiry that waits for renewals checks at this interval whether the backend is silent. */
 #define LOOK_MS 250U
 /* A permission that the login has not needed for this long does not outlast an outage. */
 #define IN_USE_MS 60000U

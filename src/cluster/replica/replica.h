@@ -52,7 +52,7 @@ struct replica {
         uint32_t feed;
         uint64_t revision;        /* of that HELLO */
         struct history_gap gap;   /* what NOTE_UNWITNESSED has said about the next one */
-        uint64_t messages;        /* so many it had, as far as the comparison has come */
+        uint64_t messages;        /* The copy had so many before the comparison's last step. */
         uint32_t rescued_epoch;   /* NOTE_HAS_RESCUED holds for the leader of this epoch */
         uint64_t due_ms;          /* the next message is held until then; 0: it is not */
         struct receipt announced; /* for the messages that come next ... */

@@ -18,8 +18,8 @@ struct exchange_link {
     bool uses_fanout;       /* the upstream lacks the type x-federation-upstream */
     bool is_lock_forbidden; /* The link's user has no permission for the name `lock`. */
     uint64_t next_check_ms;
-    uint64_t
-        identity_due_ms; /* Until then the link waits for the cluster's identity. 0: it does not */
+    /* The link waits for the cluster's identity until this time. It is 0 if the link does not wait. */
+    uint64_t identity_due_ms;
     char collector[256];
     char old_collector[256];
     char lock[256];

@@ -43,8 +43,8 @@ struct queue_cleanup {
     bool counts_again;   /* One count without a consumer is not enough. */
     bool is_handed_over; /* A successor has inherited `queue`. */
     bool has_ended;
-    bool has_consumer;   /* The attempt has found one at a queue. */
-    bool has_other_mark; /* Likewise the mark of another cluster. */
+    bool has_consumer;   /* The attempt has found a consumer at a queue. */
+    bool has_other_mark; /* It has found the mark of another cluster. */
     struct upstream_queue queue;
     char names[NAME_KINDS][256];
     uint32_t name_count;

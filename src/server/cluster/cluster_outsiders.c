@@ -30,8 +30,8 @@ struct outsider_watch {
     struct cluster_life *life;
     struct node *node;
     uint32_t node_count; /* The cluster had so many nodes at the last look. */
-    char paused_by
-        [NODE_NAME_MAX]; /* This member of an older cluster has caused the pause, or it is "". */
+    /* This member of an older cluster has caused the pause, or it is "". */
+    char paused_by[NODE_NAME_MAX];
     bool has_closed_all;
 };
 

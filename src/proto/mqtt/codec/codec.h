@@ -69,8 +69,8 @@ struct mqtt_options {
     bool no_local;
     bool retain_as_published;
     uint8_t retain_handling;
-    bool
-        is_spare; /* No packet has this. The subscription is on a spare queue (conn/frozen_bindings.h). */
+    /* No packet has this. The subscription is on a spare queue (conn/frozen_bindings.h). */
+    bool is_spare;
 };
 
 /* ---- reading ---- */

@@ -15,8 +15,8 @@
 /* This is about one of the two usual queues. */
 struct frozen_queue {
     struct mqtt_filters abandoned; /* Only their keys count. */
-    struct id_map
-        backlog_ends; /* By the hash of such a key, the last delivery that it may bring, on the heap. */
+    /* This maps the hash of such a key to the number of the last delivery that it may bring. The numbers are on the heap. */
+    struct id_map backlog_ends;
     uint64_t delivered;
     uint32_t removed; /* So many of the abandoned keys have no unused binding any more. */
 };
