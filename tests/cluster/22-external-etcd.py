@@ -477,23 +477,36 @@ def stamp_of(node):
         return json.load(file)["revision"]
 
 
-@check
-def what_a_restored_etcd_lacks_is_saved_although_nothing_was_declared():
+def lose_a_user_with_etcd(name, stop):
     snapshot = etcd.snapshot()
     etcd.start()
-    until(lambda: a.tool("add_user", "lost", "secret")[0] == 0, "a change")
+    until(lambda: a.tool("add_user", name, "secret")[0] == 0, "a change")
     revision = int(etcd.as_root("kv/put", key=encoded("/other"))["header"]["revision"])
-    a.ctl("set_permissions", "lost", "", "", ".*")
+    a.ctl("set_permissions", name, "", "", ".*")
     until(lambda: stamp_of(a) > revision, "the stamp of that change")
     for node in a, b:
-        node.kill()
+        stop(node)
     etcd.restore(snapshot)
     for node in a, b:
         node.start()
-    assert "lost" not in b.ctl("list_users")
+    assert name not in b.ctl("list_users")
     file = re.findall(r"file='(\S+/definitions-given-up-\S+)' users=1", a.log()[a.log_begin :].decode())[0]
     b.ctl("import_definitions", file)
-    a.ctl("authenticate_user", "lost", "secret")
+    a.ctl("authenticate_user", name, "secret")
+
+
+@check
+def what_a_restored_etcd_lacks_is_saved_although_nothing_was_declared():
+    lose_a_user_with_etcd("lost", Node.kill)
+
+
+@check
+def it_is_also_saved_if_the_operator_accepts_the_older_metadata():
+    def stop_and_accept(node):
+        eq(node.halt(), [])
+        os.remove(f"{node.data}/cluster.stamp")
+
+    lose_a_user_with_etcd("accepted", stop_and_accept)
 
 
 @check

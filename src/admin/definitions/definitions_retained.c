@@ -156,6 +156,18 @@ static void put_setting(void *context, struct str second, struct str value)
                value);
 }
 
+/* A single node stores its messages without a time, so the one that it has may be the newer one. */
+static bool has_message_of_unknown_age(const struct retained_topic *topic)
+{
+    const struct node *node = topic->reader->node;
+    json_t *stored = definitions_stored_setting(node, topic->vhost, SETTING_MQTT_RETAINED,
+                                                mqtt_name_str(&topic->key));
+    bool has = json_object_size(stored) > 0 && !node->agreed;
+
+    json_decref(stored);
+    return has;
+}
+
 static void put_message(struct reader *reader, const struct mqtt_message *message)
 {
     const char *mistake = find_mistake(message);
@@ -171,6 +183,10 @@ static void put_message(struct reader *reader, const struct mqtt_message *messag
         !take_number(reader, "expires_ms", DATE_MAX_MS, &saved.expires_ms))
         return;
     mqtt_topic_to_key(message->topic, reader_flag(reader, "sparkplug", false), &to.key);
+    if (has_message_of_unknown_age(&to)) {
+        reader_note(reader, "it is skipped, because the topic has a message that may be newer");
+        return;
+    }
     saved.packed = mqtt_message_pack(message);
     retained_list_settings(&saved, reader->node ? reader->node->home : 0, put_setting, &to);
     str_free(saved.packed);

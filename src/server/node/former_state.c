@@ -54,10 +54,11 @@ static int write_definitions(json_t *definitions, const char *data_dir,
     if (rc != 0)
         return backup_fail(failure, rc, "cannot write '%s': %s", path, err_text(rc));
     summarize(definitions, summary);
-    log_warn("the cluster's metadata was forced or restored, and this node has saved the "
-             "definitions that it had in addition or with other values. Review the file, and run "
-             "'rabbitmqctl import_definitions FILE' to get them back. Deleted users and "
-             "permissions may exist again",
+    log_warn("this node has saved the definitions that it had at its last run, and that the cluster "
+             "lacks or has with other values. If the cluster's metadata is the older one, run "
+             "'rabbitmqctl import_definitions FILE', and look for deleted users that are back. If "
+             "this node has only missed changes, delete the file: it has revoked passwords and "
+             "permissions",
              "file='%s'%s", path, summary);
     return 0;
 }
@@ -94,16 +95,22 @@ static int save_all(const struct node *node, const struct metadata_check *check,
     return rc;
 }
 
+/* The operator removes the stamp to accept older metadata, also if there is no room, so a failure does not stop such a start. */
 int former_state_save(const struct node *node, const struct metadata_check *check,
                       const char *data_dir, struct lines *errors)
 {
+    bool must_save = check->is_after_force || check->has_gone_back;
+    bool lacks_stamp = node->agreed && check->history == 0 && !log_is_new(node->log);
     struct backup_failure failure;
-    int rc;
+    int rc = must_save || lacks_stamp ? save_all(node, check, data_dir, &failure) : 0;
 
-    if (!check->is_after_force && !check->has_gone_back)
+    if (rc == 0)
         return 0;
-    if ((rc = save_all(node, check, data_dir, &failure)) == 0)
+    if (!must_save) {
+        log_warn("this node cannot save the definitions that the cluster's metadata may lack, and starts without them",
+                 "error=\"%s\"", failure.text);
         return 0;
+    }
     lines_add(errors,
               "the cluster's metadata was forced or restored, and this node cannot save the "
               "messages and definitions that it would give up: %s",
