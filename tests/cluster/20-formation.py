@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # Blank nodes with the same list form one cluster, and a node that has lost its disk comes back by itself.
+import shutil
+
 from broker import answers
 from cluster import Node, await_cluster, form
 from harness import *
@@ -89,7 +91,12 @@ def the_majority_loses_its_disks():
 def await_pause(node):
     node.await_log("because it has just formed a second cluster")
     until(lambda: not answers(node.port), "the end of the listener")
-    assert b"second cluster" in Api(node.http_port()).send("GET", "/health/checks/is-in-service")[2]
+    api = Api(node.http_port())
+    message = {"routing_key": "", "payload": "", "payload_encoding": "string", "properties": {}}
+    refusals = [api.send("GET", path) for path in ("/health/checks/is-in-service", "/healthchecks/node")]
+    refusals.append(api.send("POST", "/exchanges/%2F/amq.fanout/publish", message))
+    eq([(status, b"second cluster" in body) for status, _, body in refusals], [(503, True)] * 3)
+    until(lambda: "This node is paused" in node.ctl("cluster_status"), "the warning")
 
 
 @check
@@ -125,11 +132,13 @@ def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
 
 
 @check
-def a_paused_cluster_serves_again_when_the_older_node_has_joined_it():
+def a_single_node_with_queues_is_older_too_and_the_pause_ends_when_it_has_joined():
     first, old = listed("kl", "cluster_formation.discovery_retry_limit = 10")
-    form([first, old])
+    shutil.move(configuration := f"{old.directory}/rabbitmq.conf", f"{configuration}.later")
+    old.start()
+    old.declare("kept")
     eq(old.halt(), [])
-    first.wipe()
+    shutil.move(f"{configuration}.later", configuration)
     first.start()
     first.ctl("set_parameter", "shovel", "s", '{"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://"}')
     until(lambda: "running" in first.ctl("shovel_status"), "the shovel")

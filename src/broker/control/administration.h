@@ -114,6 +114,15 @@ static inline bool node_is_paused(const struct node *node)
            0;
 }
 
+#define YIELDING_TEXT                                                                              \
+    "the node is paused, because it has formed a second cluster beside an older one"
+
+/* Such a node is going to be reset, so it must take no messages in any way. */
+static inline bool node_yields_to_older_cluster(const struct node *node)
+{
+    return (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER) != 0;
+}
+
 /* Maintenance mode begins or ends: here in any case, and in the cluster's catalog. Errors: as setting_put. */
 MUST_CHECK int node_set_drained(struct node *node, bool is_drained);
 

@@ -85,12 +85,6 @@ static bool is_importing(const struct node *node)
     return catalog_settings(node->catalog)->kinds[SETTING_IMPORT].entries.count > 0;
 }
 
-/* Such a node is going to be reset, so its links must not bring it messages. */
-static bool yields_to_older_cluster(const struct node *node)
-{
-    return (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER) != 0;
-}
-
 static void on_scan(struct timer *timer)
 {
     struct bridge_host *host = CONTAINER_OF(timer, struct bridge_host, timer);
@@ -100,7 +94,7 @@ static void on_scan(struct timer *timer)
     /* An atomic exchange, so that the scan sees the changes of every thread that found the flag already set. */
     (void)atomic_exchange(&host->is_woken, false);
     memory_survey_start(host);
-    if (yields_to_older_cluster(broker->node)) {
+    if (node_yields_to_older_cluster(broker->node)) {
         host->scan++;
         stop_unwanted(host, BRIDGE_LEAVES);
     } else if (!is_importing(broker->node) && host->storing_last == 0) {

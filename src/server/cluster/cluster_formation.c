@@ -29,6 +29,7 @@ struct search {
     uint64_t told;                 /* hash of the reason that was logged last */
     uint32_t refusals;
     uint64_t listed_since_ms; /* Peer discovery has answered since then; 0: it does not answer. */
+    json_t *answer;           /* This is what the node of the last step has said, or NULL. */
     json_t *former; /* life_list_former_nodes; NULL until this node would begin a cluster */
 };
 
@@ -62,9 +63,15 @@ static void ask_all(const struct cluster_life *life, const json_t *names, enum s
             seen[i] = sighting_of(nodes[i].name, replies[i].body);
         else
             seen[i] = life->seeking == SEEKING_AS_WITNESS ? SIGHTING_BLANK_WITNESS : SIGHTING_SELF;
-        json_decref(replies[i].body);
     }
     mem_free(nodes);
+}
+
+static void free_replies(struct neighbour_reply *replies, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        json_decref(replies[i].body);
+    mem_free(replies);
 }
 
 /* A member that has refused may be cut off from the majority, so the next one gets its turn. */
@@ -97,8 +104,10 @@ static struct next_step judge(struct search *search, const json_t *names)
     error = replies[step.node].error;
     snprintf(search->reason, sizeof search->reason, "%s%s%s", step.reason, error[0] ? ": " : "",
              error);
+    json_decref(search->answer);
+    search->answer = json_incref(replies[step.node].body);
     mem_free(seen);
-    mem_free(replies);
+    free_replies(replies, count);
     return step;
 }
 
@@ -129,7 +138,7 @@ static bool awaits_former_node(struct search *search)
            seen[at] != SIGHTING_MEMBER)
         at++;
     mem_free(seen);
-    mem_free(replies);
+    free_replies(replies, count);
     if (at == count)
         return false;
     snprintf(search->node, sizeof search->node, "%s",
@@ -184,7 +193,7 @@ static int join(struct search *search)
     if (rc == 0)
         rc = cluster_life_set_roll(search->life, &roll);
     if (rc == 0)
-        cluster_outsiders_note_joining(search->life, search->node);
+        cluster_outsiders_note_joining(search->life, search->answer);
     else
         snprintf(search->reason, sizeof search->reason, "%s", err_text(rc));
     roll_fini(&roll);
@@ -255,6 +264,7 @@ int life_discover(struct cluster_life *life, bool (*goes_on)(void *context), str
         life->seeking = SEEKING_NOT;
     }
     json_decref(search.former);
+    json_decref(search.answer);
     if (rc == 0)
         (void)life_take_force(life); /* it was meant for this start */
     else

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/control/administration.h"
+#include "broker/limits/room.h"
 #include "server/cluster/cluster_life_internal.h"
 
 #include <stdio.h>
@@ -19,10 +20,11 @@
 /* A stop of the node waits for this question. */
 #define QUESTION_MS 2000U
 #define NEW_MS 300000U
-/* A joining node learns the age of its cluster with the delay of a question, so closer ages do not tell which side is older. */
-#define AGE_ERROR_MS QUESTION_MS
-/* Older releases lack this member of an answer, so their nodes are never new. */
+/* A joining node learns the age of its cluster with a delay, so closer ages do not tell which side is older. */
+#define AGE_ERROR_MS 2000U
+/* Older releases lack these members of an answer, so their nodes are never new, and count as empty while they are single. */
 #define NEW_FOR "new_for_ms"
+#define HAS_QUEUES "has_queues"
 
 /* Owner: the cluster_life. Thread: the chore's. */
 struct outsider_watch {
@@ -39,8 +41,6 @@ struct findings {
     char names[AWAITED_MAX];
     char older[NODE_NAME_MAX]; /* This is one of them that belongs to an older cluster, or "". */
 };
-
-static const struct neighbour_request question = {"GET", "/api/cluster/roll", NULL, QUESTION_MS};
 
 /* ---- the age of the cluster ---- */
 
@@ -61,18 +61,16 @@ void cluster_outsiders_note_founding(struct cluster_life *life)
     stay_new_for(life, NEW_MS);
 }
 
-void cluster_outsiders_note_joining(struct cluster_life *life, const char *name)
+void cluster_outsiders_note_joining(struct cluster_life *life, const json_t *answer)
 {
-    struct neighbour_reply reply;
-
-    neighbour_ask(life->neighbours, &(struct neighbour){.name = name}, &question, &reply);
-    stay_new_for(life, MIN(json_count(reply.body, NEW_FOR), (uint64_t)NEW_MS));
-    json_decref(reply.body);
+    stay_new_for(life, MIN(json_count(answer, NEW_FOR), (uint64_t)NEW_MS));
 }
 
-void cluster_outsiders_describe(const struct cluster_life *life, json_t *answer)
+void cluster_outsiders_describe(const struct cluster_life *life, const struct node *node,
+                                json_t *answer)
 {
     json_object_set_new(answer, NEW_FOR, json_integer((json_int_t)new_for_ms(life)));
+    json_object_set_new(answer, HAS_QUEUES, json_boolean(node && node_count_queues(node) > 0));
 }
 
 /* ---- finding them ---- */
@@ -92,16 +90,29 @@ static bool is_of_another_cluster(struct cluster_life *life, const json_t *answe
     return is_other;
 }
 
-/* A member counts as older also while it waits for its other nodes. A single node does not, because scripts usually start a node
- * before they let it join. */
+/* A member may have messages also while it waits for its other nodes. A single node without queues is usually one that a
+ * script has started, and is about to let join. */
+static bool may_have_messages(const char *name, const json_t *answer)
+{
+    const struct roll_node *member;
+    struct roll roll;
+    bool may_have;
+
+    roll_read(answer, &roll);
+    member = roll_find(&roll, name);
+    may_have = member ? !member->is_witness : json_is_true(json_object_get(answer, HAS_QUEUES));
+    roll_fini(&roll);
+    return may_have;
+}
+
 static void judge_node(struct cluster_life *life, const char *name, const json_t *answer,
                        struct findings *found)
 {
     enum sighting seen = sighting_of(name, answer);
     bool is_foreign = seen != SIGHTING_SILENT && is_of_another_cluster(life, answer);
     uint64_t own_ms = new_for_ms(life);
-    bool is_older =
-        is_foreign && json_count(answer, NEW_FOR) < own_ms - MIN(own_ms, (uint64_t)AGE_ERROR_MS);
+    bool is_older = (is_foreign || seen == SIGHTING_SINGLE) && may_have_messages(name, answer) &&
+                    json_count(answer, NEW_FOR) < own_ms - MIN(own_ms, (uint64_t)AGE_ERROR_MS);
     bool runs_apart = seen == SIGHTING_SINGLE || (seen == SIGHTING_MEMBER && is_foreign);
 
     if (is_older)
@@ -131,6 +142,7 @@ static struct neighbour *unknown_among(const struct cluster_life *life, const st
 static void find_outsiders(struct cluster_life *life, const struct roll *roll,
                            struct findings *found)
 {
+    const struct neighbour_request question = {"GET", "/api/cluster/roll", NULL, QUESTION_MS};
     char error[DISCOVERY_ERROR_MAX];
     json_t *names = discovery_list(life_formation(life), life_name(life), error);
     uint32_t count;
@@ -163,9 +175,7 @@ static void keep_paused(struct outsider_watch *watch)
     stay_new_for(watch->life, NEW_MS);
     if (watch->has_closed_all)
         return;
-    watch->has_closed_all =
-        node_pause(watch->node, SUSPENDED_BY_OLDER_CLUSTER,
-                   "node is paused: it has formed a second cluster beside an older one");
+    watch->has_closed_all = node_pause(watch->node, SUSPENDED_BY_OLDER_CLUSTER, YIELDING_TEXT);
     node_tell_watcher(watch->node); /* Its shovels and federation links stop. */
 }
 
@@ -190,10 +200,11 @@ static void update_pause(struct outsider_watch *watch, const struct roll *roll, 
 {
     if (older[0] != '\0' && watch->paused_by[0] == '\0')
         log_error(
-            "this node closes its listeners, connections and links, because it has just formed a "
-            "second cluster beside an older one. To join the older one, repair that first, "
-            "and run stop_app, force_reset, join_cluster and start_app here. To save messages "
-            "that this node has taken, or to keep this cluster, restart this node",
+            "this node closes its listeners, connections and links, because it has just "
+            "formed a second cluster beside an older one. To keep the older one, repair it, and "
+            "then run stop_app, force_reset, join_cluster and start_app here. To keep this "
+            "one, or to save messages that it has taken, restart its nodes. The pause also ends "
+            "when the older node joins without its data",
             "older_node=%s", older);
     if (older[0] != '\0')
         (void)snprintf(watch->paused_by, sizeof watch->paused_by, "%s", older);
@@ -222,6 +233,8 @@ static uint32_t look(void *context)
         find_outsiders(life, &roll, &found);
     update_pause(watch, &roll, found.older);
     roll_fini(&roll);
+    if (found.names[0] == '\0') /* A pause stays visible while its cause is silent. */
+        awaited_add(found.names, watch->paused_by);
     set_outsiders(life, found.names);
     if (found.names[0] != '\0')
         log_warn_rarely("SPLIT CLUSTER: peer discovery lists nodes that run apart from this one; "

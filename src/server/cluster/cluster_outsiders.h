@@ -5,7 +5,7 @@
  * No node of one side is on the other side's list, and only peer discovery shows both. A registered node warns of such outsiders.
  *
  * What clients publish to the second cluster is hidden from the first one's consumers, and erased when its nodes join. So a cluster
- * is *new* for a few minutes after peer discovery has begun it, and its nodes pause if they find a member of an older one in that
+ * is *new* for a few minutes after peer discovery has begun it, and its nodes pause if they find a node of an older one in that
  * time. Later they only warn, because clients may depend on them by then. A node that restarts or was forced is not new, and
  * neither is a cluster from which a node was removed. So the operator can always choose the new side. */
 #ifndef TOKKI_MAIN_CLUSTER_OUTSIDERS_H
@@ -15,10 +15,11 @@
 
 /* Peer discovery has made this node the first of a cluster. */
 void cluster_outsiders_note_founding(struct cluster_life *life);
-/* Peer discovery has made this node join the node `name`, so it is as new as that one. */
-void cluster_outsiders_note_joining(struct cluster_life *life, const char *name);
-/* Adds the time for which this node is still new to its answer to GET /api/cluster/roll. */
-void cluster_outsiders_describe(const struct cluster_life *life, json_t *answer);
+/* Peer discovery has made this node join the one that gave this answer to GET /api/cluster/roll, so it is as new as that one. */
+void cluster_outsiders_note_joining(struct cluster_life *life, const json_t *answer);
+/* Adds what other nodes compare to this node's own answer. `node` is NULL while it is stopped. */
+void cluster_outsiders_describe(const struct cluster_life *life, const struct node *node,
+                                json_t *answer);
 
 /* If the node is registered or new, a thread keeps `life->outsiders` up to date from now on, logs them, and pauses the node. */
 void cluster_outsiders_start(struct cluster_life *life, struct node *node);

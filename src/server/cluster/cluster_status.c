@@ -26,7 +26,7 @@ int task_show(const struct errand *errand)
     if (errand->life->door) /* The list of a single node is empty, so it does not tell the port. */
         json_object_set_new(errand->answer->json, "port",
                             json_integer(door_port(errand->life->door)));
-    cluster_outsiders_describe(errand->life, errand->answer->json);
+    cluster_outsiders_describe(errand->life, errand->node, errand->answer->json);
     if (!errand->node && roll.count > 0)
         json_object_set_new(errand->answer->json, "standing",
                             standing_describe(errand->life, &roll));

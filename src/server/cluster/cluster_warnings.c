@@ -6,6 +6,7 @@
 #include "admin/api/node/unreplicated.h"
 #include "backup/directory.h"
 #include "base/log.h"
+#include "broker/control/administration.h"
 #include "broker/metadata/agreed.h"
 #include "server/cluster/cluster_stamp.h"
 
@@ -66,7 +67,8 @@ static void mark_foreign(json_t *node, const char *name)
 }
 
 /* A single node has no row, so it gets one for this warning. */
-static void warn_of_outsiders(struct cluster_life *life, json_t *own, json_t *nodes)
+static void warn_of_outsiders(struct cluster_life *life, const struct node *node, json_t *own,
+                              json_t *nodes)
 {
     char names[AWAITED_MAX];
     const char *earlier = json_string_in(own, "warning");
@@ -84,8 +86,12 @@ static void warn_of_outsiders(struct cluster_life *life, json_t *own, json_t *no
         own, "warning",
         json_sprintf("SPLIT CLUSTER: peer discovery lists nodes that run apart from this one, and "
                      "share nothing with it: %s. Save the messages of the side that you give up, "
-                     "and run stop_app, force_reset, join_cluster and start_app there.%s%s",
-                     names, earlier[0] ? " " : "", earlier));
+                     "and run stop_app, force_reset, join_cluster and start_app there.%s%s%s",
+                     names,
+                     node && node_yields_to_older_cluster(node)
+                         ? " This node is paused until then, or until it restarts."
+                         : "",
+                     earlier[0] ? " " : "", earlier));
 }
 
 void life_add_warnings(struct cluster_life *life, const struct node *node, const struct roll *roll,
@@ -114,7 +120,7 @@ void life_add_warnings(struct cluster_life *life, const struct node *node, const
             own, "warning",
             json_string("The external etcd takes no changes from this node, so "
                         "nothing can be declared and no queue fails over: see the node's log."));
-    warn_of_outsiders(life, own, nodes);
+    warn_of_outsiders(life, node, own, nodes);
 }
 
 void cluster_life_note_sole_copies(struct cluster_life *life, const struct node *node)

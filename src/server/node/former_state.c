@@ -54,12 +54,13 @@ static int write_definitions(json_t *definitions, const char *data_dir,
     if (rc != 0)
         return backup_fail(failure, rc, "cannot write '%s': %s", path, err_text(rc));
     summarize(definitions, summary);
-    log_warn("this node has saved the definitions that it had at its last run, and that the cluster "
-             "lacks or has with other values. If the cluster's metadata is the older one, run "
-             "'rabbitmqctl import_definitions FILE', and look for deleted users that are back. If "
-             "this node has only missed changes, delete the file: it has revoked passwords and "
-             "permissions",
-             "file='%s'%s", path, summary);
+    log_warn(
+        "this node has saved the definitions that it had at its last run, and that the cluster "
+        "lacks or has with other values. If the cluster's metadata is the older one, run "
+        "'rabbitmqctl import_definitions FILE', and look for deleted users that are back. If "
+        "this node has only missed changes, delete the file: it has revoked passwords and "
+        "permissions",
+        "file='%s'%s", path, summary);
     return 0;
 }
 
@@ -107,7 +108,8 @@ int former_state_save(const struct node *node, const struct metadata_check *chec
     if (rc == 0)
         return 0;
     if (!must_save) {
-        log_warn("this node cannot save the definitions that the cluster's metadata may lack, and starts without them",
+        log_warn("this node cannot save the definitions that the cluster's metadata may lack, and "
+                 "starts without them",
                  "error=\"%s\"", failure.text);
         return 0;
     }

@@ -8,6 +8,7 @@
 #include "admin/request/object_answer.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/control/administration.h"
 #include "broker/limits/entry.h"
 
 #include <stdio.h>
@@ -152,6 +153,10 @@ static void publish(struct request *request, const json_t *body)
         draft.routing_key.len > UINT8_MAX || draft.exchange.len > UINT8_MAX) {
         request_refuse(request, REQUEST_BAD,
                        "The routing key and the exchange must be strings of at most 255 bytes");
+        return;
+    }
+    if (node_yields_to_older_cluster(request->node)) {
+        request_refuse(request, REQUEST_UNAVAILABLE, YIELDING_TEXT);
         return;
     }
     if (read_payload(request, body, &draft.body, &is_heap) &&

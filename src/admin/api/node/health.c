@@ -215,6 +215,8 @@ static void check_node_health(struct request *request)
 
     if (json_array_size(partitions) > 0)
         fail(request, "cluster partition in effect", json_pack("{s:O}", "partitions", partitions));
+    else if (node_yields_to_older_cluster(request->node))
+        fail(request, YIELDING_TEXT, json_object());
     else if (etcd_voters_miss_own(request))
         fail(request, "the etcd voter of this node is missing", json_object());
     else
@@ -229,9 +231,8 @@ static const char *service_obstacle(const struct node *node)
         return "the rabbit node is in maintenance mode";
     if (disk_watch_is_hung(node))
         return "the disk of the node's data directory does not answer";
-    if (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER)
-        return "the rabbit node is paused, because it has formed a second cluster beside an older "
-               "one";
+    if (node_yields_to_older_cluster(node))
+        return YIELDING_TEXT;
     return node_is_paused(node) ? "the rabbit node is paused by a network partition" : NULL;
 }
 
