@@ -314,7 +314,10 @@ def also_while_that_cluster_is_disconnected_and_the_last_one_deletes_the_queue()
             ctl(broker, "set_cluster_name", "ours")
             up, down, cable = restricted()
             name, twin, its_cable = name_for(down), listen(Site(broker, down.vhost)), Cable(other.port)
-            has_left = lambda: re.search(f"'{name}' (stays|is left)".encode(), broker.log())
+
+            def has_left():
+                return re.search(f"'{name}' (stays|is left)".encode(), broker.log())
+
             with cable.unplugged():
                 twin.set("federation-upstream", "up", uri=up.uri_at(its_cable.port))
                 twin.federate("^x$")

@@ -59,8 +59,8 @@ def vhosts_are_apart():
 @check
 def an_import_adds_retained_messages_but_replaces_none_on_a_single_node():
     b.client().publish("imported/live", "new", retain=True)
-    entry = {"vhost": "/", "payload": "b2xk", "time_ms": 1}
-    b.api.post("/definitions", {"mqtt_retained_messages": [{**entry, "topic": f"imported/{name}"} for name in ("live", "lost")]}, 204)
+    entries = [{"vhost": "/", "topic": f"imported/{name}", "payload": "b2xk", "time_ms": 1} for name in ("live", "lost")]
+    assert "may be newer" in b.api.post("/definitions", {"mqtt_retained_messages": entries}, 200)["notes"]
     b.client().subscribe("imported/live").subscribe("imported/lost").gets("new", "old")
     for name in "live", "lost":
         b.client().publish(f"imported/{name}", "", retain=True)
