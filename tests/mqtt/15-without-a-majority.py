@@ -25,6 +25,7 @@ a.api.put("/operator-policies/%2F/limit", {"pattern": "^mqtt-.*qos[01]$", "defin
 a.client().publish("state", "on", retain=True)
 earlier = [b.client(version=version).subscribe("old/#").subscribe("steady") for version in (4, 5)]
 earlier.append(c.client().subscribe("old/#").subscribe("steady"))
+unserved = b.client().subscribe("unserved")
 first_filter, slow = c.client(), a.client(receive_max=1).subscribe("backlog").subscribe("options")
 subscribers, idle, first_of_returner = [], b.client("idle"), a.client("returner")
 
@@ -116,6 +117,14 @@ def expect_only_the_present_subscriptions(readers):
         for client in readers:
             eq(sorted(client.receive().topic for _ in range(3)), ["fast", "old/again", "steady"])
             client.quiet()
+
+
+@check
+def so_does_one_that_has_never_had_a_delivery():
+    unserved.unsubscribe("unserved")
+    eq(b.client().publish("unserved", "dropped"), 0)
+    unserved.subscribe("state").gets("on")
+    unserved.quiet()
 
 
 @check

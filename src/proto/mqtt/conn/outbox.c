@@ -157,9 +157,11 @@ static struct outgoing *outgoing_at(struct mqtt_outbox *outbox, uint32_t i)
 
 static void hold(struct mqtt_conn *conn, struct outgoing outgoing)
 {
-    if (conn->outbox->waiting.count == 0)
-        conn->outbox->progress_ms = conn->client.broker->shard->now_ms;
-    *RING_PUSH(&conn->outbox->waiting, struct outgoing) = outgoing;
+    struct mqtt_outbox *outbox = mqtt_outbox_open(conn);
+
+    if (outbox->waiting.count == 0)
+        outbox->progress_ms = conn->client.broker->shard->now_ms;
+    *RING_PUSH(&outbox->waiting, struct outgoing) = outgoing;
     conn->client.flow.held_output_bytes += outgoing.message.body_bytes;
     flow_count_output(&conn->client.flow);
 }
