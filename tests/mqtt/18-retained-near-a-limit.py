@@ -4,7 +4,7 @@ import itertools
 
 from harness import check, eq, until
 from mqtt_brokers import MqttNode, run
-from mqtt_wire import PUBLISH, SUBACK
+from mqtt_wire import PUBACK, PUBLISH, SUBACK
 
 b = MqttNode()
 publisher = b.client()
@@ -100,6 +100,21 @@ def a_copy_behind_a_newer_message_in_the_queue_is_dropped():
     read_until(reader, "filler")
     until(lambda: b.queues_with(reader.id).popitem()[1].get("messages") == 5, "two copies behind three messages")
     eq([one.payload for one in read_until(reader, "b/0")], [b"new"] * 3)
+    leave(reader)
+
+
+@check
+def so_is_one_that_a_newer_message_has_overtaken_after_a_change_of_the_qos():
+    publisher.publish("late", "old", retain=True)
+    reader = b.client(receive_max=1).subscribe("filler")
+    publisher.publish("filler", "unacknowledged")
+    held = reader.wait(PUBLISH)
+    reader.subscribe("late").subscribe("late", 0).gets("old")
+    publisher.publish("late", "new", retain=True)
+    reader.gets("new")
+    reader.ack(PUBACK, held.id)
+    publisher.publish("filler", "last")
+    reader.gets("last")
     leave(reader)
 
 

@@ -56,6 +56,17 @@ static bool has_newer_message(const struct mqtt_conn *conn, const struct queue_o
     return last && *last > backlog_end;
 }
 
+/* A subscription that has changed its QoS gets its new messages through another queue, where they overtake its earlier copies. */
+static bool is_overtaken_elsewhere(const struct mqtt_conn *conn, const struct queue_order *queue,
+                                   struct str filter_key, struct str topic)
+{
+    const struct mqtt_options *options = mqtt_filters_find(&conn->filters, filter_key);
+    const struct queue_order *present =
+        options ? &conn->order->queues[mqtt_queue_of(options)] : queue;
+
+    return present != queue && has_newer_message(conn, present, topic, 0);
+}
+
 /* ---- subscribing ---- */
 
 static void on_counted(struct operation *operation, struct broker_shard *here)
@@ -125,7 +136,8 @@ bool mqtt_order_admit_delivery(struct mqtt_conn *conn, const struct mqtt_deliver
     if (queue->copies_to_come > 0 && --queue->copies_to_come == 0)
         mqtt_schedule(conn); /* That frees the state. */
     backlog_end = id_map_find(&queue->filters, id_of(conn, delivery->marks.retained_for));
-    return !backlog_end || !has_newer_message(conn, queue, topic, *backlog_end);
+    return !(backlog_end && has_newer_message(conn, queue, topic, *backlog_end)) &&
+           !is_overtaken_elsewhere(conn, queue, delivery->marks.retained_for, topic);
 }
 
 /* ---- the end ---- */
