@@ -127,6 +127,21 @@ def a_policymaker_gets_no_more_than_their_permissions():
 
 
 @check
+def a_shovel_ends_when_its_user_may_no_longer_read_its_source_exchange():
+    here = Site(ours)
+    everything, own = dict.fromkeys(("configure", "write", "read"), ".*"), f"amqp://reader@/{here.vhost}"
+    here.api.put("/users/reader", {"password": "p", "tags": ""})
+    for kind, narrowed in (
+        ("permissions", {**everything, "read": "^amq.gen"}),
+        ("topic-permissions", {"exchange": "amq.topic", "write": ".*", "read": "^public"}),
+    ):
+        here.api.put(f"/permissions/{here.vhost}/reader", everything)
+        here.shovel(kind, src_uri=own, src_exchange="amq.topic", src_exchange_key="#", dest_uri=own, dest_queue="out")
+        here.api.put(f"/{kind}/{here.vhost}/reader", narrowed)
+        here.status(kind, reason="amq.topic")
+
+
+@check
 def passwords_are_not_told():
     here = Site(ours)
     uri = here.uri.replace("guest:guest", "nobody:sesame") + "?password=sesame"

@@ -471,7 +471,32 @@ static struct str properties_new(struct str title)
     return writer_text(&w);
 }
 
-/* Each publish and request is checked, but a consumer only when it begins. A link would keep its consumer for good. */
+/* Returns ERR_REFUSED unless the end's user could still make the bindings of its own queue. */
+static int check_own_bindings(const struct local_end *self, struct refusal *refusal)
+{
+    const struct vhost *vhost = self->session.vhost;
+    const struct vhost_view *view = broker_view(self->session.broker, vhost);
+    const struct queue_record *queue = view_find_queue(view, str_from_c(self->end.own_queue));
+    const struct requester by = session_requester(&self->session);
+    const struct binding *binding;
+    struct hamt_iter iter;
+
+    if (!queue)
+        return 0;
+    hamt_iter_init(&iter, &queue->bindings_to);
+    while ((binding = view_next_binding_to(view, &iter))) {
+        const struct exchange *source = view_find_exchange(view, binding->source);
+
+        if (check_permission(by, vhost, PERMISSION_READ, "exchange", binding->source, refusal) !=
+                0 ||
+            (source &&
+             check_topic(by, vhost, PERMISSION_READ, source, binding->routing_key, refusal) != 0))
+            return ERR_REFUSED;
+    }
+    return 0;
+}
+
+/* Each publish and request is checked, but a consumer or binding only when it begins. A link would keep those for good. */
 static void on_catalog_change(struct catalog_watch *watch)
 {
     struct local_end *self = CONTAINER_OF(watch, struct local_end, permissions);
@@ -481,7 +506,8 @@ static void on_catalog_change(struct catalog_watch *watch)
         return;
     if (auth_may_enter(&self->connection->identity, self->session.vhost) != 0)
         (void)on_forced_close(self->connection, "its user has no permissions in the vhost");
-    else if (check_consumers(&self->session, &refusal) != 0)
+    else if (check_consumers(&self->session, &refusal) != 0 ||
+             check_own_bindings(self, &refusal) != 0)
         (void)on_forced_close(self->connection, refusal.text);
 }
 
