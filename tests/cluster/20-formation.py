@@ -2,6 +2,7 @@
 # timeout: 180
 # Blank nodes with the same list form one cluster, and a node that has lost its disk comes back by itself.
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 from broker import answers
 from cluster import Node, await_cluster, form
@@ -169,6 +170,25 @@ def with_a_size_hint_it_waits_until_it_is_forced():
     first.ctl("force_boot")
     first.wait_ready()
     eq(first.halt(), [])
+
+
+@check
+def stop_app_ends_a_start_that_waits_so_that_the_node_can_be_reset():
+    waiting, last = Node("v"), Node("w")
+    last.join(waiting)
+    waiting.declare("given-up")
+    eq(waiting.halt() + last.halt(), [])
+    waiting.start(wait=False)
+    waiting.await_log("this node waits for")
+    waiting.ctl("stop_app")
+    with ThreadPoolExecutor(1) as pool:
+        start = pool.submit(waiting.tool, "start_app")
+        until(lambda: waiting.log().count(b"this node waits for") > 1, "the second wait")
+        waiting.ctl("stop_app")
+        assert "stop_app has ended its wait" in start.result()[2]
+    waiting.ctl("force_reset")
+    waiting.ctl("start_app")
+    eq((waiting.queues(), waiting.nodes(), waiting.halt()), ([], ("v", "v"), []))
 
 
 @check

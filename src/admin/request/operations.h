@@ -82,6 +82,7 @@ struct admin_operation {
     uint8_t any_text;    /* which '*' is not a name, and may have any length; from 1. 0: none */
     bool is_parallel;    /* it changes no setting, so it need not wait for other changes */
     bool is_urgent;      /* it runs even if the change before it does not end */
+    bool stops_node;     /* A start that waits for other nodes gives up for this request. */
     bool needs_leader;   /* it waits out a change of the queue's leader (reach_finds_leader) */
     bool is_shared;      /* a long list, which may be a second old (shared_answers.h) */
     bool only_reads;     /* it changes nothing, although it is not a GET (answer_budget.h) */

@@ -87,6 +87,8 @@ struct program_access {
      * first. Else what went wrong; `reasons` (all 0, the caller's) may say more. After a reload without mistakes they name
      * the settings that have changed and need a restart. */
     int (*fulfil)(void *program, enum node_wish wish, struct lines *reasons);
+    /* This counts the requests to stop the node that are under way. They may be waiting for a start, which must see them. */
+    _Atomic uint32_t *stop_requests;
     /* `node`: of the request, or NULL. ERR_STOPPED: this node must be stopped first. ERR_EXISTS, ERR_NOT_FOUND (the other node does
      * not answer), ERR_REFUSED: `answer` says why. */
     int (*cluster)(void *program, enum cluster_task task, struct node *node, const json_t *order,

@@ -192,6 +192,14 @@ static void run_change(struct admin_server *server, const struct admin_operation
         timed_lock_release(&server->changes);
 }
 
+static void run_stop(struct admin_server *server, const struct admin_operation *operation,
+                     struct request *request)
+{
+    atomic_fetch_add(server->program.stop_requests, 1);
+    run_change(server, operation, request);
+    atomic_fetch_sub(server->program.stop_requests, 1);
+}
+
 void admin_server_try_change(struct admin_server *server, void (*change)(void *context),
                              void *context)
 {
@@ -265,6 +273,8 @@ static void dispatch(struct admin_server *server, const struct admin_operation *
     /* The node that asks holds up changes there. Two that ask each other at the same time must not wait for one another. */
     if (operation->is_parallel || request->is_part || strcmp(operation->method, "GET") == 0)
         run(server, operation, request);
+    else if (operation->stops_node)
+        run_stop(server, operation, request);
     else
         run_change(server, operation, request);
 }

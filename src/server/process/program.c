@@ -46,6 +46,9 @@
 #include <time.h>
 #include <unistd.h>
 
+/* A start that has lasted this long is not about to end by itself, so stop_app may end its wait. */
+#define USUAL_START_MS 5000U
+
 /* Owner: program_run. Thread: main, but for what the mutex guards. */
 struct program {
     struct configuration *configuration;
@@ -69,7 +72,10 @@ struct program {
     struct node_gate cluster_gate; /* counts the requests that use `cluster`'s etcd */
     struct certificate_watch certificates;
     struct stop_guard guard;
-    bool is_start_cancelled;     /* A signal has ended a wait of the start. */
+    bool is_start_cancelled; /* A signal has ended a wait of the start. */
+    bool is_start_stopped;   /* stop_app has done so, and the process stays. */
+    uint64_t start_began_ms;
+    _Atomic uint32_t stop_requests;
     _Atomic bool is_told_to_end; /* The next SIGTERM stands for an administrator's request. */
     _Atomic bool must_restart;   /* the node cannot follow its cluster as it is */
     /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
@@ -119,7 +125,9 @@ static bool start_goes_on(void *context)
     struct program *program = context;
 
     program->is_start_cancelled = signals_end_is_due();
-    return !program->is_start_cancelled;
+    program->is_start_stopped |= atomic_load(&program->stop_requests) > 0 &&
+                                 clock_mono_ms() >= program->start_began_ms + USUAL_START_MS;
+    return !program->is_start_cancelled && !program->is_start_stopped;
 }
 
 static int start_node(struct program *program, struct log *log, struct log *spill,
@@ -134,6 +142,8 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     struct cluster_seat seat = {0};
     int rc = reset_guard_check(settings, log_is_new(log), reasons);
 
+    program->start_began_ms = clock_mono_ms();
+    program->is_start_stopped = false;
     /* A starting node may declare queues, so the others must no longer count it as stopped. */
     door_set_peers(program->door, NULL, NULL);
     if (rc == 0)
@@ -322,6 +332,8 @@ static int start(struct program *program, struct lines *reasons)
     rc = store_open(settings, log_streams_of(settings), &log, &spill, reasons);
     if (rc == 0)
         rc = start_node(program, log, spill, reasons);
+    if (rc != 0 && program->is_start_stopped)
+        lines_add(reasons, "stop_app has ended its wait");
     if (rc != 0 && store_hold(settings, &program->held) != 0)
         log_error("cannot lock the data directory; another broker could open it. Make sure that "
                   "none is started on it",
@@ -676,6 +688,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         .get_term = get_term,
         .set_term = set_term,
         .fulfil = wait_for,
+        .stop_requests = &program->stop_requests,
         .cookie_hash = hash_cookie,
         .end = end_program,
         .follow_plugins = follow_plugins,
@@ -756,6 +769,27 @@ static void finish(struct program *program, int rc, struct lines *complaints)
     pthread_mutex_destroy(&program->mutex);
 }
 
+/* If stop_app ends a wait of the first start, the program goes on without a node, as after any other stop_app. */
+static int start_first(struct program *program, struct log *log, struct log *spill,
+                       struct lines *complaints)
+{
+    int rc = start_node(program, log, spill, complaints);
+
+    if (rc == 0)
+        banner_print(program->configuration, program->served.node, program->admin);
+    if (rc == 0 || !program->is_start_stopped || program->is_start_cancelled)
+        return rc;
+    lines_fini(complaints);
+    log_info("node stopped", "until=start_app reason=\"%s\"",
+             "stop_app came while its start waited");
+    door_set_peers(program->door, door_turn_away, NULL);
+    rc = store_hold(&program->configuration->settings, &program->held);
+    if (rc != 0)
+        lines_add(complaints, "cannot lock the data directory: %s", err_text(rc));
+    admin_server_set_node(program->admin, NULL);
+    return rc;
+}
+
 int program_run(struct configuration *configuration, int detached, struct lines *complaints)
 {
     const struct settings *settings = &configuration->settings;
@@ -803,14 +837,12 @@ int program_run(struct configuration *configuration, int detached, struct lines 
         log_info("standby started", "name=%s place='%s'", program.name, settings->standby_place);
         standby_follow(program.standby);
     } else if (rc == 0) {
-        rc = start_node(&program, log, spill, complaints);
+        rc = start_first(&program, log, spill, complaints);
     } else {
         log_free(log);
         log_free(spill);
     }
     if (rc == 0) {
-        if (!program.standby)
-            banner_print(configuration, program.served.node, program.admin);
         detach_end(detached);
         supervisor_tell("READY=1");
         rc = serve(&program);
