@@ -127,16 +127,13 @@ static HOT enum link_progress on_deliver(struct peer_client *client, struct curs
 static enum link_progress on_names(struct peer_client *client, struct cursor *in)
 {
     struct ring names = {0};
-    uint64_t last = 0;
+    struct peer_named_delivery entry = {0};
     bool is_valid;
 
     do {
-        uint64_t tag = cursor_u64(in);
-
+        is_valid = peer_named_delivery_read(in, &entry) == 0 && entry.tag <= LANE_REST;
         *RING_PUSH(&names, struct delivery_name) =
-            (struct delivery_name){client->base + tag, cursor_u64(in)};
-        is_valid = !in->failed && tag > last && tag <= LANE_REST;
-        last = tag;
+            (struct delivery_name){client->base + entry.tag, entry.sequence};
     } while (is_valid && !cursor_is_done(in));
     if (is_valid)
         holdings_take_names(client->links->here, client->home, names.items, names.count);

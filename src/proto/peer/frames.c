@@ -187,6 +187,21 @@ struct message_name peer_name_read(struct cursor *in)
     return name;
 }
 
+void peer_named_delivery_write(struct writer *w, struct peer_named_delivery entry)
+{
+    writer_u64(w, entry.tag);
+    writer_u64(w, entry.sequence);
+}
+
+int peer_named_delivery_read(struct cursor *in, struct peer_named_delivery *entry)
+{
+    uint64_t before = entry->tag;
+
+    entry->tag = cursor_u64(in);
+    entry->sequence = cursor_u64(in);
+    return !in->failed && entry->tag > before ? 0 : ERR_CORRUPT;
+}
+
 void peer_question_write(struct writer *w, const struct peer_question *question)
 {
     bool has_standing = (question->flags & PEER_HAS_STANDING) != 0;

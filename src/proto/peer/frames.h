@@ -208,6 +208,12 @@ struct peer_answer {
     struct peer_message message;
 };
 
+/* An entry of a NAMES frame. */
+struct peer_named_delivery {
+    uint64_t tag;
+    uint64_t sequence;
+};
+
 /* What the receiver of a NOTE_ADD does with a place on its shelf (replication.c). */
 struct peer_shelving {
     enum { SHELF_UNUSED, SHELF_PUT, SHELF_TAKE /* no message follows */ } how;
@@ -281,6 +287,10 @@ void peer_standing_write(struct writer *w, const struct consumer_standing *stand
 struct consumer_standing peer_standing_read(struct cursor *in);
 void peer_name_write(struct writer *w, struct message_name name);
 struct message_name peer_name_read(struct cursor *in);
+
+void peer_named_delivery_write(struct writer *w, struct peer_named_delivery entry);
+/* Tags ascend, so `entry` must hold the entry before, or zeros at the beginning of the frame. */
+MUST_CHECK int peer_named_delivery_read(struct cursor *in, struct peer_named_delivery *entry);
 
 /* Is `image` one (core/message.h), in all its parts? Who delivers it relies on that. */
 bool peer_image_is_whole(struct str image, uint16_t names_len, uint8_t flags, uint32_t body_bytes);

@@ -109,10 +109,8 @@ static void on_relay_names(struct session *session, const struct delivery_name *
         struct writer w = writer_of(frame, PEER_FRAME_HEADER + bytes);
 
         peer_frame_begin(&w, PEER_NAMES, bytes);
-        for (count -= in_frame; in_frame > 0; in_frame--, names++) {
-            writer_u64(&w, names->id);
-            writer_u64(&w, names->sequence);
-        }
+        for (count -= in_frame; in_frame > 0; in_frame--, names++)
+            peer_named_delivery_write(&w, (struct peer_named_delivery){names->id, names->sequence});
         stream_write(&link->stream, frame, writer_len(&w));
         mem_free(frame);
     }

@@ -50,6 +50,20 @@ static void check_replica_note(struct str payload, struct writer *w)
     check_same(w, str_of(payload.data, PEER_REPLICA_BYTES));
 }
 
+static void check_names(struct str payload, struct writer *w)
+{
+    struct cursor in = cursor_of_str(payload);
+    struct peer_named_delivery entry = {0};
+
+    peer_frame_begin(w, PEER_NAMES, payload.len);
+    do {
+        if (peer_named_delivery_read(&in, &entry) != 0)
+            return;
+        peer_named_delivery_write(w, entry);
+    } while (!cursor_is_done(&in));
+    check_same(w, payload);
+}
+
 /* Reads as who delivers it does: the frames of its body one after the other. */
 static void walk_image(const struct peer_message *message)
 {
@@ -171,6 +185,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case PEER_EPHEMERAL:
         check_ephemeral(payload);
+        break;
+    case PEER_NAMES:
+        check_names(payload, &w);
         break;
     case PEER_KEEP:
         check_repeats(&in);
