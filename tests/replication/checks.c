@@ -212,6 +212,8 @@ void check_copies(struct sim *sim, struct sim_queue *queue)
         if (must_be_whole(copy))
             check_whole(copy);
         check_has_all(copy);
+        if (queue->is_stream && copy->queue)
+            streams_check_ids(copy);
     }
 }
 

@@ -439,6 +439,7 @@ void streams_begin_reading(struct sim_copy *copy);
 struct fate *streams_check_delivery(struct sim_copy *copy, const struct message *message,
                                     uint64_t offset);
 void streams_read(const struct sim_copy *copy, struct content *out);
+void streams_check_ids(const struct sim_copy *copy);
 bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leader);
 /* Reads each copy. True: all readers are at the end. */
 bool streams_are_read(struct sim *sim, const struct sim_queue *queue);

@@ -208,6 +208,19 @@ void streams_read(const struct sim_copy *copy, struct content *out)
                           : has_entry(tape, &copy->of->fates[i]);
 }
 
+/* A copy may lead at any time by a claim, and would then take such an id's entry for a duplicate. */
+void streams_check_ids(const struct sim_copy *copy)
+{
+    const struct stream_queue *stream = stream_of(copy->queue);
+
+    for (const char *name = PUBLISHERS; *name && tape_start(&stream->tape) == 0; name++) {
+        uint64_t id = stream_facts_of(stream, str_of(name, 1)).tracked[TRACKED_SEQUENCE];
+        CHECK(copy->node->sim, id == 0 || has_entry(&stream->tape, &copy->of->fates[id]),
+              "(f) a copy has the publishing id of an entry that it lacks: q%u n%u", copy->of->id,
+              copy->node->id);
+    }
+}
+
 bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leader)
 {
     for (const char *name = PUBLISHERS; *name; name++) {

@@ -72,13 +72,15 @@ static void send_tracking(void *feed, struct str trailer)
     send_bytes(feed, (struct replica_note){.lane = TRACKING_LANE}, trailer);
 }
 
-/* The member drops its copy. It gets the tracking first, since retention may have removed the chunks that set it.
- * Old chunks then set some values back; they are right again when the member has caught up. */
+/* The member drops its copy. It gets the tracking first if retention may have removed the chunks that set it.
+ * Old chunks then set some values back; they are right again when the member has caught up. Otherwise the chunks alone
+ * bring the tracking, so that a member that never catches up has no publishing id of an entry that it lacks. */
 static void start_afresh(struct feed *feed, const struct tape *tape)
 {
     feed->cursor.position = tape_start(tape);
     feed_send(feed, (struct replica_note){.kind = NOTE_DROP, .first = tape_start(tape)});
-    tracking_emit(&tape->stored_tracking, send_tracking, feed);
+    if (tape_start(tape) > 0)
+        tracking_emit(&tape->stored_tracking, send_tracking, feed);
     feed_send_seal(feed);
 }
 
