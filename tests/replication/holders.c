@@ -177,7 +177,10 @@ static void check_grant(const struct sim_copy *leader, const struct held *held, 
     CHECK(sim, fate_at(leader, held->claim.position) == held->fate,
           "(h) a claim gets another message: q%u m%u", leader->of->id,
           held->fate->number & ~NUMBER_BITS);
-    CHECK(sim, held->fate->delivered_epoch <= epoch || queue_may_have_lost(leader->of),
+    /* A leader that has been replaced cannot know what its successor delivers, and commits no acknowledgement. */
+    CHECK(sim,
+          held->fate->delivered_epoch <= epoch || held->fate->delivered_epoch > epoch_of(leader) ||
+              queue_may_have_lost(leader->of),
           "(h) a claim gets a message that a later leader has delivered: q%u m%u", leader->of->id,
           held->fate->number & ~NUMBER_BITS);
     check_free(leader, held->fate);

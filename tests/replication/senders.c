@@ -47,6 +47,7 @@ static struct fate *find_original(const struct sim_copy *copy, const struct cont
 {
     struct fate *gone = NULL;
     struct fate *there = NULL;
+    struct fate *lost = NULL;
 
     for (uint32_t i = 1; i <= copy->of->count; i++) {
         struct fate *fate = &copy->of->fates[i];
@@ -57,7 +58,12 @@ static struct fate *find_original(const struct sim_copy *copy, const struct cont
         else if (fate->may_go || fate->expires_ms != 0 || !fate->is_kept ||
                  streams_have_trimmed(copy, fate))
             gone = fate;
+        else if (fate->is_confirmed && copy->of->awaits_winner)
+            lost = fate;
     }
+    /* A claim or an old disk may lose a message that was confirmed before. The leader's first commit accounts for it. */
+    if (lost && !there && !gone)
+        return lost;
     CHECK(copy->node->sim, there || gone, "(f) a duplicate has no original: q%u n%u number %llu",
           copy->of->id, copy->node->id, U(number));
     if (!there)
