@@ -47,7 +47,8 @@ static void on_committed(struct queue *queue, uint64_t round, bool has_failed)
     struct sim_copy *copy = copy_of(queue);
 
     if (!has_failed) {
-        keys_check_commit(copy, round);
+        /* A leader that holds its confirms back tells of no round, but replaces last values (rule 54). */
+        keys_check_commit(copy, replica_progress(replica_of(queue), copy->node->id).committed);
         check_commit(copy);
     }
     for (; copy->replies.count > 0; ring_pop(&copy->replies)) {
