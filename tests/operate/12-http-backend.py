@@ -448,6 +448,11 @@ def retries_that_hang_leave_most_workers_free():
     """Each login's first request times out. From then on, only eight of their retries are at the service at a time."""
     hanging, released = [], threading.Event()
 
+    def count_requests():
+        """Either permission of a publisher may expire first."""
+        return [sum(service.count(kind, username=publisher.user) for kind in ("resource", "topic"))
+                for publisher in publishers]
+
     def hang():
         hanging.append(time.monotonic())
         released.wait()
@@ -465,9 +470,8 @@ def retries_that_hang_leave_most_workers_free():
         publishers = [Publisher(unique("crowd"), port=own.port) for _ in range(24)]
         answers.update({publisher.user: hang for publisher in publishers})
         try:
-            asked = [service.count("resource", username=publisher.user) for publisher in publishers]
-            publish_until(lambda: all(service.count("resource", username=publisher.user) > count
-                                      for publisher, count in zip(publishers, asked)), "each first request")
+            asked = count_requests()
+            publish_until(lambda: all(now > then for now, then in zip(count_requests(), asked)), "each first request")
             first = len(hanging) + 24
             publish_until(lambda: len(hanging) >= first + 24, "three rounds of retries")
         finally:
