@@ -157,6 +157,12 @@ enum mqtt_reason mqtt_reason_of(const struct refusal *refusal);
 
 #define MQTT_LONG_TOPIC_TOO_EARLY "a topic above 255 bytes needs all nodes of the cluster upgraded"
 
+/* Returns the hash of a topic or filter. Its seed is secret, so a client cannot choose names that collide. */
+static inline uint64_t mqtt_hash_name(const struct mqtt_conn *conn, struct str name)
+{
+    return str_hash(name, conn->client.broker->node->token_secret);
+}
+
 /* ---- handlers, each in the file of its name ---- */
 
 int mqtt_on_connect(struct mqtt_conn *conn, const struct mqtt_packet *packet);

@@ -30,11 +30,6 @@ struct mqtt_frozen {
     uint64_t counting_id;          /* That count is for the key with this hash. */
 };
 
-static uint64_t id_of(const struct mqtt_conn *conn, struct str key)
-{
-    return str_hash(key, conn->client.broker->node->token_secret);
-}
-
 static bool has_bindings_to_remove(const struct frozen_queue *queue)
 {
     return queue->removed < queue->abandoned.count;
@@ -94,7 +89,7 @@ static void on_counted(struct operation *operation, struct broker_shard *here)
 void mqtt_frozen_abandon(struct mqtt_conn *conn, struct str key, enum mqtt_queue kind)
 {
     struct frozen_queue *queue;
-    uint64_t id = id_of(conn, key);
+    uint64_t id = mqtt_hash_name(conn, key);
 
     if (!conn->frozen) {
         conn->frozen = mem_alloc_zero(sizeof *conn->frozen);
@@ -121,7 +116,7 @@ void mqtt_frozen_note_bound(struct mqtt_conn *conn, struct str key, enum mqtt_qu
         return;
     queue = &conn->frozen->queues[kind];
     mqtt_filters_remove(&queue->abandoned, key, MQTT_ANY_SPELLING);
-    mem_free(id_map_remove(&queue->backlog_ends, id_of(conn, key)));
+    mem_free(id_map_remove(&queue->backlog_ends, mqtt_hash_name(conn, key)));
     queue->removed = queue->abandoned.count;
 }
 
@@ -139,7 +134,7 @@ static void match_abandoned(void *context, const struct mqtt_filter *filter)
     struct delivery_match *match = context;
     const struct frozen_queue *queue = &match->conn->frozen->queues[match->kind];
     const uint64_t *backlog_end =
-        id_map_find(&queue->backlog_ends, id_of(match->conn, filter->key));
+        id_map_find(&queue->backlog_ends, mqtt_hash_name(match->conn, filter->key));
 
     match->is_abandoned = true;
     match->is_wanted |= !backlog_end || queue->delivered <= *backlog_end;

@@ -30,11 +30,6 @@ struct mqtt_order {
 
 /* ---- numbers by name ---- */
 
-static uint64_t id_of(const struct mqtt_conn *conn, struct str name)
-{
-    return str_hash(name, conn->client.broker->node->token_secret);
-}
-
 static void put_number(struct id_map *map, uint64_t id, uint64_t number)
 {
     uint64_t *place = id_map_find(map, id);
@@ -51,7 +46,7 @@ static void put_number(struct id_map *map, uint64_t id, uint64_t number)
 static bool has_newer_message(const struct mqtt_conn *conn, const struct queue_order *queue,
                               struct str topic, uint64_t backlog_end)
 {
-    const uint64_t *last = id_map_find(&queue->topics, id_of(conn, topic));
+    const uint64_t *last = id_map_find(&queue->topics, mqtt_hash_name(conn, topic));
 
     return last && *last > backlog_end;
 }
@@ -113,7 +108,7 @@ bool mqtt_order_admit_copy(struct mqtt_conn *conn, enum mqtt_queue kind, struct 
 
     if (has_newer_message(conn, queue, topic, backlog_end))
         return false;
-    put_number(&queue->filters, id_of(conn, filter_key), backlog_end);
+    put_number(&queue->filters, mqtt_hash_name(conn, filter_key), backlog_end);
     queue->copies_to_come++;
     return true;
 }
@@ -130,12 +125,12 @@ bool mqtt_order_admit_delivery(struct mqtt_conn *conn, const struct mqtt_deliver
     if (delivery->marks.retained_for.len == 0) {
         if (delivery->is_wanted && retained_size(conn->client.broker, conn->channel.vhost,
                                                  message_routing_key(delivery->message)) > 0)
-            put_number(&queue->topics, id_of(conn, topic), queue->delivered);
+            put_number(&queue->topics, mqtt_hash_name(conn, topic), queue->delivered);
         return true;
     }
     if (queue->copies_to_come > 0 && --queue->copies_to_come == 0)
         mqtt_schedule(conn); /* That frees the state. */
-    backlog_end = id_map_find(&queue->filters, id_of(conn, delivery->marks.retained_for));
+    backlog_end = id_map_find(&queue->filters, mqtt_hash_name(conn, delivery->marks.retained_for));
     return !(backlog_end && has_newer_message(conn, queue, topic, *backlog_end)) &&
            !is_overtaken_elsewhere(conn, queue, delivery->marks.retained_for, topic);
 }
