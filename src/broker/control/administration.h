@@ -117,7 +117,7 @@ static inline bool node_is_paused(const struct node *node)
 #define YIELDING_TEXT                                                                              \
     "the node is paused, because it has formed a second cluster beside an older one"
 
-/* Such a node is going to be reset, so it must take no messages in any way. */
+/* Such a node is going to be reset, so its links and HTTP publishes stop along with its listeners. */
 static inline bool node_yields_to_older_cluster(const struct node *node)
 {
     return (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER) != 0;

@@ -15,7 +15,8 @@ struct kept_backlog {
     uint32_t turn; /* of the end's URI */
 };
 
-/* A local URI may have the permissions of the shovel's author, which another author must not inherit. */
+/* Two definitions with the same hash may share a backlog. A local URI can act with the permissions of the user who has defined
+ * the shovel, so that user is part of the hash: another one must not get those messages. */
 static uint64_t source_hash(const struct bridge_host *host, const struct bridge_plan *plan)
 {
     struct str definition = plan->definition;

@@ -12,7 +12,8 @@
 
 /* Call this when the bridge leaves, before its source is closed. It does nothing unless that source has an `own_queue`. */
 void kept_backlog_add(struct bridge *bridge);
-/* Returns a source with the `own_queue` of the bridge's predecessor, or NULL. It also gives the turn to that source's URI. */
+/* Returns the source that was kept from the shovel's former definition, or NULL. If the shovel has several source URIs, this
+ * selects the one that the source is connected to. */
 MUST_CHECK struct end *kept_backlog_take(struct bridge *bridge, const struct end_owner *owner);
 /* A scan calls this for each bridge that its host should have. */
 void kept_backlog_want(struct bridge_host *host, const struct bridge_plan *plan, uint64_t id);

@@ -46,7 +46,7 @@ bool mqtt_filters_others_need(const struct mqtt_filters *filters, struct str key
                               struct mqtt_options options);
 /* NULL: there is none. The answer is valid until the next change. */
 const struct mqtt_options *mqtt_filters_find(const struct mqtt_filters *filters, struct str key);
-/* This does the same for one spelling. */
+/* Returns the options of the filter with this key and spelling, or NULL. They are valid until the next change. */
 const struct mqtt_options *mqtt_filters_get(const struct mqtt_filters *filters, struct str key,
                                             uint64_t spelling);
 void mqtt_filters_fini(struct mqtt_filters *filters);

@@ -18,7 +18,8 @@ struct unreleased {
 
 /* The message has been routed, but its queues have not confirmed it yet. */
 void unreleased_add(struct unreleased *unreleased, const struct mqtt_publish *publish);
-/* All queues have answered. Of the messages added since the last call, they have taken those whose ids are in `taken`. */
+/* Call this when the queues have answered all publishes. Of the messages that are not confirmed yet, it confirms those whose
+ * packet ids are in `taken`, and forgets the rest. */
 void unreleased_confirm(struct unreleased *unreleased, const struct id_set *taken);
 /* Returns true for the resend of a confirmed message. Any other message ends the earlier use of its id. */
 MUST_CHECK bool unreleased_recognise(struct unreleased *unreleased,

@@ -151,7 +151,7 @@ static void meet_other_run(struct restore_run *run, const char *name, const json
         json_array_append_new(run->covered, json_string(name));
     if (json_object_size(run->senders) > before)
         warn_of_resumption("an interrupted restore of this backup had chosen some of these queues. "
-                           "To them this one",
+                           "For those queues, this restore",
                            name);
 }
 
