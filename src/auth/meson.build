@@ -11,6 +11,7 @@ sources += files(
   'backend/ldap_client.c',
   'backend/ldap_query.c',
   'backend/resource_server.c',
+  'backend/retry_queue.c',
   'backend/rich_request.c',
   'backend/scopes.c',
   'backend/token_key.c',

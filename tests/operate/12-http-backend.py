@@ -445,7 +445,8 @@ def who_hangs_holds_up_nobody_else():
 
 @check
 def retries_that_hang_leave_most_workers_free():
-    """Each login's first request times out. From then on, only eight of their retries are at the service at a time."""
+    """Each login's first request times out. From then on, only eight of their retries are at the service at a time,
+    and each gets its turn, so that none can keep a revoked permission."""
     hanging, released = [], threading.Event()
 
     def count_requests():
@@ -474,6 +475,8 @@ def retries_that_hang_leave_most_workers_free():
             publish_until(lambda: all(now > then for now, then in zip(count_requests(), asked)), "each first request")
             first = len(hanging) + 24
             publish_until(lambda: len(hanging) >= first + 24, "three rounds of retries")
+            asked = count_requests()
+            publish_until(lambda: all(now > then for now, then in zip(count_requests(), asked)), "a retry of each")
         finally:
             released.set()
     assert hanging[first + 23] - hanging[first] > 3, "24 retries began within two timeouts"

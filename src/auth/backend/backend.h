@@ -3,6 +3,7 @@
 #ifndef TOKKI_AUTH_BACKEND_H
 #define TOKKI_AUTH_BACKEND_H
 
+#include "auth/backend/retry_queue.h"
 #include "auth/user/user.h"
 
 #include <stdatomic.h>
@@ -80,7 +81,7 @@ struct auth_backend {
     bool authorizes_tags;  /* its tags count even if another backend checks the password */
     _Atomic bool stops;    /* who waits gives up */
     _Atomic uint64_t answered_ms; /* when it last answered a question about a permission */
-    _Atomic uint32_t probes;      /* retries under way for logins whose last request hung */
+    struct retry_queue retries;   /* of logins whose last request hung */
 };
 
 /* Ask; once the backend stops nobody knows. `answer` is filled, and to be given back by answer_fini. */

@@ -37,6 +37,7 @@ static int keep(struct auth_chain *chain, struct auth_backend *backend, char *er
     limits.burst = MIN(BURST_MAX, descriptor_limit() / LIMIT_PER_BURST_THREAD);
     limits.burst = MIN(limits.burst, MAX(backend->requests_max, limits.most) - limits.most);
     backend->workers = workers_new(limits);
+    retry_queue_init(&backend->retries);
     chain->backends[chain->backend_count++] = backend;
     if (backend->workers)
         return 0;
@@ -146,6 +147,7 @@ void auth_chain_close(struct auth_chain *chain)
     while (chain->backend_count > 0) {
         struct auth_backend *backend = chain->backends[--chain->backend_count];
         workers_free(backend->workers);
+        retry_queue_fini(&backend->retries);
         backend->ops->free(backend);
     }
 }

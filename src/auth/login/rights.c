@@ -29,8 +29,6 @@
 #define IN_USE_MS 60000U
 /* A renewal that has waited this long for a worker is put off, so that its client can go on. */
 #define OVERDUE_MS 10000U
-/* Retries that may hang get only so many of a backend's workers, and the rest stay free for logins and other users. */
-#define PROBES_MAX 8U
 
 struct kept {
     struct list link;    /* in its bucket */
@@ -76,9 +74,11 @@ struct rights {
     struct inquiry *waiting;  /* oldest first */
     struct inquiry *last_waiting;
     bool is_at_work; /* `work` is a worker's, with a reference */
+    bool has_turn;   /* in the backend's queue of retries */
     bool is_frozen;
     bool is_doubted;
     struct work work;
+    struct list retry_link; /* That queue has it while `work` waits for a turn. */
 
     char text[]; /* user, tags, address */
 };
@@ -108,6 +108,7 @@ struct rights *rights_new(struct auth_backend *backend, const struct question *l
     rights->work.owner = str_hash(user, 0);
     rights->work.may_use_reserve = (user_tag_bits_of_text(tags) & USER_ADMINISTRATOR) != 0;
     rights->work.run = find_out;
+    list_init(&rights->retry_link);
     pthread_mutex_init(&rights->asking, NULL);
     pthread_mutex_init(&rights->mutex, NULL);
     for (size_t i = 0; i < BUCKETS; i++)
@@ -320,6 +321,11 @@ static enum verdict use(struct rights *rights, struct kept *kept)
         open_again(rights, kept);
         if (kept->is_stale)
             rights->last_retry = rights->opened;
+    } else if (kept->verdict == VERDICT_UNKNOWN && kept->is_stale &&
+               now_ms - kept->used_ms >= IN_USE_MS) {
+        /* A retry can wait for its turn so long that its permission falls out of use. */
+        kept->is_granted = kept->is_stale = false;
+        rights->last_new = rights->opened;
     }
     kept->used_ms = now_ms;
     if (kept->is_stale && !rights->is_doubted)
@@ -421,31 +427,24 @@ static void note_duration(struct rights *rights, const struct answer *answer, ui
     atomic_store(&rights->backend->answered_ms, now_ms);
 }
 
+/* The retries of a login whose last request hung will probably hang too. Under the mutex. */
+static bool needs_turn(const struct rights *rights, const struct kept *kept)
+{
+    return kept->is_stale && rights->hangs;
+}
+
 /* Returns why the backend is not asked this question, or NULL. A retry that holds up nobody is sent even after another question
  * has hung, or that one could hide a denial for ever. Under the mutex. */
 static const char *reason_to_skip(const struct rights *rights, const struct kept *kept,
                                   bool is_awaited, uint64_t now_ms)
 {
-    if (now_ms < rights->silent_until_ms && (is_awaited || !kept->is_stale))
+    if ((needs_turn(rights, kept) && (is_awaited || !rights->has_turn)) ||
+        (now_ms < rights->silent_until_ms && (is_awaited || !kept->is_stale)))
         return "the previous request got no answer";
     if (kept->is_granted && !kept->is_stale && !rights->is_doubted &&
         now_ms - kept->used_ms >= OVERDUE_MS)
         return "too many requests wait for the backend";
     return NULL;
-}
-
-/* Returns whether the request was sent. An open question is never forgotten, so it can be read without the mutex. */
-static bool ask_backend(const struct rights *rights, const struct kept *kept, bool is_probe,
-                        struct answer *answer)
-{
-    struct auth_backend *backend = rights->backend;
-    bool has_turn = !is_probe || atomic_fetch_add(&backend->probes, 1) < PROBES_MAX;
-
-    if (has_turn)
-        backend_ask(backend, &kept->question, answer);
-    if (is_probe)
-        atomic_fetch_sub(&backend->probes, 1);
-    return has_turn;
 }
 
 /* The oldest. One at a time for a login, so none gets more of the backend than others; but if the backend hangs, those that wait
@@ -462,8 +461,6 @@ static bool answer_one(struct rights *rights, bool is_awaited)
     if (kept) {
         uint64_t began_ms = clock_mono_ms();
         const char *reason = reason_to_skip(rights, kept, is_awaited || rights->waiting, began_ms);
-        bool is_probe = kept->is_stale && rights->hangs;
-        bool is_sent;
 
         /* A client that went on while it waited for a worker is not stopped by the start of its request. */
         if (!is_silent(rights, began_ms))
@@ -471,14 +468,16 @@ static bool answer_one(struct rights *rights, bool is_awaited)
         rights->is_asking = true;
         rights->open = kept->opened;
         pthread_mutex_unlock(&rights->mutex);
-        is_sent = !reason && ask_backend(rights, kept, is_probe, &answer);
-        if (!is_sent) {
-            answer_set(&answer, VERDICT_UNKNOWN, "%s", reason ? reason : "other requests hang");
+        if (reason) {
+            answer_set(&answer, VERDICT_UNKNOWN, "%s", reason);
             answer.is_outage = true;
+        } else {
+            /* An open question is never forgotten, so it can be read without the mutex. */
+            backend_ask(rights->backend, &kept->question, &answer);
         }
         pthread_mutex_lock(&rights->mutex);
         take_answer(rights, kept, &answer, began_ms);
-        if (is_sent)
+        if (!reason)
             note_duration(rights, &answer, began_ms);
         rights->is_asking = false;
         rights->waits_since_ms = kept->answered_ms;
@@ -640,10 +639,51 @@ static bool tell_ready(struct rights *rights)
         rights->waiting = first->next;
         call_start(&first->call, first->shard, tell);
     }
-    goes_on = rights->is_at_work = first != NULL || rights->answered < rights->last_retry;
+    /* If the work has the last reference, the login is over and needs no retries. */
+    goes_on = rights->is_at_work =
+        first != NULL || (rights->answered < rights->last_retry && atomic_load(&rights->refs) > 1);
     rights->work.is_renewal = is_renewal_next(rights);
     pthread_mutex_unlock(&rights->mutex);
     return goes_on;
+}
+
+/* Returns true if the work now waits in the backend's queue of retries, so that the caller no longer has it. */
+static bool waits_for_turn(struct rights *rights)
+{
+    bool waits = false;
+
+    pthread_mutex_lock(&rights->mutex);
+    if (!rights->has_turn && !rights->waiting && rights->open && needs_turn(rights, rights->open)) {
+        rights->has_turn = retry_queue_enter(&rights->backend->retries, &rights->retry_link);
+        waits = !rights->has_turn;
+    }
+    pthread_mutex_unlock(&rights->mutex);
+    return waits;
+}
+
+/* Returns what `has_turn` was before. */
+static bool set_turn(struct rights *rights, bool has_turn)
+{
+    bool had_turn;
+
+    pthread_mutex_lock(&rights->mutex);
+    had_turn = rights->has_turn;
+    rights->has_turn = has_turn;
+    pthread_mutex_unlock(&rights->mutex);
+    return had_turn;
+}
+
+static void end_turn(struct rights *rights)
+{
+    struct list *link =
+        set_turn(rights, false) ? retry_queue_pass_on(&rights->backend->retries) : NULL;
+
+    if (link) {
+        struct rights *next = CONTAINER_OF(link, struct rights, retry_link);
+
+        (void)set_turn(next, true);
+        workers_put(rights->backend->workers, &next->work);
+    }
 }
 
 /* A worker's turn: one question. Then it is the turn of others, however many this login has. */
@@ -652,8 +692,13 @@ static void find_out(struct work *work)
     struct rights *rights = CONTAINER_OF(work, struct rights, work);
     bool goes_on = tell_ready(rights);
 
+    if (!goes_on)
+        end_turn(rights);
     while (goes_on) {
+        if (waits_for_turn(rights))
+            return;
         (void)answer_one(rights, false);
+        end_turn(rights);
         goes_on = tell_ready(rights);
         if (!atomic_load(&rights->backend->stops)) /* else no answer takes time */
             break;
@@ -702,10 +747,11 @@ static void look_for_silence(struct timer *timer)
         timer_start(&inquiry->shard->timers, timer, inquiry->shard->now_ms + LOOK_MS);
 }
 
-/* Behind those that wait. */
+/* Behind those that wait. A client does not wait for the turn of its retries, which are skipped instead. */
 static void wait_for_answers(struct rights *rights, struct inquiry *inquiry)
 {
     bool begins;
+    bool resumes;
 
     pthread_mutex_lock(&rights->mutex);
     inquiry->last = rights->opened;
@@ -716,11 +762,14 @@ static void wait_for_answers(struct rights *rights, struct inquiry *inquiry)
         rights->waiting = inquiry;
     rights->last_waiting = inquiry;
     begins = !rights->is_at_work;
-    if (begins)
+    resumes = retry_queue_leave(&rights->backend->retries, &rights->retry_link);
+    if (begins || resumes)
         prepare_work(rights);
     pthread_mutex_unlock(&rights->mutex);
     if (begins)
-        workers_put(rights_ref(rights)->backend->workers, &rights->work);
+        rights_ref(rights);
+    if (begins || resumes)
+        workers_put(rights->backend->workers, &rights->work);
 }
 
 struct inquiry *inquiry_start(struct rights *rights, struct shard *here,
