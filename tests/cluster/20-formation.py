@@ -98,6 +98,9 @@ def await_pause(node):
     refusals.append(api.send("POST", "/exchanges/%2F/amq.fanout/publish", message))
     eq([(status, b"second cluster" in body) for status, _, body in refusals], [(503, True)] * 3)
     until(lambda: "This node is paused" in node.ctl("cluster_status"), "the warning")
+    code, _, error = node.tool("check_running", tool="rabbitmq-diagnostics")
+    eq((code, "second cluster" in error), (69, True))
+    assert "second cluster" in node.tool("status")[2]
 
 
 @check
@@ -106,6 +109,8 @@ def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
     form(nodes)
     survivor.declare("kept", {"x-queue-type": "quorum"})
     survivor.publish("kept", b"from before")
+    backup = f"{survivor.directory}/backup"
+    survivor.ctl("backup", backup)
     eq(survivor.halt(), [])
     first.wipe()
     second.wipe()
@@ -115,6 +120,7 @@ def a_survivor_says_that_the_others_have_lost_their_data_and_its_advice_works():
     client.closes(320, re.compile("second cluster"))
     for node in first, second:
         await_pause(node)
+    assert "second cluster" in second.ctl("restore", backup, "--queue", "kept", code=69)
     first.ctl("stop_app")
     first.ctl("start_app")  # The operator gets at what the empty cluster has taken.
     first.declare("reachable")

@@ -123,6 +123,14 @@ static inline bool node_yields_to_older_cluster(const struct node *node)
     return (listeners_suspensions(node) & SUSPENDED_BY_OLDER_CLUSTER) != 0;
 }
 
+/* Returns NULL, or why the node is paused. */
+static inline const char *node_pause_reason(const struct node *node)
+{
+    if (node_yields_to_older_cluster(node))
+        return YIELDING_TEXT;
+    return node_is_paused(node) ? "the rabbit node is paused by a network partition" : NULL;
+}
+
 /* Maintenance mode begins or ends: here in any case, and in the cluster's catalog. Errors: as setting_put. */
 MUST_CHECK int node_set_drained(struct node *node, bool is_drained);
 

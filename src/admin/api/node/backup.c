@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/control/administration.h"
 #include "broker/control/messages.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
@@ -308,11 +309,15 @@ static void add_entries(struct request *request, struct str batch)
     answer_added(request, rc, outcome == PUBLISH_SAFE, token != 0, &refusal);
 }
 
-/* Returns true if publishers of the vhost must wait, and then the request is answered. */
+/* Returns true if publishers of the vhost must wait or the node takes no messages, and then the request is answered. */
 static bool answer_if_blocked(struct request *request)
 {
     uint32_t alarms = vhost_alarms_by_name(request->node, request->names[0]);
 
+    if (node_yields_to_older_cluster(request->node)) {
+        request_refuse(request, REQUEST_UNAVAILABLE, YIELDING_TEXT);
+        return true;
+    }
     if (alarms != 0)
         request_answer(request, json_pack("{s:b, s:b}", "is_blocked", true, "is_at_max_bytes",
                                           (alarms & ~ALARMS_OF_VHOST) == 0));

@@ -231,9 +231,7 @@ static const char *service_obstacle(const struct node *node)
         return "the rabbit node is in maintenance mode";
     if (disk_watch_is_hung(node))
         return "the disk of the node's data directory does not answer";
-    if (node_yields_to_older_cluster(node))
-        return YIELDING_TEXT;
-    return node_is_paused(node) ? "the rabbit node is paused by a network partition" : NULL;
+    return node_pause_reason(node);
 }
 
 static const char *limit_obstacle(const struct node *node)

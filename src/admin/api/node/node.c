@@ -41,6 +41,7 @@ static void add_awaited_nodes(struct request *request)
 static void get_node(struct request *request)
 {
     const char *source = plugins_source(request->program->plugins_file.data);
+    const char *pause_reason = request->node ? node_pause_reason(request->node) : NULL;
 
     request_answer(request,
                    json_pack("{s:s, s:o, s:s, s:i, s:o, s:o, s:s}", "product_version",
@@ -51,6 +52,8 @@ static void get_node(struct request *request)
                              "rabbitmq_version", request_compatibility(request)->version));
     if (request->state == NODE_STARTS)
         add_awaited_nodes(request);
+    if (pause_reason)
+        json_object_set_new(request->answer, "pause_reason", json_string(pause_reason));
 }
 
 static void get_node_settings(struct request *request)

@@ -147,6 +147,7 @@ static void get_node_status(struct request *request)
     const struct limits *limits = node_limits(request->node);
     json_t *status = program->describe(program->program);
     json_int_t memory_limit = (json_int_t)limits->memory_bytes;
+    const char *pause_reason = node_pause_reason(request->node);
 
     json_object_set_new(status, "rabbitmq_version",
                         json_string(compatibility_of(limits->level)->version));
@@ -174,6 +175,8 @@ static void get_node_status(struct request *request)
     json_object_set_new(status, "advice", describe_advice(request->node));
     json_object_set_new(status, "history",
                         json_integer((json_int_t)atomic_load(&request->node->peers.history)));
+    if (pause_reason)
+        json_object_set_new(status, "pause_reason", json_string(pause_reason));
     add_tags(request->node, status);
     row_add_alarm_times(request, status);
     request_answer(request, status);

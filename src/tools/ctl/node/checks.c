@@ -2,6 +2,7 @@
 /* Scripts look at the exit code; with --silent there is nothing else. */
 #include "tools/ctl/node/checks.h"
 
+#include "admin/json/json.h"
 #include "admin/json/protocol_name.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
@@ -41,36 +42,42 @@ PRINTF_LIKE(2, 3) static int fail(const struct invocation *invocation, const cha
     return EXIT_UNAVAILABLE;
 }
 
+static bool has_state(const json_t *node, const char *wanted)
+{
+    return strcmp(json_string_in(node, "state"), wanted) == 0;
+}
+
 /* Ask whether the node is in this state. Not EXIT_SUCCESS: it could not be asked. */
 static int ask_state_is(struct invocation *invocation, const struct command *command,
                         const char *wanted, bool *is)
 {
     json_t *node;
     int code = ask_node(invocation, command, &node);
-    const char *state;
 
     if (code != EXIT_SUCCESS)
         return code;
-    state = json_string_value(json_object_get(node, "state"));
-    *is = state && strcmp(state, wanted) == 0;
+    *is = has_state(node, wanted);
     json_decref(node);
     return EXIT_SUCCESS;
 }
 
 int check_running(struct invocation *invocation, const struct command *command)
 {
-    bool is;
-    int code = ask_state_is(invocation, command, "running", &is);
+    json_t *node;
+    int code = ask_node(invocation, command, &node);
     char text[500];
 
     if (code != EXIT_SUCCESS)
         return code;
-    if (!is) {
-        command_expand(invocation, runs_not, false, text, sizeof text);
-        return fail(invocation, "%s", text);
-    }
-    print_result(invocation, command);
-    return EXIT_SUCCESS;
+    command_expand(invocation, runs_not, false, text, sizeof text);
+    if (has_state(node, "running"))
+        print_result(invocation, command);
+    else if (json_object_get(node, "pause_reason"))
+        code = fail(invocation, "%s: %s", text, json_string_in(node, "pause_reason"));
+    else
+        code = fail(invocation, "%s", text);
+    json_decref(node);
+    return code;
 }
 
 static int tell(const struct invocation *invocation, bool is, const char *yes, const char *no)

@@ -266,6 +266,8 @@ int show_status(struct invocation *invocation, const struct command *command)
     if (code != EXIT_SUCCESS)
         return code;
     if (!print_as_data(invocation, status)) {
+        if (json_object_get(status, "pause_reason"))
+            escape_print_line(stderr, "Warning: %s", json_string_in(status, "pause_reason"));
         print_heading("Runtime");
         print_runtime(status);
         print_plugins(status);
