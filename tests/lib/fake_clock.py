@@ -28,8 +28,9 @@ class FakeClock:
             "FAKETIME_NO_CACHE=1",
             "FAKETIME_DONT_FAKE_MONOTONIC=1",
             "FAKETIME_FORCE_MONOTONIC_FIX=0",
-            # Else ASan's allocator reads the clock while libfaketime allocates, and the start hangs.
-            f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:allocator_release_to_os_interval_ms=-1",
+            # Else a sanitizer's allocator reads the clock while libfaketime allocates, and the start hangs.
+            *(f"{name}={os.environ.get(name, '')}:allocator_release_to_os_interval_ms=-1"
+              for name in ("ASAN_OPTIONS", "TSAN_OPTIONS")),
         ]
 
     def set(self, seconds):
