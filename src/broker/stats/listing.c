@@ -212,12 +212,7 @@ static void step(struct call *call, struct shard *shard)
 
 static void on_ended(struct call *call)
 {
-    struct listing *listing = CONTAINER_OF(call, struct listing, call);
-
-    if (listing->done)
-        listing->done(listing, call->status);
-    else
-        listing_free(listing);
+    listing_free(CONTAINER_OF(call, struct listing, call));
 }
 
 /* The node stops, and tells every connection of the list: a bookmark does not care. */
@@ -273,15 +268,6 @@ int listing_collect(struct node *node, const struct collector *collector, void *
 {
     return listing_collect_samples(node, collector, context, &(struct sample_ranges){0}, timeout_ms,
                                    out);
-}
-
-void listing_start(struct node *node, const struct collector *collector, void *context,
-                   void (*done)(struct listing *listing, int status))
-{
-    struct listing *listing = listing_new(collector, context);
-
-    listing->done = done;
-    call_start(&listing->call, node->shards->shards[0], step);
 }
 
 void listing_free(struct listing *listing)

@@ -51,7 +51,6 @@ struct listing {
     struct listing_text *text;
     struct sample_ranges ranges; /* samples that its readings have (statistics.h) */
     uint64_t sample_count;       /* of all readings */
-    void (*done)(struct listing *listing, int status);
     struct queue_ref only; /* with an incarnation: no other slot of a queue table is visited */
 
     /* Where the walk is, on the shard that is visited. */
@@ -74,9 +73,6 @@ MUST_CHECK int listing_collect_queue(struct node *node, const struct collector *
                                      void *context, const struct sample_ranges *ranges,
                                      struct queue_ref only, uint32_t timeout_ms,
                                      struct listing **out);
-/* List, and have `done` take the listing at the end, on any thread; `status` as above. Any thread. */
-void listing_start(struct node *node, const struct collector *collector, void *context,
-                   void (*done)(struct listing *listing, int status));
 /* NULL is fine. */
 void listing_free(struct listing *listing);
 

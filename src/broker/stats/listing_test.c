@@ -322,15 +322,6 @@ static void *churn(void *arg)
     return clients;
 }
 
-static _Atomic uint32_t done_count;
-
-static void on_listed(struct listing *listing, int status)
-{
-    assert_true(status == 0 || status == ERR_STOPPED);
-    listing_free(listing);
-    atomic_fetch_add(&done_count, 1);
-}
-
 /* How often each id below IDS was listed. */
 static uint8_t *tally(const struct listing *listing, char kind)
 {
@@ -369,7 +360,6 @@ static void what_stays_is_listed_once_while_others_come_and_go(void **state)
     struct client *clients = mem_alloc_zero(STABLE * sizeof *clients);
     struct listing *listing;
 
-    atomic_store(&done_count, 0);
     for (uint32_t i = 0; i < CHURNERS; i++) {
         churners[i] = (struct churner){.node = node, .dice = {i + 1}, .next = IDS * (i + 1ULL)};
         assert_int_equal(pthread_create(&churners[i].thread, NULL, churn, &churners[i]), 0);
@@ -386,10 +376,10 @@ static void what_stays_is_listed_once_while_others_come_and_go(void **state)
     }
     /* The stop finds many on their way. */
     for (uint32_t i = 0; i < 50; i++)
-        listing_start(node, &everything, NULL, on_listed);
+        if (listing_collect(node, &everything, NULL, 0, &listing) == 0)
+            listing_free(listing);
     assert_int_equal(node_stop(node), 0);
-    listing_start(node, &everything, NULL, on_listed);
-    assert_int_equal(done_count, 51);
+    assert_int_equal(listing_collect(node, &everything, NULL, 1000, &listing), ERR_STOPPED);
     for (uint32_t i = 0; i < CHURNERS; i++) {
         void *left;
         pthread_join(churners[i].thread, &left);
