@@ -68,7 +68,7 @@ static const struct log_rotation rotation = {.size_bytes = 10U << 20, .date = ""
 /* Owner: the caller of member_start. Freed by: member_stop. */
 struct member {
     struct arena texts;
-    struct member_access access;
+    const char *endpoint;
     const char *directory; /* the node's */
     char **command;        /* without the flags that depend on etcd's version */
     char *environment[ENVIRONMENT_WORDS + 1];
@@ -130,7 +130,7 @@ static void take_notice(struct member *member)
         return;
     member->environment[ENVIRONMENT_LAST] = NULL; /* who joins from now on is to stay */
     atomic_store(&member->state, MEMBER_SERVES);
-    log_info("etcd is ready", "endpoint=%s", member->access.endpoint);
+    log_info("etcd is ready", "endpoint=%s", member->endpoint);
 }
 
 /* ---- its life ---- */
@@ -325,12 +325,7 @@ static void fill_texts(struct member *member, const struct member_setup *setup,
     char url[MEMBER_URL_MAX];
 
     member_url("127.0.0.1", setup->client_port, url);
-    member->access = (struct member_access){
-        .endpoint = arena_copy(arena, str_from_c(url)).data,
-        .authority = arena_print(arena, "%s/" AUTHORITY_FILE, directory).data,
-        .certificate = arena_print(arena, "%s/" AUTHORITY_NODE_FILE, directory).data,
-        .key = arena_print(arena, "%s/" AUTHORITY_KEY_FILE, directory).data,
-    };
+    member->endpoint = arena_copy(arena, str_from_c(url)).data;
     member->log_path = arena_print(arena, "%s/log", directory).data;
     member->directory = arena_copy(arena, str_from_c(setup->directory)).data;
     /* Nothing of the broker's own: ETCD_... would be options, and a proxy is not for members. */
@@ -446,11 +441,6 @@ uint64_t member_running_ms(const struct member *member)
     uint64_t began_ms = atomic_load(&member->began_ms);
 
     return began_ms ? clock_mono_ms() - began_ms : 0;
-}
-
-const struct member_access *member_access(const struct member *member)
-{
-    return &member->access;
 }
 
 /* ---- its data ---- */

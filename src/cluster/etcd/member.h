@@ -42,14 +42,6 @@ enum member_state {
     MEMBER_BLOCKED, /* because of the machine, so new files would not help */
 };
 
-/* What a client of this member needs: files are PEM. */
-struct member_access {
-    const char *endpoint; /* https://127.0.0.1:port */
-    const char *authority;
-    const char *certificate;
-    const char *key;
-};
-
 struct member;
 
 /* Says what member_start would find wrong with this machine or the node's `name`. Errors: ERR_NOT_FOUND, ERR_USAGE. */
@@ -67,8 +59,6 @@ enum member_state member_state(const struct member *member);
 void member_cause(struct member *member, char cause[MEMBER_CAUSE_MAX]);
 /* The age of the etcd process; 0: none runs. Thread: any. */
 uint64_t member_running_ms(const struct member *member);
-/* Lives as long as the member. */
-const struct member_access *member_access(const struct member *member);
 
 /* The URL of a member in the cluster's list, to add it there or to find it. */
 void member_url(const char *host, uint16_t port, char url[MEMBER_URL_MAX]);

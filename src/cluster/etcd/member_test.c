@@ -138,16 +138,18 @@ static pid_t find_process(const struct test_node *node)
 
 /* ---- its clients ---- */
 
-/* With the files that the member names for its clients. */
+/* With the files that the member writes for its clients. */
 static SSL_CTX *with_files(const struct test_node *node)
 {
-    const struct member_access *access = member_access(node->member);
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    char path[100];
 
-    assert_int_equal(SSL_CTX_load_verify_file(context, access->authority), 1);
-    assert_int_equal(SSL_CTX_use_certificate_file(context, access->certificate, SSL_FILETYPE_PEM),
-                     1);
-    assert_int_equal(SSL_CTX_use_PrivateKey_file(context, access->key, SSL_FILETYPE_PEM), 1);
+    snprintf(path, sizeof path, "%s/etcd/" AUTHORITY_FILE, node->directory);
+    assert_int_equal(SSL_CTX_load_verify_file(context, path), 1);
+    snprintf(path, sizeof path, "%s/etcd/" AUTHORITY_NODE_FILE, node->directory);
+    assert_int_equal(SSL_CTX_use_certificate_file(context, path, SSL_FILETYPE_PEM), 1);
+    snprintf(path, sizeof path, "%s/etcd/" AUTHORITY_KEY_FILE, node->directory);
+    assert_int_equal(SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM), 1);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     return context;
 }
@@ -459,7 +461,8 @@ static void it_gets_no_files_and_fills_no_disk(void **state)
     snprintf(path, sizeof path, "%s/etcd/log", node.directory);
     assert_int_equal(stat(path, &status), 0);
     assert_in_range(status.st_size, 1, 100000);
-    assert_int_equal(stat(member_access(node.member)->key, &status), 0);
+    snprintf(path, sizeof path, "%s/etcd/" AUTHORITY_KEY_FILE, node.directory);
+    assert_int_equal(stat(path, &status), 0);
     assert_int_equal(status.st_mode & 0777, 0600);
     node_fini(&node);
 }
