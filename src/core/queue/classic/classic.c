@@ -414,7 +414,6 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
         return lsn;
     if (dies_of_length_first(lane, &message))
         return bury(lane, &message, DEATH_MAXLEN);
-    lane->queue->stats.expired++;
     return bury(lane, &message, DEATH_EXPIRED);
 }
 

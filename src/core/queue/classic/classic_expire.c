@@ -20,7 +20,6 @@ void expire_head(struct lane *lane)
             break;
         take_first(lane, position, message);
         lane_give_up(lane, &gone, position, message, DEATH_EXPIRED);
-        lane->queue->stats.expired++;
     }
     flush_gone(lane, &gone);
 }
@@ -28,7 +27,6 @@ void expire_head(struct lane *lane)
 static void note_expired(struct lane *lane, uint64_t from, uint64_t end, uint64_t count)
 {
     leave_ready(lane, from, end, count);
-    lane->queue->stats.expired += count;
     queue_note_change(lane->queue);
     lane->host->due.work += (uint32_t)count;
 }

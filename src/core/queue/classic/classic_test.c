@@ -222,7 +222,7 @@ static void expired_messages_leave_wherever_they_are(void **state)
     assert_int_equal(queue_count(f.queue).ready, 1);
     assert_int_equal(get(&f, true), 2);
     assert_int_equal(get(&f, true), UINT64_MAX);
-    assert_int_equal(f.queue->stats.expired, 3);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 3);
     assert_int_equal(queue_lane(f.queue, 0)->ready_bytes, 0);
     fixture_close(&f);
 }
@@ -243,7 +243,7 @@ static void expired_messages_are_not_delivered(void **state)
     publish_expiring(&f, now + 51);
     f.shard->now_ms = now + 51;
     assert_int_equal(get(&f, true), UINT64_MAX);
-    assert_int_equal(f.queue->stats.expired, 2);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 2);
     fixture_close(&f);
 }
 
@@ -289,7 +289,7 @@ static void many_expire_over_some_turns(void **state)
         shard_advance(f.shard, now);
     }
     assert_in_range(turns, 2, 8);
-    assert_int_equal(f.queue->stats.expired, 100 * ENTRIES_PER_CHUNK);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 100 * ENTRIES_PER_CHUNK);
     fixture_close(&f);
 }
 
@@ -347,7 +347,7 @@ static void requeued_messages_still_expire(void **state)
     settle(&f, NULL, 0, 1, QUEUE_SETTLE_REQUEUE);
     dispatch(&f);
     assert_int_equal(queue_count(f.queue).ready, 0);
-    assert_int_equal(f.queue->stats.expired, 1);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 1);
     fixture_close(&f);
 }
 
@@ -359,7 +359,7 @@ static void ttl_zero_is_delivered_at_once_or_never(void **state)
 
     fixture_open(&f, defaults);
     publish_expiring(&f, f.shard->now_ms);
-    assert_int_equal(f.queue->stats.expired, 1);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 1);
     assert_int_equal(f.shard->blocks.bytes_in_use, 0);
     fake_consume(&f, &a, (struct consumer_settings){.prefetch = 2});
     publish_expiring(&f, f.shard->now_ms);
@@ -369,7 +369,7 @@ static void ttl_zero_is_delivered_at_once_or_never(void **state)
     assert_int_equal(a.count, 2);
     assert_log(&a, 0, 0, false);
     assert_log(&a, 1, 1, false);
-    assert_int_equal(f.queue->stats.expired, 2);
+    assert_int_equal(f.queue->stats.died[DEATH_EXPIRED], 2);
     assert_int_equal(queue_count(f.queue).ready, 0);
     assert_int_equal(queue_lane(f.queue, 0)->ready_bytes, 0);
     settle(&f, &a, 0, 2, QUEUE_SETTLE_ACK);

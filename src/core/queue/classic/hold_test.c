@@ -147,7 +147,7 @@ static void their_time_to_live_begins_then(void **state)
     assert_waiting(&p, 5, 0, 0);
     at(&p, now + 1150);
     assert_waiting(&p, 0, 0, 0);
-    assert_int_equal(p.f.queue->stats.expired, 5);
+    assert_int_equal(p.f.queue->stats.died[DEATH_EXPIRED], 5);
     end(&p);
 }
 

@@ -280,7 +280,6 @@ static bool take_message(const struct candidate *next)
     leave_ready(lane, next->position, next->position + 1, 1);
     if (!is_expired(lane, next->message))
         return true;
-    lane->queue->stats.expired++;
     lane_give_up(lane, &gone, next->position, next->message, DEATH_EXPIRED);
     flush_gone(lane, &gone);
     return false;

@@ -194,8 +194,7 @@ struct queue_stats {
     uint64_t got_nothing; /* the queue was empty */
     uint64_t redelivered;
     uint64_t acked;
-    uint64_t refused; /* by a full queue, and not dead-lettered */
-    uint64_t expired;
+    uint64_t refused;            /* by a full queue, and not dead-lettered */
     uint64_t died[QUEUE_DEATHS]; /* given up, whether there is a dead-letter exchange or not */
     uint64_t buried;             /* dead letters whose copy is safe */
     uint64_t disk_reads;         /* messages that were read back into memory */

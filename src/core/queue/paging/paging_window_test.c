@@ -125,7 +125,7 @@ static void test_expiry_in_a_page(void **state)
     /* Nothing is read for it. */
     shard_advance(p.f.shard, now + 1000 + EXPIRY_STEP_MS);
     assert_counts(&p, 206, 0, 2);
-    assert_int_equal(p.f.queue->stats.expired, 60);
+    assert_int_equal(p.f.queue->stats.died[DEATH_EXPIRED], 60);
     shard_advance(p.f.shard, now + 2000 + EXPIRY_STEP_MS);
     assert_counts(&p, 138, 0, 1);
     shard_advance(p.f.shard, now + 2999);
