@@ -103,7 +103,6 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
         out->abandoned_s = date_s(here, queue->abandoned_ms);
     if (!history && queue_count(queue).ready == 0)
         return;
-    out->waits_since = node_date_s(here->node, arrivals_wait_since(queue, now + 1) * TICK_S);
     out->oldest_s = node_date_s(here->node, arrivals_oldest(queue, now + 1) * TICK_S);
     if (!history)
         return;

@@ -24,7 +24,6 @@ struct queue_trend {
     double growth; /* of all that it has; negative: it shrinks */
 
     bool keeps_up;        /* it was without ready messages at a sample in these 10 s */
-    uint64_t waits_since; /* there are always ready messages */
     uint64_t oldest_s;    /* when the oldest message came */
     uint64_t abandoned_s; /* when the last consumer went */
 

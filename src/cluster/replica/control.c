@@ -85,12 +85,11 @@ struct member_progress replica_progress(const struct replica *replica, uint32_t 
     const struct feed *feed = leader ? members_feed(leader, node) : NULL;
 
     if (leader && node == replica->host->node)
-        return (struct member_progress){true, false, replica->round, leader->committed,
-                                        leader->committed};
+        return (struct member_progress){
+            .sent = replica->round, .synced = leader->committed, .committed = leader->committed};
     if (!feed)
         return (struct member_progress){0};
-    return (struct member_progress){.is_online = feed->peer->reach == REACH_UP,
-                                    .is_syncing = will_be_in_sync(feed),
+    return (struct member_progress){.is_syncing = will_be_in_sync(feed),
                                     .sent = feed->sent_round,
                                     .synced = feed->acked_round,
                                     .committed = MIN(feed->acked_round, leader->committed)};

@@ -178,7 +178,6 @@ enum replica_answer replica_sync(struct replica *replica, bool is_wanted);
 
 /* What a leader knows of a member, also of itself. */
 struct member_progress {
-    bool is_online;
     bool is_syncing;    /* it is sent all that it lacks, older messages too */
     uint64_t sent;      /* rounds: the last that it was sent whole ... */
     uint64_t synced;    /* ... that it has on its disk ... */

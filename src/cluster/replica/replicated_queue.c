@@ -133,7 +133,6 @@ static void replicated_clear(struct queue *queue)
 
 /* Only who has asked queue_serves may get and purge. No queue is made as this type: it becomes one. */
 const struct queue_ops replicated_queue_ops = {
-    .name = "replicated",
     .enqueue = replicated_enqueue,
     .settle = replicated_settle,
     .dispatch = replicated_dispatch,

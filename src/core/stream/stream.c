@@ -285,7 +285,6 @@ static void stream_clear(struct queue *queue)
 
 /* The broker refuses get and purge. */
 const struct queue_ops stream_queue_ops = {
-    .name = "stream",
     .enqueue = stream_enqueue,
     .settle = stream_settle,
     .dispatch = stream_dispatch,

@@ -221,7 +221,6 @@ static void set_up(struct peer_client *client, bool is_up)
 {
     client->is_up = is_up;
     peer_set_up(client->links->node, client->home, is_up);
-    client->since_ms = clock_wall_ms();
     if (client->links->is_stopping)
         return;
     log_info(is_up ? "remote node is linked: its queues are available here"
@@ -406,7 +405,6 @@ static struct peer_client *client_new(struct peer_links *links, const struct pee
     client->name = str_dup(facts->name);
     client->home = facts->home;
     client->pause_ms = PAUSE_MS_MIN;
-    client->since_ms = clock_wall_ms();
     client->looked_ms = clock_mono_ms();
     list_push_back(&links->clients, &client->link);
     return client;

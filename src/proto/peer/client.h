@@ -36,7 +36,6 @@ struct peer_client {
     bool is_up;
     bool has_left;      /* the catalog does not name it any more */
     uint32_t version;   /* of its last link; 0: there was none */
-    uint64_t since_ms;  /* since 1970 */
     uint64_t dial_ms;   /* not before */
     uint32_t pause_ms;  /* until the next try, when this one fails */
     uint64_t place;     /* that the home was told */

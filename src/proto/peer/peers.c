@@ -316,14 +316,12 @@ static void read_status(struct call *call, struct shard *shard)
             if (ask->count == ask->max || !peer_find(here->node, client->home, &facts))
                 continue;
             *out =
-                (struct peer_status){.home = client->home,
-                                     .is_up = client->is_up,
+                (struct peer_status){.is_up = client->is_up,
                                      .was_tried = client->is_up ? ephemeral_links_are_known(client)
                                                                 : client->dial_ms > 0,
                                      .is_cut_off = client->is_cut_off,
                                      .has_memory_alarm = client->state & PEER_LOW_MEMORY,
-                                     .has_disk_alarm = client->state & PEER_LOW_DISK,
-                                     .since_ms = client->since_ms};
+                                     .has_disk_alarm = client->state & PEER_LOW_DISK};
             (void)snprintf(out->name, sizeof out->name, "%.*s", STR_ARG(client->name));
             ask->count++;
         }

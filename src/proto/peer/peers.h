@@ -19,13 +19,11 @@ void peer_accept(struct node *node, int fd);
 /* What cluster_status tells of another node. */
 struct peer_status {
     char name[PEER_NAME_MAX];
-    uint32_t home;   /* its number (broker/state/peers.h) */
     bool is_up;      /* this node can use its queues */
     bool was_tried;  /* it has told of its ephemeral queues, or it could not be reached */
     bool is_cut_off; /* its link fell silent, and its host has not answered since */
     bool has_memory_alarm;
     bool has_disk_alarm;
-    uint64_t since_ms; /* that is so, since 1970 */
 };
 
 /* Returns how many there are, of which the first `max` are filled. 0: also when the node stops. Any thread but a shard's. */

@@ -38,7 +38,6 @@ struct peer_server {
     struct queue_ref last;        /* the queue of the last publish */
     struct ring targets; /* These are the queues from the TARGET frames since the last publish. */
     uint32_t home;       /* of the other node */
-    char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;
     /* Each set has the shares, by incarnation, whose state on the other node has that bit (full_shares.c). */

@@ -20,7 +20,6 @@
 /* ---- the files ---- */
 
 struct listing {
-    struct log *log;
     uint64_t *segments;
     size_t segment_count;
     uint64_t *spares;
@@ -391,7 +390,7 @@ static int identify_directory(struct log *log, const struct listing *listing,
 
 static int look_around(struct log *log, struct log_error *error)
 {
-    struct listing listing = {.log = log};
+    struct listing listing = {};
     /* A killed process may have renamed files without a sync of the directory. Sync it before any
      * older file is removed or any of these is written to. */
     int rc = disk_sync_dir(log->disk);

@@ -64,8 +64,8 @@ static uint64_t purge(struct queue *queue, lsn_t *lsn)
 
 #define CLASSIC_OPS(enqueue_function)                                                              \
     {                                                                                              \
-        .name = "classic", .enqueue = (enqueue_function), .settle = classic_settle,                \
-        .dispatch = classic_dispatch, .get = classic_get, .purge = purge, .count = classic_count,  \
+        .enqueue = (enqueue_function), .settle = classic_settle, .dispatch = classic_dispatch,     \
+        .get = classic_get, .purge = purge, .count = classic_count,                                \
         .length_of = classic_length_of, .clear = classic_clear, .make = classic_new,               \
         .configure = configure, .attach = attach, .return_tickets = queue_return_tickets,          \
         .available = classic_available, .follow = consumer_cancel_all,                             \
@@ -75,7 +75,6 @@ const struct queue_ops classic_queue_ops = CLASSIC_OPS(classic_enqueue);
 static const struct queue_ops keyed_queue_ops = CLASSIC_OPS(keyed_enqueue);
 
 static const struct queue_ops memory_queue_ops = {
-    .name = "memory",
     .enqueue = memory_queue_enqueue,
     .settle = classic_settle,
     .dispatch = memory_queue_dispatch,

@@ -304,7 +304,6 @@ struct enqueue_result {
 /* A queue type. All functions run on the queue's shard. The lsn_t that some return is a number of
  * queue->commits, mostly of the log (stage.h): the client's reply waits for it. */
 struct queue_ops {
-    const char *name; /* as in x-queue-type */
     struct enqueue_result (*enqueue)(struct queue *queue, const struct message *message);
     lsn_t (*settle)(struct queue *queue, uint64_t first, uint64_t count, enum queue_settle_how how);
     void (*dispatch)(struct queue *queue);
