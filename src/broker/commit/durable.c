@@ -160,7 +160,7 @@ struct settles {
     bool are_due;
 };
 
-bool durable_hand_over(struct broker_shard *broker, bool is_due)
+void durable_hand_over(struct broker_shard *broker, bool is_due)
 {
     struct settles *settles = broker->services[SERVICE_DURABLE];
     bool waits = stage_submit(&broker->stage, is_due || settles->are_due);
@@ -170,7 +170,6 @@ bool durable_hand_over(struct broker_shard *broker, bool is_due)
     else if (!timer_is_running(&settles->timer))
         timer_start(&broker->shard->timers, &settles->timer,
                     broker->shard->now_ms + SETTLE_WAIT_MS);
-    return waits;
 }
 
 static void on_timer(struct timer *timer)

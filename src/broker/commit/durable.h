@@ -9,8 +9,8 @@
 #include "core/queue/model/queue.h"
 
 /* Hand the shard's staged records over; before any other shard can see their effects. `is_due`: also those
- * that may wait for company. Returns true when some still wait. */
-bool durable_hand_over(struct broker_shard *broker, bool is_due);
+ * that may wait for company. */
+void durable_hand_over(struct broker_shard *broker, bool is_due);
 
 /* Send `operation` back when its lsn, a record of this shard, is durable. */
 void durable_operation(struct broker_shard *broker, struct operation *operation);

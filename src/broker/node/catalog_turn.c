@@ -12,7 +12,7 @@
 static void commit(struct broker_shard *broker)
 {
     broker->catalog_changed = false;
-    (void)durable_hand_over(broker, false);
+    durable_hand_over(broker, false);
     agreed_committing(broker);
     catalog_commit(broker->node->catalog);
     shares_count_definitions(broker->node);

@@ -77,7 +77,7 @@ static void finish(struct checkpoint_run *run)
 
 static void add_mark(struct checkpoint_run *run, struct broker_shard *here)
 {
-    (void)durable_hand_over(here, true);
+    durable_hand_over(here, true);
     log_checkpoint_add(run->checkpoint, &run->gather, here->shard->id, here->stage.stream->last);
 }
 

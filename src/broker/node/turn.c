@@ -48,7 +48,7 @@ static void on_owed(struct shard *shard)
 static void on_hand_over(struct shard *shard)
 {
     spill_hand_over(broker_of(shard));
-    (void)durable_hand_over(broker_of(shard), false);
+    durable_hand_over(broker_of(shard), false);
 }
 
 /* A shard stops when no shard has a connection left: until then another may need its answers. */

@@ -24,11 +24,10 @@ void mend_note_queues(struct recovery *recovery, const struct catalog_command *c
         recovery_queue(recovery, command->queues_delete.queues[i].incarnation)->is_known = true;
 }
 
-static enum catalog_status apply(struct recovery *recovery, const struct catalog_command *command)
+static void apply(struct recovery *recovery, const struct catalog_command *command)
 {
     struct catalog_result result;
     catalog_apply(recovery->catalog, command, &result);
-    return result.status;
 }
 
 /* ---- what was lost ---- */
@@ -42,13 +41,13 @@ static void make_vhost(struct recovery *recovery, struct str name)
         .vhost_add.incarnation = catalog_last_incarnation(recovery->catalog) + NUMBERS_APART,
     };
 
-    (void)apply(recovery, &add);
+    apply(recovery, &add);
 }
 
 static int add_vhost(struct recovery *recovery, const struct catalog_command *command)
 {
     make_vhost(recovery, command->vhost);
-    (void)apply(recovery, command);
+    apply(recovery, command);
     return recovery_bad(recovery, "the record of vhost '%.*s' is lost: the vhost was created again",
                         STR_ARG(command->vhost));
 }
@@ -67,8 +66,8 @@ static int replace_queue(struct recovery *recovery, const struct catalog_command
 
     if (id.incarnation >= command->queue_declare.incarnation)
         return 0; /* the record is older than the checkpoint */
-    (void)apply(recovery, &delete);
-    (void)apply(recovery, command);
+    apply(recovery, &delete);
+    apply(recovery, command);
     return recovery_bad(recovery, "the deletion of an earlier queue named '%.*s' is lost",
                         STR_ARG(command->queue_declare.name));
 }
@@ -85,8 +84,8 @@ static int replace_exchange(struct recovery *recovery, const struct catalog_comm
 
     if (older->incarnation >= command->exchange_declare.incarnation)
         return 0;
-    (void)apply(recovery, &delete);
-    (void)apply(recovery, command);
+    apply(recovery, &delete);
+    apply(recovery, command);
     return recovery_bad(recovery, "the deletion of an earlier exchange named '%.*s' is lost",
                         STR_ARG(command->exchange_declare.name));
 }
@@ -226,7 +225,7 @@ static void declare_adopted(struct recovery *recovery, uint64_t incarnation, con
     };
 
     make_vhost(recovery, declare.vhost);
-    (void)apply(recovery, &declare);
+    apply(recovery, &declare);
 }
 
 /* Each lane becomes a priority, also one whose messages wait for their time. */

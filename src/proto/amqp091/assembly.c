@@ -97,7 +97,7 @@ static void complete(struct amqp_channel *channel)
         message.flags |= MESSAGE_ONE_FRAME;
     }
     publish_assembly_free(channel);
-    publish_message(channel, &message, mandatory, PUBLISH_FROM_ASSEMBLY);
+    publish_message(channel, &message, mandatory);
 }
 
 static bool check_header(struct amqp_channel *channel, const struct amqp_content_header *header)

@@ -298,9 +298,9 @@ void content_write(struct amqp_conn *conn, uint16_t channel, struct message *mes
 
 /* ---- basic.deliver ---- */
 
-/* Write the method frame to `out`. Returns its size. */
-static inline size_t put_method(uint8_t *out, const struct deliver_prefix *prefix,
-                                const struct message *message, uint64_t tag)
+/* Write the method frame to `out`. */
+static inline void put_method(uint8_t *out, const struct deliver_prefix *prefix,
+                              const struct message *message, uint64_t tag)
 {
     uint8_t *at = out + prefix->len;
 
@@ -310,7 +310,6 @@ static inline size_t put_method(uint8_t *out, const struct deliver_prefix *prefi
     at[8] = (message->flags & MESSAGE_REDELIVERED) != 0;
     memcpy(at + 9, message_image(message), message->names_len);
     at[9 + message->names_len] = AMQP_FRAME_END;
-    return prefix->len + 10U + message->names_len;
 }
 
 HOT void amqp_deliver(struct subscription *subscription, struct message *message, uint64_t tag)

@@ -50,7 +50,7 @@ void publish_postponed(struct amqp_channel *channel)
     channel->conn->base.safety.held_back--;
     channel->conn->pending_bytes -= entry_bytes(&postponed->message);
     channel->postponed = NULL; /* it may have to wait once more */
-    publish_message(channel, &postponed->message, postponed->mandatory, PUBLISH_FROM_ASSEMBLY);
+    publish_message(channel, &postponed->message, postponed->mandatory);
     mem_free(postponed);
 }
 
@@ -181,9 +181,8 @@ void publish_committed(struct amqp_channel *channel, struct message *message, bo
     (void)intake_publish(session, &intake, message); /* The quotas have counted it already. */
 }
 
-void publish_message(struct amqp_channel *channel, struct message *message, bool mandatory,
-                     enum publish_source source)
+void publish_message(struct amqp_channel *channel, struct message *message, bool mandatory)
 {
     struct intake intake;
-    (void)publish_checked(channel, message, mandatory, source, &intake);
+    (void)publish_checked(channel, message, mandatory, PUBLISH_FROM_ASSEMBLY, &intake);
 }

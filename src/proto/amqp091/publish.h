@@ -37,10 +37,9 @@ enum publish_source {
     PUBLISH_FROM_ASSEMBLY, /* gathered frame by frame */
 };
 
-/* Check, route and send a complete message (takes its reference), or refuse the channel. */
-void publish_message(struct amqp_channel *channel, struct message *message, bool mandatory,
-                     enum publish_source source);
-/* The same; fills `intake`. True: the same method and properties may take the same way again. */
+/* Check, route and send an assembled message (takes its reference), or refuse the channel. */
+void publish_message(struct amqp_channel *channel, struct message *message, bool mandatory);
+/* The same for either source; fills `intake`. True: the same method and properties may take the same way again. */
 bool publish_checked(struct amqp_channel *channel, struct message *message, bool mandatory,
                      enum publish_source source, struct intake *intake);
 /* Sends a message that a transaction has kept (takes its reference), or refuses the channel. */

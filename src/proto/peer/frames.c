@@ -242,9 +242,9 @@ int peer_question_read(struct cursor *in, struct peer_question *out)
     return cursor_is_done(in) ? 0 : ERR_CORRUPT;
 }
 
-void peer_answer_write(struct writer *w, const struct peer_answer *answer, size_t message_bytes)
+void peer_answer_write(struct writer *w, const struct peer_answer *answer)
 {
-    peer_frame_begin(w, PEER_ANSWER, 35 + answer->text.len + message_bytes);
+    peer_frame_begin(w, PEER_ANSWER, 35 + answer->text.len);
     writer_u32(w, answer->id);
     writer_u64(w, answer->place);
     writer_u8(w, (uint8_t)(answer->is_gone | answer->has_message << 1));

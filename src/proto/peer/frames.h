@@ -236,8 +236,8 @@ void peer_note_write(struct writer *w, enum peer_frame type, const struct peer_n
 void peer_hello_write(struct writer *w, const struct peer_hello *hello);
 /* Writes at most PEER_QUESTION_MAX bytes and the arguments. */
 void peer_question_write(struct writer *w, const struct peer_question *question);
-/* Without its message, of which `message_bytes` follow. */
-void peer_answer_write(struct writer *w, const struct peer_answer *answer, size_t message_bytes);
+/* Writes the answer without its message. */
+void peer_answer_write(struct writer *w, const struct peer_answer *answer);
 #define PEER_ANSWER_MAX (PEER_FRAME_HEADER + 35U + REFUSAL_TEXT_MAX)
 
 /* As if no message followed. */

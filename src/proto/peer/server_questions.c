@@ -32,7 +32,7 @@ static void send_answer(struct peer_server *server, const struct peer_answer *an
 
     if (!link_is_open(&server->wire))
         return;
-    peer_answer_write(&w, answer, 0);
+    peer_answer_write(&w, answer);
     stream_write(&server->wire.stream, bytes, writer_len(&w));
 }
 
@@ -194,7 +194,7 @@ static void on_got(struct operation *operation, struct broker_shard *here)
     out.has_message = true;
     out.first = get->message_count;
     out.tag = note_got(&server->session, get);
-    peer_answer_write(&w, &out, 0);
+    peer_answer_write(&w, &out);
     link_send_message(&server->wire, PEER_ANSWER,
                       str_of(head + PEER_FRAME_HEADER, writer_len(&w) - PEER_FRAME_HEADER),
                       &get->message, 0);

@@ -305,11 +305,9 @@ bool row_add_consumers(struct request *request, json_t *row, const struct connec
     return true;
 }
 
-/* `incarnation` 0: of all queues. */
-static void answer_consumers(struct request *request, const struct connection_filter *filter,
-                             uint64_t incarnation)
+static void answer_consumers(struct request *request, const struct connection_filter *filter)
 {
-    struct listing *listing = list_of_clients(request, filter, incarnation, NULL, false);
+    struct listing *listing = list_of_clients(request, filter, 0, NULL, false);
 
     if (listing)
         request_answer(request, describe_all(request, listing));
@@ -318,7 +316,7 @@ static void answer_consumers(struct request *request, const struct connection_fi
 
 static void get_consumers(struct request *request)
 {
-    answer_consumers(request, &(struct connection_filter){0}, 0);
+    answer_consumers(request, &(struct connection_filter){0});
 }
 
 static void get_consumers_of_vhost(struct request *request)
@@ -326,7 +324,7 @@ static void get_consumers_of_vhost(struct request *request)
     struct connection_filter filter = {0};
 
     if (live_in_vhost(request, request->names[0], &filter))
-        answer_consumers(request, &filter, 0);
+        answer_consumers(request, &filter);
 }
 
 /* ---- for other nodes ---- */
