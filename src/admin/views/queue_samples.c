@@ -2,6 +2,7 @@
 /* One more listing, which reads only the queues that are chosen. */
 #include "admin/views/queue_samples.h"
 
+#include "base/compare.h"
 #include "base/mem.h"
 #include "broker/stats/listing.h"
 #include "core/queue/model/queue.h"
@@ -21,19 +22,11 @@ struct sampled_row {
     const struct reading *counted;
 };
 
-static int compare(const void *a, const void *b)
-{
-    uint64_t one = *(const uint64_t *)a;
-    uint64_t two = *(const uint64_t *)b;
-
-    return (one > two) - (one < two);
-}
-
 static void add_if_chosen(struct listing *listing, const struct queue *queue)
 {
     const struct choice *choice = listing->context;
     const uint64_t *found = bsearch(&queue->ref.incarnation, choice->incarnations, choice->count,
-                                    sizeof *choice->incarnations, compare);
+                                    sizeof *choice->incarnations, compare_u64);
     struct sampled_row *row;
 
     if (!found)
@@ -45,8 +38,8 @@ static void add_if_chosen(struct listing *listing, const struct queue *queue)
 
 static int compare_chosen(const void *a, const void *b)
 {
-    return compare(&((const struct chosen_queue *)a)->incarnation,
-                   &((const struct chosen_queue *)b)->incarnation);
+    return compare_u64(&((const struct chosen_queue *)a)->incarnation,
+                       &((const struct chosen_queue *)b)->incarnation);
 }
 
 struct listing *queue_samples_take(struct request *request, const struct sample_ranges *ranges,

@@ -3,6 +3,7 @@
 #include "broker/exchange/letter_form.h"
 
 #include "base/bug.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "broker/exchange/delayed.h"
 #include "broker/state/broker_shard.h"
@@ -64,13 +65,6 @@ static void write_headers(struct writer *w, struct letter_form *form, const stru
 
 /* ---- where it goes ---- */
 
-static int compare_incarnations(const void *a, const void *b)
-{
-    const uint64_t *first = a;
-    const uint64_t *second = b;
-    return (*first > *second) - (*first < *second);
-}
-
 /* A queue is deleted only once, so like a consumer's reject that cannot repeat by itself. */
 static bool ends_cycle(struct str reason)
 {
@@ -121,10 +115,9 @@ static uint32_t drop_cycles(struct letter_form *form, const struct vhost_view *v
     cycle_count = find_cycles(view, deaths.bytes, form->own_deaths, cycles);
     if (death_is_of_queue(form->reason)) /* A replicated queue is still bound while it ends. */
         cycles[cycle_count++] = form->queue;
-    qsort(cycles, cycle_count, sizeof *cycles, compare_incarnations);
+    qsort(cycles, cycle_count, sizeof *cycles, compare_u64);
     for (uint32_t i = 0; i < to->count; i++)
-        if (!bsearch(&to->queues[i].incarnation, cycles, cycle_count, sizeof *cycles,
-                     compare_incarnations))
+        if (!bsearch(&to->queues[i].incarnation, cycles, cycle_count, sizeof *cycles, compare_u64))
             to->queues[kept++] = to->queues[i];
         else if (excluded)
             itinerary_exclude(excluded, to->queues[i].incarnation);

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/bug.h"
 #include "base/clock.h"
+#include "base/compare.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/policy/arguments.h"
@@ -229,11 +230,6 @@ int publication_copies(const struct publication *publication, struct str **keys,
     return 0;
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 /* An address has one spelling, so equal addresses are equal keys. */
 uint32_t publication_replies(const struct publication *publication, struct reply_address **out)
 {
@@ -245,7 +241,7 @@ uint32_t publication_replies(const struct publication *publication, struct reply
         publication_copies(publication, &list.keys, &list.count, &refusal) == 0)
         list.capacity = list.count;
     add_key(&list, publication->routing_key);
-    qsort(list.keys, list.count, sizeof *list.keys, compare_keys);
+    qsort(list.keys, list.count, sizeof *list.keys, compare_strs);
     *out = mem_alloc(list.count * sizeof **out);
     for (uint32_t i = 0; i < list.count; i++)
         if (i == 0 || !str_equals(list.keys[i], list.keys[i - 1]))

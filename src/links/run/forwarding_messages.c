@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two bridges that carry a forwarding's messages: from the tap, and from the outbox. */
+#include "base/compare.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/exchange/intake.h"
@@ -27,8 +28,8 @@ static const struct migration_changes retry_changes = {.unwanted_headers = STR(R
 
 /* A queue that only this broker has. */
 struct subscriber {
-    uint64_t incarnation;
-    struct str name; /* valid only while the view keeps its version */
+    uint64_t incarnation; /* It comes first, because compare_u64 sorts by it. */
+    struct str name;      /* valid only while the view keeps its version */
     bool may_refuse;
 };
 
@@ -84,13 +85,6 @@ bool forwarding_has_fenced_messages(const struct forwarding *self)
     return bridge && bridge->mover.finished < CONTAINER_OF(bridge, struct inbound, bridge)->fenced;
 }
 
-/* This also compares subscribers, which begin with their incarnation. */
-static int compare_incarnations(const void *a, const void *b)
-{
-    return (*(const uint64_t *)a > *(const uint64_t *)b) -
-           (*(const uint64_t *)a < *(const uint64_t *)b);
-}
-
 static void add_subscriber(struct inbound *self, const struct vhost_view *view,
                            const struct queue_record *queue)
 {
@@ -126,14 +120,13 @@ static void collect_subscribers(struct inbound *self, const struct forwarding *f
              unbindings_lists_subscriber(&forwarding->unbindings.routes, queue->name)) &&
             !str_equals(queue->name, STR(OUTBOX_QUEUE)))
             add_subscriber(self, view, queue);
-    qsort(self->subscribers, self->subscriber_count, sizeof *self->subscribers,
-          compare_incarnations);
+    qsort(self->subscribers, self->subscriber_count, sizeof *self->subscribers, compare_u64);
 }
 
 static struct subscriber *find_subscriber(const struct inbound *self, const struct queue_ref *queue)
 {
     return bsearch(&queue->incarnation, self->subscribers, self->subscriber_count,
-                   sizeof *self->subscribers, compare_incarnations);
+                   sizeof *self->subscribers, compare_u64);
 }
 
 bool forwarding_read_address(const struct message_draft *message, struct publication *out)

@@ -4,6 +4,7 @@
 
 #include "auth/user/pattern.h"
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "core/table.h"
 #include "links/run/forwarding_names.h"
@@ -89,11 +90,6 @@ void binding_set_clear(struct binding_set *set)
 /* ---- reading listings ---- */
 
 /* This also compares objects, which begin with their name. */
-static int compare_names(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 static bool rejects(struct str overflow)
 {
     return str_starts_with(overflow, STR("reject-publish"));
@@ -152,7 +148,7 @@ static bool read_objects(struct arena *arena, struct str json,
             out->all[out->count++].name = arena_copy(arena, name);
         }
     }
-    qsort(out->all, out->count, sizeof *out->all, compare_names);
+    qsort(out->all, out->count, sizeof *out->all, compare_strs);
     json_decref(rows);
     return is_list;
 }
@@ -177,7 +173,7 @@ void topology_add_down_queues(struct topology *topology, const struct topology_o
     all = arena_take(&topology->arena, count * sizeof *all);
     memcpy(all, queues->all, queues->count * sizeof *all);
     memcpy(all + queues->count, more->all, more->count * sizeof *all);
-    qsort(all, count, sizeof *all, compare_names);
+    qsort(all, count, sizeof *all, compare_strs);
     *queues = (struct topology_objects){all, count};
     topology->has_down_queue = true;
 }
@@ -271,7 +267,7 @@ static void write_arguments(struct writer *w, json_t *arguments)
 
     for (void *at = json_object_iter(arguments); at; at = json_object_iter_next(arguments, at))
         names[count++] = str_from_c(json_object_iter_key(at));
-    qsort(names, count, sizeof *names, compare_names);
+    qsort(names, count, sizeof *names, compare_strs);
     for (size_t i = 0; i < count; i++)
         write_argument(w, arguments, names[i]);
     mem_free(names);
@@ -334,7 +330,7 @@ const struct topology_object *topology_find(const struct topology_objects *objec
 {
     if (objects->count == 0)
         return NULL;
-    return bsearch(&name, objects->all, objects->count, sizeof *objects->all, compare_names);
+    return bsearch(&name, objects->all, objects->count, sizeof *objects->all, compare_strs);
 }
 
 bool topology_is_down(const struct topology *topology, struct str queue)

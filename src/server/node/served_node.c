@@ -6,6 +6,7 @@
 #include "backup/lineage.h"
 #include "backup/rescue.h"
 #include "base/bug.h"
+#include "base/compare.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -85,11 +86,6 @@ static struct str queue_locator_of(const struct settings *settings)
     return settings->queue_master_locator ? str_from_c(settings->queue_master_locator) : STR("");
 }
 
-static int compare_labels(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Metrics list AMQP 0-9-1 first, and then the others by name. */
 static void list_labels(const char *labels[PROTOCOL_LABELS])
 {
@@ -102,7 +98,7 @@ static void list_labels(const char *labels[PROTOCOL_LABELS])
                    PROTOCOL_LABELS);
             labels[count++] = (*module)->labels[i];
         }
-    qsort(labels + 1, count - 1, sizeof *labels, compare_labels);
+    qsort(labels + 1, count - 1, sizeof *labels, compare_c_strings);
 }
 
 /* Most keys have written settings->node themselves. This adds what follows from several of them. */

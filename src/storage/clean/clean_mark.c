@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Marking: how much of each segment is live, and which records of some. */
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -121,20 +122,13 @@ uint64_t marker_sum(struct log_marker *marker)
 
 /* ---- collecting ---- */
 
-static int compare_ids(const void *left, const void *right)
-{
-    const uint64_t *a = left;
-    const uint64_t *b = right;
-    return (*a > *b) - (*a < *b);
-}
-
 void marker_sort(struct log_marker *marker)
 {
     size_t kept = 0;
 
     if (marker->id_count == 0)
         return;
-    qsort(marker->ids, marker->id_count, sizeof *marker->ids, compare_ids);
+    qsort(marker->ids, marker->id_count, sizeof *marker->ids, compare_u64);
     for (size_t i = 0; i < marker->id_count; i++)
         if (kept == 0 || marker->ids[i] != marker->ids[kept - 1])
             marker->ids[kept++] = marker->ids[i];

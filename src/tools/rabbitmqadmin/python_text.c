@@ -2,6 +2,7 @@
 /* Jansson writes numbers and escapes in other ways than Python's json. */
 #include "tools/rabbitmqadmin/python_text.h"
 
+#include "base/compare.h"
 #include "base/escape.h"
 #include "base/mem.h"
 
@@ -82,11 +83,6 @@ static void print_scalar(const json_t *value, bool is_ascii, FILE *to)
         fputs(json_is_true(value) ? "true" : json_is_false(value) ? "false" : "null", to);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The caller frees the array, not the keys. */
 static const char **keys_of(const json_t *object, bool is_sorted)
 {
@@ -97,7 +93,7 @@ static const char **keys_of(const json_t *object, bool is_sorted)
 
     json_object_foreach((json_t *)(uintptr_t)object, key, value) keys[count++] = key;
     if (is_sorted)
-        qsort(keys, count, sizeof *keys, compare_keys);
+        qsort(keys, count, sizeof *keys, compare_c_strings);
     return keys;
 }
 

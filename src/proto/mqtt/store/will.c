@@ -2,6 +2,7 @@
 /* A will is retained if it says so, then published by a session of the broker's own. */
 #include "proto/mqtt/store/will.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/exchange/intake.h"
@@ -73,12 +74,6 @@ static bool is_first_attempt(const struct will *will)
     return will_rest_is_empty(&will->only);
 }
 
-static int compare_incarnations(const void *a, const void *b)
-{
-    return (*(const uint64_t *)a > *(const uint64_t *)b) -
-           (*(const uint64_t *)a < *(const uint64_t *)b);
-}
-
 static bool is_down(const struct will *will, struct queue_ref queue)
 {
     struct broker_shard *here = will->shard->broker;
@@ -103,7 +98,7 @@ static bool is_wanted(const struct will *will, struct queue_ref queue)
 {
     return is_first_attempt(will) ||
            bsearch(&queue.incarnation, will->only.queues, will->only.count,
-                   sizeof queue.incarnation, compare_incarnations);
+                   sizeof queue.incarnation, compare_u64);
 }
 
 /* Takes the queues that are down out of the will's route, and adds them to its rest. Returns whether there were any. */
@@ -137,7 +132,7 @@ struct will_rest mqtt_will_take_rest(const struct operation *operation)
     struct will_rest rest = CONTAINER_OF(operation, struct will, operation)->rest;
 
     if (rest.count > 0) {
-        qsort(rest.queues, rest.count, sizeof *rest.queues, compare_incarnations);
+        qsort(rest.queues, rest.count, sizeof *rest.queues, compare_u64);
         rest.queues = mem_resize(rest.queues, rest.count * sizeof *rest.queues);
     } else {
         mem_free(rest.queues);

@@ -3,6 +3,7 @@
 #include "tools/ctl/format/rows.h"
 
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/escape.h"
 #include "base/mem.h"
 #include "tools/cell_width.h"
@@ -49,11 +50,6 @@ static const struct column *find_column(const struct columns *known, const char 
     return NULL;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 bool columns_choose(const struct columns *known, const char *const *names, size_t count,
                     struct columns *out, char *unknown, size_t cap)
 {
@@ -70,7 +66,7 @@ bool columns_choose(const struct columns *known, const char *const *names, size_
         else
             wrong[wrong_count++] = names[i];
     }
-    qsort(wrong, wrong_count, sizeof *wrong, compare_names);
+    qsort(wrong, wrong_count, sizeof *wrong, compare_c_strings);
     for (size_t i = 0; i < wrong_count && len < cap; i++)
         len += (size_t)snprintf(unknown + len, cap - len, "%s%s", i > 0 ? "," : "", wrong[i]);
     return wrong_count == 0;
