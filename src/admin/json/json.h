@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 
 #include <jansson.h>
+#include <string.h>
 
 struct table_value;
 
@@ -50,10 +51,33 @@ static inline const char *json_string_in(const json_t *object, const char *name)
     return text ? text : "";
 }
 
+/* Returns the member `name` of an object, or 0 when it is no integer. */
+static inline json_int_t json_integer_in(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
 /* The member `name` of an object that another node wrote; 0 when it is no integer. */
 static inline uint64_t json_count(const json_t *object, const char *name)
 {
-    return (uint64_t)json_integer_value(json_object_get(object, name));
+    return (uint64_t)json_integer_in(object, name);
+}
+
+static inline bool json_has_value(const json_t *array, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(array); i++)
+        if (json_equal(json_array_get(array, i), value))
+            return true;
+    return false;
+}
+
+/* The array must hold only strings. */
+static inline bool json_has_string(const json_t *array, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(array); i++)
+        if (strcmp(json_string_value(json_array_get(array, i)), text) == 0)
+            return true;
+    return false;
 }
 
 #endif

@@ -2,6 +2,7 @@
 /* Names and columns are those that RabbitMQ has for its metadata store. */
 #include "admin/totals/etcd_voters.h"
 
+#include "admin/json/json.h"
 #include "admin/request/row.h"
 
 /* The caller's. These tasks cannot fail. */
@@ -13,17 +14,12 @@ static json_t *ask(const struct request *request, enum cluster_task task)
     return answer.json;
 }
 
-static uint64_t number_in(const json_t *voters, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(voters, name));
-}
-
 void etcd_voters_count(const struct request *request, uint64_t *online, uint64_t *missing)
 {
     json_t *voters = ask(request, CLUSTER_LAST_VOTERS);
 
-    *online = number_in(voters, "online");
-    *missing = number_in(voters, "seats") - *online;
+    *online = json_count(voters, "online");
+    *missing = json_count(voters, "seats") - *online;
     json_decref(voters);
 }
 
@@ -31,7 +27,7 @@ void etcd_voters_add_to_row(const struct request *request, json_t *row)
 {
     json_t *voters = ask(request, CLUSTER_LAST_VOTERS);
 
-    if (number_in(voters, "seats") > 0)
+    if (json_count(voters, "seats") > 0)
         row_add(request, row, "missing_etcd_voters",
                 json_incref(json_object_get(voters, "missing")));
     json_decref(voters);

@@ -3,6 +3,7 @@
  * the other must be missing at two checks in a row, and a majority of the cluster must agree. */
 #include "server/cluster/cluster_cleanup.h"
 
+#include "admin/json/json.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "server/cluster/cluster_life_internal.h"
@@ -11,14 +12,6 @@
 #include <string.h>
 
 #define INTERVAL_DEFAULT_S 60U
-
-static bool is_listed(const json_t *names, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (strcmp(json_string_value(json_array_get(names, i)), name) == 0)
-            return true;
-    return false;
-}
 
 /* A node that an administrator has stopped with stop_app still answers. */
 static bool is_unreachable(struct cluster_life *life, struct node *node,
@@ -43,7 +36,7 @@ static json_t *list_nodes(const struct cluster_life *life)
     char error[DISCOVERY_ERROR_MAX] = "it does not list this node";
     json_t *names = discovery_list(life_formation(life), life_name(life), error);
 
-    if (is_listed(names, life_name(life)))
+    if (json_has_string(names, life_name(life)))
         return names;
     log_warn_rarely("node cleanup keeps an unreachable node, because peer discovery has failed. "
                     "Check the discovery backend",
@@ -63,7 +56,7 @@ static void find_absent(struct cluster_life *life, struct node *node, struct rol
             continue;
         if (!names && !(names = list_nodes(life)))
             break;
-        if (!is_listed(names, all.nodes[i].name))
+        if (!json_has_string(names, all.nodes[i].name))
             roll_add(out, &all.nodes[i]);
     }
     json_decref(names);

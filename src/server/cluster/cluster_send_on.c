@@ -10,14 +10,6 @@
 /* A long list, or a change that waits. */
 #define SEND_ON_MS 30000U
 
-static bool is_among(const json_t *nodes, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(nodes); i++)
-        if (strcmp(json_string_value(json_array_get(nodes, i)), name) == 0)
-            return true;
-    return false;
-}
-
 /* `nodes` NULL: all others. */
 static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
                         const struct neighbour_request *request, typeof(neighbours_ask) *ask)
@@ -32,7 +24,7 @@ static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
     cluster_life_roll(life, &roll);
     others = cluster_life_others(life, &roll, &known);
     for (uint32_t i = 0; i < known; i++)
-        if (!nodes || is_among(nodes, others[i].name))
+        if (!nodes || json_has_string(nodes, others[i].name))
             others[count++] = others[i];
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     if (count > 0)

@@ -10,6 +10,7 @@
  * that key has therefore been replaced. */
 #include "server/cluster/cluster_stamp.h"
 
+#include "admin/json/json.h"
 #include "base/chore.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -54,11 +55,6 @@ struct stamper {
 
 /* ---- the file ---- */
 
-static uint64_t number_in(const json_t *json, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(json, name));
-}
-
 /* `*out` has zeros if there is no stamp. Returns an error only for a shortage, since then there may well be one. */
 static int load_stamp(const char *directory, struct stamp *out)
 {
@@ -73,15 +69,15 @@ static int load_stamp(const char *directory, struct stamp *out)
     if (rc != 0)
         log_warn("this start cannot check whether the cluster's metadata went back in time",
                  "file='%s/" CLUSTER_STAMP_FILE "' error='%s'", directory, err_text(rc));
-    stamp = (struct stamp){.history = number_in(json, "cluster"),
-                           .home = (uint32_t)number_in(json, "home"),
-                           .revision = number_in(json, "revision"),
-                           .last_incarnation = number_in(json, "last")};
+    stamp = (struct stamp){.history = json_count(json, "cluster"),
+                           .home = (uint32_t)json_count(json, "home"),
+                           .revision = json_count(json, "revision"),
+                           .last_incarnation = json_count(json, "last")};
     json_array_foreach(json_object_get(json, "runs"), i, run)
     {
         if (i < RUNS_MAX)
             stamp.runs[stamp.run_count++] =
-                (struct stamped_run){number_in(run, "id"), number_in(run, "first")};
+                (struct stamped_run){json_count(run, "id"), json_count(run, "first")};
     }
     json_decref(json);
     *out = stamp;
@@ -132,8 +128,8 @@ const struct roll_node *cluster_stamp_find_owner(const char *directory, const st
     json_t *json;
     bool has_stamp = json_file_load(directory, CLUSTER_STAMP_FILE, &json) == 0 &&
                      json_is_integer(json_object_get(json, "home"));
-    uint32_t home = (uint32_t)number_in(json, "home");
-    bool is_known = has_stamp && (home != 0 || number_in(json, "cluster") == roll->cluster);
+    uint32_t home = (uint32_t)json_count(json, "home");
+    bool is_known = has_stamp && (home != 0 || json_count(json, "cluster") == roll->cluster);
 
     json_decref(json);
     return is_known ? roll_find_home(roll, home) : NULL;
@@ -273,10 +269,10 @@ void cluster_stamp_read(const char *directory, uint64_t history, uint64_t *last_
 {
     json_t *json;
     bool is_valid = json_file_load(directory, CLUSTER_STAMP_FILE, &json) == 0 &&
-                    number_in(json, "cluster") == history;
+                    json_count(json, "cluster") == history;
 
-    *last_incarnation = is_valid ? number_in(json, "last") : 0;
-    *place = is_valid ? last_place_of(number_in(json, "revision")) : 0;
+    *last_incarnation = is_valid ? json_count(json, "last") : 0;
+    *place = is_valid ? last_place_of(json_count(json, "revision")) : 0;
     json_decref(json);
 }
 

@@ -3,6 +3,7 @@
  * knows whom it waits for, and a forced start knows whose metadata to take. A standing never decides whether a node may start. */
 #include "server/cluster/cluster_life_internal.h"
 
+#include "admin/json/json.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -18,11 +19,6 @@
 /* From an orderly stop to the next start: "cluster", "generation", "place", and "index" and "outlived_by" as in struct stop_order,
  * but with homes. */
 #define STOP_FILE "cluster.stop"
-
-static uint64_t number_in(const json_t *json, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(json, name));
-}
 
 static bool is_set(const json_t *json, const char *name)
 {
@@ -133,7 +129,7 @@ json_t *standing_describe(const struct cluster_life *life, const struct roll *ro
     if (json_file_load(directory, STOP_FILE, &standing) != 0 || !standing)
         standing = json_pack("{s:I, s:I}", "cluster", (json_int_t)roll->cluster, "generation",
                              (json_int_t)roll->generation);
-    place = number_in(standing, "place");
+    place = json_count(standing, "place");
     if (!has_snapshot)
         cluster_stamp_read(directory, roll->cluster, &last, &place);
     json_object_update_new(
@@ -178,13 +174,13 @@ static bool is_newer(const struct ranked *one, const struct ranked *other)
 {
     const char *key = "generation";
 
-    if (number_in(one->standing, key) == number_in(other->standing, key)) {
+    if (json_count(one->standing, key) == json_count(other->standing, key)) {
         if (has_crashed_after(one, other) != has_crashed_after(other, one))
             return has_crashed_after(one, other);
-        key = number_in(one->standing, "last") != number_in(other->standing, "last") ? "last"
-                                                                                     : "place";
+        key = json_count(one->standing, "last") != json_count(other->standing, "last") ? "last"
+                                                                                       : "place";
     }
-    return number_in(one->standing, key) > number_in(other->standing, key);
+    return json_count(one->standing, key) > json_count(other->standing, key);
 }
 
 static void find_newest(const struct ranked *all, uint32_t count, const struct ranked *own,
@@ -201,8 +197,8 @@ static void find_newest(const struct ranked *all, uint32_t count, const struct r
     heard->has_snapshot = is_set(newest->standing, "snapshot");
     heard->knew_more =
         heard->has_snapshot &&
-        number_in(own->standing, "generation") == number_in(newest->standing, "generation") &&
-        number_in(own->standing, "last") > number_in(newest->standing, "last");
+        json_count(own->standing, "generation") == json_count(newest->standing, "generation") &&
+        json_count(own->standing, "last") > json_count(newest->standing, "last");
 }
 
 /* The latest stop that is known in this history, or NULL. */
@@ -211,8 +207,8 @@ static const json_t *find_last_stop(const struct ranked *all, const struct roll 
     const json_t *last = NULL;
 
     for (uint32_t i = 0; i < roll->count; i++)
-        if (number_in(all[i].standing, "cluster") == roll->cluster &&
-            number_in(all[i].standing, "index") > number_in(last, "index"))
+        if (json_count(all[i].standing, "cluster") == roll->cluster &&
+            json_count(all[i].standing, "index") > json_count(last, "index"))
             last = all[i].standing;
     return last;
 }

@@ -3,6 +3,7 @@
 #include "server/cluster/cluster_tasks_internal.h"
 
 #include "admin/api/node/unreplicated.h"
+#include "admin/json/json.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -32,14 +33,6 @@ int task_show(const struct errand *errand)
                             standing_describe(errand->life, &roll));
     roll_fini(&roll);
     return 0;
-}
-
-static bool has_text(const json_t *texts, const json_t *text)
-{
-    for (size_t i = 0; i < json_array_size(texts); i++)
-        if (json_equal(json_array_get(texts, i), text))
-            return true;
-    return false;
 }
 
 /* A node that hangs holds up both its status and its vote, so the voters are asked at the same time as the nodes. */
@@ -74,7 +67,7 @@ static void add_votes(const json_t *voters, json_t *nodes)
                 json_object_get(member, "term"))
                 json_object_set_new(node, "etcd_vote", json_string("online"));
         }
-        if (has_text(json_object_get(voters, "missing"), name))
+        if (json_has_value(json_object_get(voters, "missing"), name))
             json_object_set_new(node, "etcd_vote", json_string("missing"));
     }
 }

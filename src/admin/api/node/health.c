@@ -5,6 +5,7 @@
 #include "admin/views/copies.h"
 #include "admin/totals/etcd_voters.h"
 #include "admin/totals/node_rows.h"
+#include "admin/json/json.h"
 #include "admin/json/protocol_name.h"
 #include "broker/control/administration.h"
 #include "broker/limits/alarm.h"
@@ -91,14 +92,6 @@ static json_t *column_of(const json_t *rows, const char *column)
     return values;
 }
 
-static bool has(const json_t *values, const json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(values); i++)
-        if (json_equal(json_array_get(values, i), value))
-            return true;
-    return false;
-}
-
 /* Takes `wanted`. */
 static void check_listener(struct request *request, const char *column, const char *list,
                            json_t *wanted)
@@ -106,7 +99,7 @@ static void check_listener(struct request *request, const char *column, const ch
     json_t *rows = node_open_listener_rows(request);
     json_t *there = column_of(rows, column);
 
-    if (has(there, wanted))
+    if (json_has_value(there, wanted))
         request_answer(request, json_pack("{s:s, s:O}", "status", "ok", column, wanted));
     else
         fail(request, NO_LISTENER, json_pack("{s:O, s:O}", "missing", wanted, list, there));
@@ -142,7 +135,7 @@ static void check_protocols(struct request *request, struct str names)
 
         len = comma ? (size_t)(comma - names.data) - at : names.len - at;
         wanted = json_of_text(protocol_listed_name(str_of(names.data + at, len)));
-        if (!has(there, wanted))
+        if (!json_has_value(there, wanted))
             json_array_append(missing, wanted);
         json_decref(wanted);
     }

@@ -286,6 +286,13 @@ const char *invocation_option(const struct invocation *invocation, const char *n
     return NULL;
 }
 
+const char *invocation_option_or(const struct invocation *invocation, const char *name,
+                                 const char *usual)
+{
+    const char *value = invocation_option(invocation, name);
+    return value ? value : usual;
+}
+
 /* ---- all of it ---- */
 
 static const struct option general[] = {

@@ -85,6 +85,9 @@ struct invocation {
 
 /* Of an own option of the command: its value, "" when it takes none; NULL: it was not given. */
 const char *invocation_option(const struct invocation *invocation, const char *name);
+/* Returns `usual` if the option was not given. */
+const char *invocation_option_or(const struct invocation *invocation, const char *name,
+                                 const char *usual);
 
 /* False: something is wrong, and stderr says what. `out` is to be ended also then.
  *

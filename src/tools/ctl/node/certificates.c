@@ -2,6 +2,7 @@
 /* The node reads its certificates and asks its own library, since the tool may run on another machine. */
 #include "tools/ctl/node/certificates.h"
 
+#include "admin/json/json.h"
 #include "base/escape.h"
 #include "base/text.h"
 #include "tools/ctl/cli/help.h"
@@ -12,19 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-
-static const char *member(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
-static const char *option_or(const struct invocation *invocation, const char *name,
-                             const char *usual)
-{
-    const char *text = invocation_option(invocation, name);
-    return text ? text : usual;
-}
 
 /* ---- certificates ---- */
 
@@ -44,9 +32,10 @@ static void print_dates(const json_t *listener, const char *option, const char *
     const json_t *dates = json_object_get(listener, list);
 
     for (size_t i = 0; i < json_array_size(dates); i++)
-        escape_print_line(stderr, "Listener %s on port %d, %s %s: %s", member(listener, "protocol"),
-                          (int)json_integer_value(json_object_get(listener, "port")), option,
-                          member(listener, option), json_string_value(json_array_get(dates, i)));
+        escape_print_line(
+            stderr, "Listener %s on port %d, %s %s: %s", json_string_in(listener, "protocol"),
+            (int)json_integer_value(json_object_get(listener, "port")), option,
+            json_string_in(listener, option), json_string_value(json_array_get(dates, i)));
 }
 
 static void print_expired(const struct invocation *invocation, json_t *expired)
@@ -77,7 +66,7 @@ static void print_not_expiring(const struct invocation *invocation, uint64_t cou
 
 int check_certificate_expiration(struct invocation *invocation, const struct command *command)
 {
-    const char *unit = option_or(invocation, "unit", "weeks");
+    const char *unit = invocation_option_or(invocation, "unit", "weeks");
     struct answer answer = {0};
     uint64_t count;
     char text[200];
@@ -89,7 +78,8 @@ int check_certificate_expiration(struct invocation *invocation, const struct com
             "unit '%.40s' is not supported. Please use one of: days, weeks, months, years", unit);
         return refuse_usage(invocation, command, text);
     }
-    if (!text_to_number(str_from_c(option_or(invocation, "within", "4")), UINT32_MAX, &count))
+    if (!text_to_number(str_from_c(invocation_option_or(invocation, "within", "4")), UINT32_MAX,
+                        &count))
         return refuse_usage(invocation, command, "--within must be a whole number");
     code = begin_command(invocation, command);
     if (code != EXIT_SUCCESS)
@@ -143,12 +133,12 @@ static void print_suite_terms(const json_t *suites, bool as_maps)
     puts("[");
     for (size_t i = 0; i < json_array_size(suites); i++) {
         const json_t *suite = json_array_get(suites, i);
-        if (strcmp(member(suite, "cipher"), "unknown") == 0)
+        if (strcmp(json_string_in(suite, "cipher"), "unknown") == 0)
             continue;
         printf(as_maps ? "%s#{key_exchange => %s,cipher => %s,mac => %s,prf => %s}\n"
                        : "%s{%s,%s,%s,%s}\n",
-               separator, member(suite, "key_exchange"), member(suite, "cipher"),
-               member(suite, "mac"), member(suite, "prf"));
+               separator, json_string_in(suite, "key_exchange"), json_string_in(suite, "cipher"),
+               json_string_in(suite, "mac"), json_string_in(suite, "prf"));
         separator = ",";
     }
     puts("]");
@@ -156,7 +146,7 @@ static void print_suite_terms(const json_t *suites, bool as_maps)
 
 int list_cipher_suites(struct invocation *invocation, const struct command *command)
 {
-    const char *format = option_or(invocation, "format", "openssl");
+    const char *format = invocation_option_or(invocation, "format", "openssl");
     bool as_names = strcasecmp(format, "openssl") == 0;
     bool as_maps = strcasecmp(format, "map") == 0;
     struct command chosen = *command;

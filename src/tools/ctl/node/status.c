@@ -19,11 +19,6 @@
 
 /* ---- parts of answers ---- */
 
-static json_int_t number_in(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
-
 bool print_as_data(const struct invocation *invocation, const json_t *answer)
 {
     if (invocation->format != FORMAT_JSON && invocation->format != FORMAT_ERLANG)
@@ -76,7 +71,7 @@ static void print_size(const char *title, json_int_t bytes, const struct unit *u
 void print_listener(const json_t *listener, FILE *to)
 {
     fprintf(to, "Interface: %s, port: %d, protocol: %s, purpose: %s\n",
-            json_string_in(listener, "interface"), (int)number_in(listener, "port"),
+            json_string_in(listener, "interface"), (int)json_integer_in(listener, "port"),
             json_string_in(listener, "protocol"), json_string_in(listener, "purpose"));
 }
 
@@ -116,7 +111,7 @@ static void print_item(const json_t *text, FILE *to)
 
 static void print_memory(const json_t *memory, const struct unit *unit)
 {
-    json_int_t total = number_in(json_object_get(memory, "total"), "rss");
+    json_int_t total = json_integer_in(json_object_get(memory, "total"), "rss");
     const char *name;
     const json_t *value;
 
@@ -132,7 +127,7 @@ static void print_memory(const json_t *memory, const struct unit *unit)
 /* {"binary": {"bytes": 5, "percentage": 0.01}} */
 static json_t *relative_memory(const json_t *memory)
 {
-    json_int_t total = number_in(json_object_get(memory, "total"), "rss");
+    json_int_t total = json_integer_in(json_object_get(memory, "total"), "rss");
     json_t *parts = json_object();
     const char *name;
     const json_t *value;
@@ -175,10 +170,10 @@ static void print_runtime(const json_t *status)
 {
     printf("OS PID: %d\nOS: %s\nUptime (seconds): %lld\nIs under maintenance?: %s\n"
            "RabbitMQ version: %s\nTokkiMQ version: %s\nNode name: %s\nCrypto library: %s\n",
-           (int)number_in(status, "pid"), json_string_in(status, "os"), number_in(status, "uptime"),
-           is_drained(status) ? "true" : "false", json_string_in(status, "rabbitmq_version"),
-           json_string_in(status, "product_version"), json_string_in(status, "node"),
-           json_string_in(status, "crypto_lib_version"));
+           (int)json_integer_in(status, "pid"), json_string_in(status, "os"),
+           json_integer_in(status, "uptime"), is_drained(status) ? "true" : "false",
+           json_string_in(status, "rabbitmq_version"), json_string_in(status, "product_version"),
+           json_string_in(status, "node"), json_string_in(status, "crypto_lib_version"));
 }
 
 static void print_plugins(const json_t *status)
@@ -214,19 +209,20 @@ static void print_resources(const json_t *status, const struct unit *unit)
     const json_t *files = json_object_get(status, "file_descriptors");
 
     print_heading("Memory");
-    print_size("Total memory used", number_in(json_object_get(memory, "total"), "rss"), unit);
+    print_size("Total memory used", json_integer_in(json_object_get(memory, "total"), "rss"), unit);
     printf("Calculation strategy: %s\n", json_string_in(status, "vm_memory_calculation_strategy"));
-    print_size("Memory high watermark", number_in(status, "vm_memory_high_watermark_limit"), unit);
+    print_size("Memory high watermark", json_integer_in(status, "vm_memory_high_watermark_limit"),
+               unit);
     print_alarm_time(status, "seconds_to_memory_alarm");
     putchar('\n');
     print_memory(memory, unit);
     print_heading("File Descriptors");
-    printf("Total: %lld, limit: %lld\nSockets: %lld, limit: %lld\n", number_in(files, "total_used"),
-           number_in(files, "total_limit"), number_in(files, "sockets_used"),
-           number_in(files, "sockets_limit"));
+    printf("Total: %lld, limit: %lld\nSockets: %lld, limit: %lld\n",
+           json_integer_in(files, "total_used"), json_integer_in(files, "total_limit"),
+           json_integer_in(files, "sockets_used"), json_integer_in(files, "sockets_limit"));
     print_heading("Free Disk Space");
-    print_size("Low free disk space watermark", number_in(status, "disk_free_limit"), unit);
-    print_size("Free disk space", number_in(status, "disk_free"), unit);
+    print_size("Low free disk space watermark", json_integer_in(status, "disk_free_limit"), unit);
+    print_size("Free disk space", json_integer_in(status, "disk_free"), unit);
     print_alarm_time(status, "seconds_to_disk_alarm");
 }
 
@@ -244,8 +240,8 @@ static void print_totals(const json_t *totals)
 {
     print_heading("Totals");
     printf("Connection count: %lld\nQueue count: %lld\nVirtual host count: %lld\n",
-           number_in(totals, "connection_count"), number_in(totals, "queue_count"),
-           number_in(totals, "virtual_host_count"));
+           json_integer_in(totals, "connection_count"), json_integer_in(totals, "queue_count"),
+           json_integer_in(totals, "virtual_host_count"));
 }
 
 /* ---- commands ---- */

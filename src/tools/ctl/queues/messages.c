@@ -29,13 +29,6 @@
 
 #define DELAYED_TABLE_COLUMNS "position due_at routing_key payload_bytes payload"
 
-static const char *option_or(const struct invocation *invocation, const char *name,
-                             const char *usual)
-{
-    const char *value = invocation_option(invocation, name);
-    return value ? value : usual;
-}
-
 /* Ask for the next messages. False: `code` is the exit code. */
 static bool ask_part(const struct invocation *invocation, const struct command *command,
                      const char *from, size_t count, struct answer *answer, int *code)
@@ -44,7 +37,7 @@ static bool ask_part(const struct invocation *invocation, const struct command *
     const struct invocation places = {
         .vhost = invocation->vhost,
         .arguments = {invocation->arguments[0], from, count_text,
-                      option_or(invocation, "filter", ""),
+                      invocation_option_or(invocation, "filter", ""),
                       is_for_people(invocation) ? TABLE_BODY : WHOLE_BODY},
         .count = 5};
     char path[4000];
@@ -113,12 +106,12 @@ static void print_messages(const struct invocation *invocation, json_t *messages
 
 static int browse(struct invocation *invocation, const struct command *command, const char *columns)
 {
-    size_t count = strtoul(option_or(invocation, "count", "0"), NULL, 10);
+    size_t count = strtoul(invocation_option_or(invocation, "count", "0"), NULL, 10);
     json_t *messages = json_array();
     char from[PLACE_MAX];
     int code = begin_command(invocation, command);
 
-    snprintf(from, sizeof from, "%s", option_or(invocation, "from", ""));
+    snprintf(from, sizeof from, "%s", invocation_option_or(invocation, "from", ""));
     if (code == EXIT_SUCCESS)
         code = gather(invocation, command, count > 0 ? count : MESSAGES_USUAL, from, messages);
     if (code == EXIT_SUCCESS)
@@ -147,7 +140,7 @@ int browse_delayed(struct invocation *invocation, const struct command *command)
 /* JSON cannot hold other text, and an order without its filter would take every message. */
 static bool check_utf8(const struct invocation *invocation, const char *option)
 {
-    if (str_is_utf8(str_from_c(option_or(invocation, option, ""))))
+    if (str_is_utf8(str_from_c(invocation_option_or(invocation, option, ""))))
         return true;
     print_errorf("--%s is not valid UTF-8; check the encoding of your terminal or script", option);
     return false;
@@ -196,7 +189,7 @@ json_t *delete_body(const struct invocation *invocation)
 {
     json_t *order;
 
-    if (*option_or(invocation, "filter", "") == '\0') {
+    if (*invocation_option_or(invocation, "filter", "") == '\0') {
         fprintf(stderr,
                 "Error:\n--filter is required and must not be empty; %s deletes all messages\n",
                 invocation_option(invocation, "exchange") ? "purge_delayed" : "purge_queue");
@@ -253,11 +246,6 @@ json_t *past_body(const struct invocation *invocation)
     return NULL;
 }
 
-static long long number_of(const json_t *job, const char *name)
-{
-    return json_integer_value(json_object_get(job, name));
-}
-
 static bool is_running(const json_t *job)
 {
     return strcmp(json_string_in(job, "state"), "running") == 0;
@@ -270,7 +258,7 @@ static json_t *wait_for(const struct invocation *invocation, json_t *job)
     uint64_t began_ms = clock_mono_ms();
     char path[60];
 
-    snprintf(path, sizeof path, "/api/jobs/%lld", number_of(job, "id"));
+    snprintf(path, sizeof path, "/api/jobs/%lld", json_integer_in(job, "id"));
     while (job && is_running(job) && !invocation_has_timed_out(invocation, began_ms)) {
         struct answer answer;
         (void)nanosleep(&pause, NULL);
@@ -292,7 +280,7 @@ int run_job(struct invocation *invocation, const struct command *command)
 
     if (code != EXIT_SUCCESS)
         return code;
-    id = number_of(job, "id");
+    id = json_integer_in(job, "id");
     job = wait_for(invocation, job);
     if (!job) {
         /* The job runs on the queue's node, which may not be the one that was asked. */
@@ -303,15 +291,15 @@ int run_job(struct invocation *invocation, const struct command *command)
         return EXIT_UNAVAILABLE;
     }
     reason = json_string_value(json_object_get(job, "reason"));
-    printf("%lld messages done, %lld left\n", number_of(job, "messages_done"),
-           number_of(job, "messages_left"));
+    printf("%lld messages done, %lld left\n", json_integer_in(job, "messages_done"),
+           json_integer_in(job, "messages_left"));
     if (*json_string_in(job, "warning"))
         escape_print_line(stderr, "Warning: %s", json_string_in(job, "warning"));
     if (is_running(job)) {
         fprintf(stderr,
                 "Error:\nthe timeout is over, but the job goes on; 'stop_job %lld' cancels it. "
                 "The messages that it has not reached yet are not counted as left\n",
-                number_of(job, "id"));
+                json_integer_in(job, "id"));
         code = EXIT_TIMEOUT;
     } else if (reason && *reason) {
         print_error(reason);

@@ -10,21 +10,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static long long number_of(const json_t *answer, const char *name)
-{
-    return json_integer_value(json_object_get(answer, name));
-}
-
 static void print_sum(const json_t *answer)
 {
     const json_t *dropped = json_object_get(answer, "messages_dropped");
 
-    printf("%lld queues and %lld exchanges match.\n", number_of(answer, "queue_count"),
-           number_of(answer, "exchange_count"));
-    if (json_is_null(dropped) && number_of(answer, "unknown_queue_count") > 0)
+    printf("%lld queues and %lld exchanges match.\n", json_integer_in(answer, "queue_count"),
+           json_integer_in(answer, "exchange_count"));
+    if (json_is_null(dropped) && json_integer_in(answer, "unknown_queue_count") > 0)
         printf("%lld queues do not report their length, so it is unknown how many messages would "
                "be dropped.\n",
-               number_of(answer, "unknown_queue_count"));
+               json_integer_in(answer, "unknown_queue_count"));
     else if (json_is_null(dropped))
         puts("Queues and streams that are over a limit of bytes or age would drop messages.");
     else if (json_integer_value(dropped) > 0)
