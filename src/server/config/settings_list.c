@@ -235,8 +235,4 @@ void settings_print_keys(void)
         const char *remark = key->feature ? key->feature : key->instead;
         printf("%s\t%s\t%s\n", key->name, effects[key->effect], remark ? remark : "");
     }
-    for (size_t i = 0; i < value_feature_count; i++)
-        if (value_features[i].feature)
-            printf("%s = %s\t%s\t%s\n", value_features[i].name, value_features[i].value,
-                   effects[value_features[i].effect], value_features[i].feature);
 }

@@ -187,10 +187,10 @@ struct value_feature setting_needs(const struct config_item *item)
 
     if (!key)
         return (struct value_feature){0};
-    for (size_t i = 0; i < value_feature_count; i++)
-        if (setting_name_fits(value_features[i].name, name) &&
-            setting_name_fits(value_features[i].value, item->value))
-            return value_features[i];
+    for (size_t i = 0; i < allowed_value_count; i++)
+        if (setting_name_fits(allowed_values[i].name, name) &&
+            setting_name_fits(allowed_values[i].value, item->value))
+            return (struct value_feature){.effect = KEY_WORKS};
     return (struct value_feature){.feature = key->feature, .effect = key->effect};
 }
 

@@ -630,33 +630,29 @@ const struct setting_key setting_keys[] = {
 
 const size_t setting_key_count = ARRAY_LEN(setting_keys);
 
-/* An option of a socket that names all addresses restricts nothing. */
-#define ALLOWED(name, value)                                                                       \
-    {                                                                                              \
-        name, value, NULL, KEY_WORKS                                                               \
-    }
-#define ANY_ADDRESS(name)                                                                          \
-    ALLOWED(name, "0.0.0.0"), ALLOWED(name, "::"), ALLOWED(name, "0:0:0:0:0:0:0:0"),               \
-        ALLOWED(name, "any")
+const struct allowed_value allowed_values[] = {
+    /* An option of a socket that names all addresses restricts nothing. */
+    {"$.ifaddr.port", "0"},
+    {"$.$.ifaddr.port", "0"},
+    {"erlang.inet_dist_listen_address", "0.0.0.0"},
+    {"erlang.inet_dist_listen_address", "::"},
+    {"erlang.inet_dist_listen_address", "0:0:0:0:0:0:0:0"},
+    {"erlang.inet_dist_listen_address", "any"},
 
-const struct value_feature value_features[] = {
-    ALLOWED("$.ifaddr.port", "0"),
-    ALLOWED("$.$.ifaddr.port", "0"),
-    ANY_ADDRESS("erlang.inet_dist_listen_address"),
-    ALLOWED("shovel.operating_mode", "standard"),
-    {"trust_store.providers.$", "file", NULL, KEY_WORKS},
-    {"trust_store.providers.$", "rabbit_trust_store_file_provider", NULL, KEY_WORKS},
-    {"trust_store.providers.$", "http", NULL, KEY_WORKS},
-    {"trust_store.providers.$", "rabbit_trust_store_http_provider", NULL, KEY_WORKS},
+    {"shovel.operating_mode", "standard"},
+    {"trust_store.providers.$", "file"},
+    {"trust_store.providers.$", "rabbit_trust_store_file_provider"},
+    {"trust_store.providers.$", "http"},
+    {"trust_store.providers.$", "rabbit_trust_store_http_provider"},
     /* What any feature is without being used; many files say so. */
-    {"*", "none", NULL, KEY_WORKS},
-    {"*", "false", NULL, KEY_WORKS},
-    {"*", "off", NULL, KEY_WORKS},
-    {"*", "undefined", NULL, KEY_WORKS},
-    {"*", "[]", NULL, KEY_WORKS},
+    {"*", "none"},
+    {"*", "false"},
+    {"*", "off"},
+    {"*", "undefined"},
+    {"*", "[]"},
 };
 
-const size_t value_feature_count = ARRAY_LEN(value_features);
+const size_t allowed_value_count = ARRAY_LEN(allowed_values);
 
 bool setting_name_is_secret(struct str name)
 {

@@ -21,15 +21,18 @@ bool setting_is_unknown_term(const struct config_item *item);
 /* Would a start that is not lenient accept this item, if no other item contradicts it? */
 bool setting_is_usable(const struct config_item *item);
 
-/* Values that need a feature which others of their key do not. Patterns as above; the first that fits counts. */
-struct value_feature {
+/* These values work even if their key needs a missing feature. Both members are patterns, as above. */
+struct allowed_value {
     const char *name;
     const char *value;
-    const char *feature;    /* NULL: none */
-    enum key_effect effect; /* KEY_LATER or KEY_GUARD; without a feature KEY_WORKS */
 };
-extern const struct value_feature value_features[];
-extern const size_t value_feature_count;
+extern const struct allowed_value allowed_values[];
+extern const size_t allowed_value_count;
+
+struct value_feature {
+    const char *feature; /* NULL: none */
+    enum key_effect effect;
+};
 
 /* Others than key_lookup.c read the table by setting_key_next. */
 extern const struct setting_key setting_keys[];
