@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 # All properties and all field-table types come out as they went in; unreadable ones are refused.
-import struct
-
 from harness import *
 
 ALL = {

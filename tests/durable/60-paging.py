@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A backlog larger than the memory for it waits on the disk, and nobody can tell: order, flags, counts, restarts. timeout: 300
 import random
-import time
 
 from durable import *
 from harness import *

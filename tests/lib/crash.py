@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """For tests of brokers that die in the middle of something: clients that keep exact accounts, and brokers that may not start."""
-import os
 import random
 import subprocess
 import threading

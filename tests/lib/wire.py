@@ -100,7 +100,6 @@ class Connection(Socket):
         super().__init__(host, port, **socket_options)
         self.frame_max, self.received_at, self.heartbeats = 131072, time.monotonic(), 0
         self.methods, self.partial = [], {}  # arrived methods nobody asked for yet; unfinished contents by channel
-        self.handshake_seen = {}
 
     # -- sending
     def send(self, name, channel=0, **args):

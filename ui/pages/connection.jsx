@@ -2,7 +2,7 @@
 // One connection: who it is, what it sends and gets, its channels, and its end.
 import { Component, h } from "preact";
 import { path, remove } from "../lib/api.js";
-import { bytes, duration, number, rate, time } from "../lib/format.js";
+import { bytes, duration, number, time } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { go, link } from "../lib/route.js";
 import { rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
