@@ -60,6 +60,20 @@ def a_node_by_its_name():
 
 
 @check
+def another_node_of_this_machine_by_its_name():
+    """RABBITMQ_MNESIA_DIR is the directory of RABBITMQ_NODENAME, whether that node runs or not."""
+    name = f"other-{NODE}"
+    with (Placed(RABBITMQ_NODENAME=NODE, RABBITMQ_MNESIA_DIR="{}/data") as own,
+          Placed(RABBITMQ_NODENAME=name, RABBITMQ_MNESIA_DIR="{}/data") as other):
+        other.start()
+        own.tool("rabbitmqctl", "-n", name, "await_startup", **own.environment)
+        own.start()
+        own.tool("rabbitmqctl", "await_startup", **own.environment)
+        own.tool("rabbitmqctl", "-n", name, "add_vhost", "there", **own.environment)
+        eq(["there" in own.tool("rabbitmqctl", "list_vhosts", **node.environment) for node in (own, other)], [False, True])
+
+
+@check
 def a_name_without_a_host():
     name = f"bare{os.getpid()}"
     with Placed(RABBITMQ_NODENAME=name, RABBITMQ_MNESIA_DIR="{}/data") as broker:

@@ -47,13 +47,36 @@ static bool find_other_user(const char *name, struct client_place *out)
     return true;
 }
 
+static bool is_same_file(const char *one_path, const char *other_path)
+{
+    struct stat one;
+    struct stat other;
+
+    return stat(one_path, &one) == 0 && stat(other_path, &other) == 0 &&
+           one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
 static bool is_local(const char *data_dir)
 {
-    struct stat found;
-    struct stat local;
+    return is_same_file(data_dir, "data");
+}
 
-    return stat(data_dir, &found) == 0 && stat("data", &local) == 0 &&
-           found.st_dev == local.st_dev && found.st_ino == local.st_ino;
+/* The environment's directory is that of $RABBITMQ_NODENAME, but --node may name another node of this machine. The directory
+ * still counts if an unknown node runs in it, because two nodes may have one name. */
+static void prefer_named_node(const char *name, struct client_place *place)
+{
+    char own[NODE_NAME_MAX];
+    char path[sizeof place->data_dir + sizeof "/admin.sock"];
+    bool has_own_node;
+
+    node_name_fill(getenv("RABBITMQ_NODENAME"), own);
+    if (strcmp(own, name) == 0)
+        return;
+    has_own_node = node_note_find(own, path, sizeof path) && is_same_file(path, place->data_dir);
+    snprintf(path, sizeof path, "%s/admin.sock", place->data_dir);
+    if ((has_own_node || access(path, F_OK) != 0) &&
+        node_note_find(name, path, sizeof place->data_dir))
+        memcpy(place->data_dir, path, strlen(path) + 1);
 }
 
 void client_find_place(const struct invocation *invocation, struct client_place *out)
@@ -66,10 +89,14 @@ void client_find_place(const struct invocation *invocation, struct client_place 
     out->is_trusted = true;
     out->other_user = 0;
     fill_name(invocation, name);
-    if (named)
+    if (named) {
         snprintf(out->data_dir, sizeof out->data_dir, "%s", named);
-    if (named || node_place_of_environment(name, out->data_dir, sizeof out->data_dir))
         return;
+    }
+    if (node_place_of_environment(name, out->data_dir, sizeof out->data_dir)) {
+        prefer_named_node(name, out);
+        return;
+    }
     if (!wants_local && node_note_find(name, out->data_dir, sizeof out->data_dir))
         return;
     if (!invocation->ignores_other_users && find_other_user(name, out) &&
