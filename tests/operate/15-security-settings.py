@@ -72,6 +72,50 @@ def every_way_to_ask_for_https_closes_plain_http():
     assert_refused("no certificate", "management.listener.ssl = true\n", options=["--lenient"])
 
 
+class WithoutPortOption(Configured):
+    def command(self):
+        words = super().command()
+        at = words.index("--port")
+        return words[:at] + words[at + 2 :]
+
+    def wait_ready(self):
+        until(lambda: os.path.exists(self.log_path) and b"startup complete" in self.log(), "the start")
+
+
+@check
+def the_port_variable_undoes_no_restriction_of_a_file():
+    port, local = free_port(), free_port()
+    for conf, terms, amqp in (
+        ("listeners.tcp = none", "[].", None),
+        ("", "[{rabbit, [{tcp_listeners, []}]}].", None),
+        (f"listeners.tcp.local = 127.0.0.1:{local}", "[].", ("127.0.0.1", local)),
+        (f"listeners.tcp.default = 127.0.0.1:{local}", "[].", ("127.0.0.1", local)),
+        ("", f"[{{rabbit, [{{tcp_listeners, [{{{{127,0,0,1}}, {local}}}]}}]}}].", ("127.0.0.1", local)),
+    ):
+        environment = {"RABBITMQ_NODE_PORT": port, "RABBITMQ_DIST_PORT": None}
+        with WithoutPortOption(conf + "\n", terms, environment=environment) as broker:
+            eq((listeners(broker).get("amqp"), answers(port)), (amqp, False))
+            assert b"$RABBITMQ_NODE_PORT opens no AMQP listener" in broker.log()
+            assert f"port={port + 20000}".encode() in broker.log(), "the variable still gives the distribution port"
+
+
+@check
+def the_first_users_variable_leaves_loopback_users_alone():
+    for user, conf in ("guest", ""), ("admin", "loopback_users.admin = true\n"):
+        environment = {"RABBITMQ_DEFAULT_USER": user, "RABBITMQ_DEFAULT_PASS": "secret"}
+        with Configured(conf + "proxy_protocol = true\n", environment=environment) as broker:
+            headers = [f"PROXY TCP4 {source} 127.0.0.1 1000 5672\r\n".encode() for source in ("127.0.0.1", "192.0.2.1")]
+            eq([logs_in(broker, user=user, password="secret", before=header) for header in headers], [True, False])
+
+
+@check
+def erlangs_own_variables_can_restrict_the_distribution_port():
+    for name in "ERL_FLAGS", "ERL_AFLAGS", "ERL_ZFLAGS":
+        flags = "+S 2 -kernel shell_history enabled -kernel inet_dist_use_interface {127,0,0,1}"
+        with Configured(environment={name: flags}) as broker:
+            eq(listeners(broker)["clustering"][0], "127.0.0.1")
+
+
 @check
 def lenient_passes_over_no_guard():
     for line in (

@@ -13,8 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ABOVE_AMQP 20000U
-
 static bool equip(void *context, struct ssl_ctx_st *ssl)
 {
     bool is_good = authority_equip(context, ssl);
@@ -48,12 +46,13 @@ uint16_t far_door_port(const struct settings *settings)
 {
     const struct listener_list *plain = &settings->amqp.plain;
     uint32_t amqp = plain->count > 0 ? plain->all[0].port : 0;
+    uint32_t above = amqp + DISTRIBUTION_PORT_ABOVE_AMQP;
 
     if (settings->far_tools.first != 0)
         return (uint16_t)settings->far_tools.first;
     if (plain->count == 0)
         return gives_usual_port_away(settings) ? 0 : DOOR_USUAL_PORT;
-    return amqp != 0 && amqp + ABOVE_AMQP <= UINT16_MAX ? (uint16_t)(amqp + ABOVE_AMQP) : 0;
+    return amqp != 0 && above <= UINT16_MAX ? (uint16_t)above : 0;
 }
 
 static const char *address_of(const struct settings *settings)

@@ -12,6 +12,8 @@
 #include <string.h>
 #include <strings.h>
 
+#define NODE_PORT_SOURCE "$RABBITMQ_NODE_PORT"
+
 enum effect {
     EFFECT_SETTING,  /* that of a setting */
     EFFECT_FILES,    /* says where something is; looked up there */
@@ -31,7 +33,7 @@ static const struct variable {
 } variables[] = {
     {"NODENAME", EFFECT_SETTING, "tokkimq.node_name"},
     {"NODE_IP_ADDRESS", EFFECT_SETTING, "tokkimq.address"},
-    {"NODE_PORT", EFFECT_SETTING, "listeners.tcp.default"},
+    {"NODE_PORT", EFFECT_FILES, NULL},
     {"PID_FILE", EFFECT_SETTING, "tokkimq.pid_file"},
     {"DEFAULT_PASS", EFFECT_SETTING, "default_pass"},
     {"DEFAULT_USER", EFFECT_SETTING, "default_user"},
@@ -122,8 +124,51 @@ const char *environment_value(const char *name)
     return NULL;
 }
 
+static bool is_on_all_addresses(struct str listener)
+{
+    const char *colon = memrchr(listener.data, ':', listener.len);
+
+    return colon ? str_has_word(STR("0.0.0.0 :: [::] auto"),
+                                str_of(listener.data, (size_t)(colon - listener.data)))
+                 : !str_has_word(STR("none []"), listener);
+}
+
+/* Returns NULL, or an item of a file that turns plain AMQP off or keeps it to an address. */
+static const struct config_item *find_amqp_restriction(const struct config_items *items)
+{
+    char text[SETTING_NAME_MAX];
+
+    for (size_t i = 0; i < items->count; i++) {
+        const struct config_item *item = &items->all[i];
+
+        if (item->file[0] != '-' && !is_on_all_addresses(item->value) &&
+            str_starts_with(setting_name(item->key, text), STR("listeners.tcp")))
+            return item;
+    }
+    return NULL;
+}
+
+/* In RabbitMQ, the listeners of files always win over $RABBITMQ_NODE_PORT. Here the variable can move a listener, as it
+ * could in every release, but it never undoes a restriction. It still gives the distribution port. */
+static void take_node_port(struct config_items *items, const char *value)
+{
+    const struct str distribution = STR("distribution.listener.port_range.min");
+    unsigned long port = strtoul(value, NULL, 10);
+
+    if (!find_amqp_restriction(items))
+        config_items_add(items, STR("listeners.tcp.default"), str_from_c(value), NODE_PORT_SOURCE,
+                         0);
+    else if (port > 0 && port <= UINT16_MAX - DISTRIBUTION_PORT_ABOVE_AMQP &&
+             !setting_item_find(items, distribution))
+        config_items_add(items, distribution,
+                         arena_print(&items->arena, "%lu", port + DISTRIBUTION_PORT_ABOVE_AMQP),
+                         NODE_PORT_SOURCE, 0);
+}
+
 void environment_settings(struct config_items *items)
 {
+    if (environment_value("NODE_PORT"))
+        take_node_port(items, environment_value("NODE_PORT"));
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
         const char *value = getenv(own[i].name + 1);
         if (value && value[0] != '\0')
@@ -257,6 +302,12 @@ static bool has_added_item(const struct config_items *items, const struct variab
 
 void environment_warn(const struct config_items *items, struct lines *warnings)
 {
+    const struct config_item *restriction = find_amqp_restriction(items);
+
+    if (restriction && environment_value("NODE_PORT"))
+        config_complain(warnings, restriction->file, restriction->line,
+                        NODE_PORT_SOURCE " opens no AMQP listener, because '%s' is set too",
+                        restriction->key.data);
     for (const struct variable *v = variables; v < variables + ARRAY_LEN(variables); v++)
         if (is_set_for_image(v) && !has_added_item(items, v))
             lines_add(warnings, "$RABBITMQ_%s has no effect, because '%s' is set too", v->name,

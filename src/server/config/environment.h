@@ -8,6 +8,9 @@
 /* The value of RABBITMQ_`name`; NULL: it is not set. As in RabbitMQ an empty value is none. */
 const char *environment_value(const char *name);
 
+/* RabbitMQ's distribution port is so much above the AMQP port, unless it is set. */
+#define DISTRIBUTION_PORT_ABOVE_AMQP 20000U
+
 /* Add what variables set, such as RABBITMQ_NODE_PORT. */
 void environment_settings(struct config_items *items);
 /* Adds the settings of the old Docker image's variables, or an error for each that cannot be followed. `items` has the

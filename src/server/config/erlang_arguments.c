@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Version 0.7 started with anything in $RABBITMQ_SERVER_ERL_ARGS, so a mistake there stops the start only if it may
- * concern security. The other two variables are as strict as a file. */
+/* Released versions start with anything in $RABBITMQ_SERVER_ERL_ARGS and in Erlang's own variables, so a mistake there stops
+ * the start only if it may concern security. The other two variables are as strict as a file. */
 #include "server/config/erlang_arguments.h"
 
 #include "base/config/secret.h"
 #include "server/config/environment.h"
 #include "server/settings/settings_keys.h"
 
-#define TOLERANT_SOURCE "$RABBITMQ_SERVER_ERL_ARGS"
+#include <stdlib.h>
 
 /* The list errs on the side of refusing. */
 static bool may_concern_security(struct str text)
@@ -35,17 +35,18 @@ static bool can_be_left_out(const struct config_item *item)
            !str_starts_with(item->value, STR(SECRET_PREFIX)) && !setting_is_usable(item);
 }
 
-static void read_tolerantly(struct config_items *items, struct lines *errors,
+/* `source` is the variable's name behind a '$'. */
+static void read_tolerantly(struct config_items *items, const char *source, struct lines *errors,
                             struct lines *warnings)
 {
-    const char *value = environment_value("SERVER_ERL_ARGS");
+    const char *value = getenv(source + 1);
     struct config_items found = {0};
 
     if (!value)
         return;
-    if (config_read_arguments(&found, str_from_c(value), TOLERANT_SOURCE,
+    if (config_read_arguments(&found, str_from_c(value), source,
                               may_concern_security(str_from_c(value)) ? errors : warnings) != 0)
-        lines_add(warnings, TOLERANT_SOURCE ": the arguments after that have no effect");
+        lines_add(warnings, "%s: the arguments after that have no effect", source);
     for (size_t i = 0; i < found.count; i++) {
         const struct config_item *item = &found.all[i];
         if (can_be_left_out(item))
@@ -68,14 +69,23 @@ static void read_strictly(struct config_items *items, const char *name, const ch
         config_read_arguments(items, str_from_c(value), source, errors);
 }
 
+/* This is the order in which Erlang's command line has them. */
+static void read_variables(struct config_items *items, struct lines *errors, struct lines *warnings)
+{
+    read_tolerantly(items, "$ERL_AFLAGS", errors, warnings);
+    read_tolerantly(items, "$RABBITMQ_SERVER_ERL_ARGS", errors, warnings);
+    read_strictly(items, "SERVER_START_ARGS", "$RABBITMQ_SERVER_START_ARGS", errors);
+    read_strictly(items, "SERVER_ADDITIONAL_ERL_ARGS", "$RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
+                  errors);
+    read_tolerantly(items, "$ERL_FLAGS", errors, warnings);
+    read_tolerantly(items, "$ERL_ZFLAGS", errors, warnings);
+}
+
 void erlang_arguments_read(struct config_items *items, struct lines *errors)
 {
     struct lines warnings = {0};
 
-    read_tolerantly(items, errors, &warnings);
-    read_strictly(items, "SERVER_START_ARGS", "$RABBITMQ_SERVER_START_ARGS", errors);
-    read_strictly(items, "SERVER_ADDITIONAL_ERL_ARGS", "$RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
-                  errors);
+    read_variables(items, errors, &warnings);
     lines_fini(&warnings);
 }
 
@@ -96,7 +106,7 @@ void erlang_arguments_warn(struct lines *warnings)
     struct config_items items = {0};
     struct lines errors = {0};
 
-    read_tolerantly(&items, &errors, warnings);
+    read_variables(&items, &errors, warnings);
     warn_of_distribution_tls("SERVER_ERL_ARGS", warnings);
     warn_of_distribution_tls("SERVER_START_ARGS", warnings);
     warn_of_distribution_tls("SERVER_ADDITIONAL_ERL_ARGS", warnings);

@@ -496,15 +496,6 @@ static int take_item(struct settings *settings, const struct config_item *item,
     return take_value(settings, key, item, total_bytes) ? 0 : refuse_value(item, key, errors);
 }
 
-/* Who names the first user by the environment runs a container, and connects from others: RabbitMQ's images allow it. */
-static void allow_named_user(struct settings *settings)
-{
-    const struct config_item *item = config_items_find(&settings->items, STR("default_user"));
-
-    if (item && source_of(item) == '$')
-        (void)set_loopback(settings, item->value, false);
-}
-
 /* Relative limits depend on the override wherever it stands in the file. take_item refuses a bad value later. */
 static uint64_t total_memory(const struct config_items *items, uint64_t machine_bytes)
 {
@@ -649,7 +640,6 @@ int settings_take_items(struct settings *settings, uint64_t machine_bytes, bool 
         rc = ERR_USAGE;
     if (cluster_settings_take(settings, errors) != 0)
         rc = ERR_USAGE;
-    allow_named_user(settings);
     name_queue_type(&settings->node.default_queue_type);
     for (size_t i = 0; protocol_modules[i]; i++)
         if (protocol_modules[i]->complete)

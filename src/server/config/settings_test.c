@@ -173,7 +173,7 @@ static void who_may_connect_from_here_only(void **state)
     assert_loopback("/a.config", terms, "a,b");
     assert_loopback("/a.config", no_terms, "");
     assert_loopback("/a.conf", named, "guest");
-    assert_loopback("$RABBITMQ_DEFAULT_USER", named, ""); /* a container's */
+    assert_loopback("$RABBITMQ_DEFAULT_USER", named, "guest");
 }
 
 static void refuses(const char *text, const char *reason)
