@@ -255,6 +255,14 @@ static inline uint64_t peer_time_left(const struct message *message, uint64_t no
     return message->expires_ms > now_ms ? message->expires_ms - now_ms : 1;
 }
 
+/* This is the inverse of peer_time_left, whose 1 also stands for a TTL of 0. */
+static inline uint64_t peer_deadline(uint64_t left_ms, uint64_t now_ms)
+{
+    if (LIKELY(left_ms == 0))
+        return 0;
+    return left_ms == 1 ? now_ms : now_ms + left_ms;
+}
+
 /* What stands before the image. `left_ms` as in peer_message. */
 static inline size_t peer_message_head_size(uint64_t left_ms)
 {

@@ -206,7 +206,7 @@ HOT int link_take_message(struct peer_link *link, const struct peer_message *in,
         .names_len = in->names_len,
         .flags = in->flags,
         .body_bytes = in->body_bytes,
-        .expires_ms = in->left_ms ? shard->now_ms + in->left_ms : 0,
+        .expires_ms = peer_deadline(in->left_ms, shard->now_ms),
     };
     if (LIKELY(in->image.len > 0)) {
         out->block = block;

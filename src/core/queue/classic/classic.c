@@ -272,16 +272,30 @@ static void dispatch_by_rules(struct classic_queue *classic)
     classic_keep_length(classic, false);
 }
 
+/* Begins or ends the wait that stops lane_expiry_time. */
+static void note_consumer_wait(struct queue *queue, bool is_replicating)
+{
+    struct queue_copy *copy = queue->copy;
+
+    if (!is_replicating || list_is_empty(&queue->consumers))
+        copy->consumer_waits_ms = 0;
+    else if (copy->consumer_waits_ms == 0)
+        copy->consumer_waits_ms = queue->host->shard->now_ms;
+}
+
 HOT void classic_dispatch(struct queue *queue)
 {
     struct classic_queue *classic = classic_of(queue);
 
     if (UNLIKELY(queue->state != QUEUE_LIVE))
         return;
-    if (LIKELY(queue->is_plain))
+    if (LIKELY(queue->is_plain)) {
         (void)dispatch_lane(&classic->first_lane);
-    else
-        dispatch_by_rules(classic);
+        return;
+    }
+    dispatch_by_rules(classic);
+    if (queue->copy)
+        note_consumer_wait(queue, classic_waits_for_copies(queue) || !queue_serves(queue));
 }
 
 /* A message with TTL 0 is delivered at once or not at all (RabbitMQ, TTL guide). */
@@ -321,8 +335,10 @@ static COLD void set_expiry(struct lane *lane, struct message *message)
         if (message->expires_ms == 0 || message->expires_ms > limit)
             message->expires_ms = limit;
     }
-    if (is_expired(lane, message) && policy_holds_back(lane->queue))
-        message->expires_ms = now + 1; /* TTL 0: the next dispatch decides */
+    /* A message that has used up its TTL on the way here is like one with a TTL of 0. If a policy may hold it back, the
+     * next dispatch decides. */
+    if (message->expires_ms != 0 && message->expires_ms <= now)
+        message->expires_ms = now + policy_holds_back(lane->queue);
 }
 
 /* The message is copied only once, straight into its entry. A second copy on the stack, changed
@@ -408,10 +424,14 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
     lsn_t lsn = 0;
 
     set_expiry(lane, &message);
-    if (!is_expired(lane, &message))
-        return append_ready(lane, &message);
-    if (deliver_at_once(lane, &message, &lsn))
+    if (is_expired(lane, &message) && deliver_at_once(lane, &message, &lsn))
         return lsn;
+    /* That attempt may have found that a consumer waits for replication, and then the message waits with it. */
+    if (!is_expired(lane, &message)) {
+        if (lane->queue->copy && message.expires_ms != 0)
+            note_consumer_wait(lane->queue, true);
+        return append_ready(lane, &message);
+    }
     if (dies_of_length_first(lane, &message))
         return bury(lane, &message, DEATH_MAXLEN);
     return bury(lane, &message, DEATH_EXPIRED);

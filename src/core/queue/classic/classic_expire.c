@@ -113,6 +113,8 @@ static bool expire_due(struct lane *lane, uint64_t number, uint64_t until_ms)
     struct entry_page *page = entries_page(&lane->entries, first);
     struct entry_chunk *chunk = page ? NULL : entries_chunk(&lane->entries, first);
 
+    if (until_ms > lane_expiry_time(lane))
+        return false;
     if (needs_times(page, until_ms)) {
         read_times(lane, number, until_ms);
         return false;

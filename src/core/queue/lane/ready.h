@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_LANE_READY_H
 
 #include "core/queue/lane/requeued.h"
+#include "core/queue/model/copy_events.h"
 #include "core/queue/model/scheduler.h"
 
 /* `count` messages of [from, end) were ready and are not any more. Their positions may still be in `returned`:
@@ -76,9 +77,24 @@ static inline void take_first(struct lane *lane, uint64_t position, const struct
     lane->ready_bytes -= message->body_bytes;
 }
 
+/* A message is delivered at most so long after its deadline. */
+#define EXPIRY_DELAY_MAX_MS 15000U
+
+/* Returns the time up to which messages have expired. That time stands still while a consumer waits only for replication,
+ * because without replicas it would have its messages already. RabbitMQ's quorum queues do not count that wait either. */
+static inline uint64_t lane_expiry_time(const struct lane *lane)
+{
+    const struct queue_copy *copy = lane->queue->copy;
+    uint64_t now_ms = lane->host->shard->now_ms;
+
+    if (LIKELY(!copy || copy->consumer_waits_ms == 0))
+        return now_ms;
+    return now_ms - MIN(now_ms - copy->consumer_waits_ms + 1, (uint64_t)EXPIRY_DELAY_MAX_MS);
+}
+
 static inline bool is_expired(const struct lane *lane, const struct message *message)
 {
-    return UNLIKELY(message->expires_ms != 0) && message->expires_ms <= lane->host->shard->now_ms;
+    return UNLIKELY(message->expires_ms != 0) && message->expires_ms <= lane_expiry_time(lane);
 }
 
 /* Held messages are unacknowledged entries that nobody has: no settle may touch them. */

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+# A message does not expire on its way to a consumer that has room for it, however long its replication takes.
+# timeout: 120
+from harness import check, eq, main, until
+from replicated import QUORUM, await_all_in_sync, bodies, empty, fill, mirror, numbers, three_nodes
+
+nodes = a, b, c = three_nodes()
+mirror(a, "ha", sync_mode="automatic")
+a.declare("dead")
+TO_DEAD = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+
+
+def declare(name, **more):
+    """Returns a quorum queue and a mirrored one, which node a leads."""
+    for queue, kind in (name, QUORUM), (f"ha.{name}", {}):
+        a.declare(queue, {**kind, **TO_DEAD, "x-queue-leader-locator": "client-local", **more})
+        await_all_in_sync(a, queue)
+    return name, f"ha.{name}"
+
+
+def consumer(node, queue, prefetch=0):
+    channel = node.connect().channel()
+    channel.rpc("basic.qos", prefetch_count=prefetch)
+    channel.consume(queue)
+    return channel
+
+
+def take(channel, count):
+    """They are acknowledged, because they would expire when their consumer leaves."""
+    got = channel.deliveries(count)
+    channel.ack(got[-1].delivery_tag, multiple=True)
+    return bodies(got)
+
+
+def dead_letters(count):
+    with a.visit() as channel:
+        until(lambda: channel.count("dead") >= count, "the dead letters")
+    return bodies(empty(a, "dead"))
+
+
+@check
+def an_idle_consumer_gets_them_from_publishers_on_all_nodes():
+    for queue in declare("idle"):
+        for reader in a, c:
+            channel = consumer(reader, queue)
+            for publisher in a, b:
+                for expiration in "0", "1", "2":
+                    fill(publisher, queue, numbers(0, 20), {"delivery_mode": 2, "expiration": expiration})
+                    eq(take(channel, 20), numbers(0, 20))
+            channel.c.end()
+    eq(dead_letters(0), [])
+
+
+@check
+def a_ttl_of_zero_waits_behind_a_message_that_is_being_replicated():
+    for queue in declare("mixed"):
+        channel = consumer(a, queue)
+        with a.visit() as publisher:
+            for number, body in enumerate(numbers(0, 20)):
+                publisher.publish("", queue, body, {"delivery_mode": 2, **({"expiration": "0"} if number % 2 else {})})
+        eq(take(channel, 20), numbers(0, 20))
+        channel.c.end()
+
+
+@check
+def a_silent_replica_costs_only_the_messages_that_no_consumer_had_room_for():
+    queues = declare("silent", **{"x-message-ttl": 100})
+    channels = [consumer(b, queue, prefetch=2) for queue in queues]
+    c.freeze()
+    try:
+        with a.visit() as publisher:
+            for queue in queues:
+                for body in numbers(0, 4):
+                    publisher.publish("", queue, body, {"delivery_mode": 2})
+        eq(sorted(dead_letters(4)), sorted(numbers(2, 4) * 2))
+        for channel in channels:
+            eq(take(channel, 2), numbers(0, 2))
+            channel.c.end()
+    finally:
+        c.thaw()
+
+
+@check
+def without_a_consumer_they_expire():
+    for queue in declare("unread"):
+        for expiration in "0", "5":
+            fill(b, queue, numbers(0, 5), {"delivery_mode": 2, "expiration": expiration})
+            eq(dead_letters(5), numbers(0, 5))
+
+
+main()
