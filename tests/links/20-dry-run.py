@@ -400,6 +400,42 @@ def extensions_for_consumers_and_deletions_are_named_on_the_way_back():
 
 
 @check
+def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
+    def user(name, *tags):
+        return {"name": name, "password_hash": "", "tags": list(tags)}
+
+    def tags():
+        return {row["name"]: row["tags"] for row in api.get("/users") if row["name"] in names}
+
+    def permitted():
+        return sorted(row["user"] for row in api.get("/vhosts/%2F/permissions") if row["user"] in names)
+
+    names = "boss", "gone", "narrowed", "retagged", "both"
+    everything = {"vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}
+    definitions = {"users": [user(name) for name in names], "permissions": [{"user": name, **everything} for name in names]}
+    words = import_from_mock({"definitions": definitions})
+    with start_with_plugins() as own:
+        api = Site(own).api
+        api.put("/users/boss", {"password": "p", "tags": "administrator"})
+        report = json.loads(ctl(own, *words, "--dry-run", "--formatter", "json", code=1))
+        eq(named(report, "replaced", "lose that tag"), ["boss"])
+        assert "lose that tag" in ctl(own, *words)
+
+        for path in "/users/gone", "/permissions/%2F/narrowed":
+            api.delete(path)
+        for name in "retagged", "both":
+            api.put(f"/users/{name}", {"password": "new", "tags": "monitoring"})
+        definitions["users"][-1] = user("both", "management")
+        said = ctl(own, *words)
+        assert "stay so" in said and "are replaced by those of the old one" in said, said
+        eq(tags(), {"boss": [], "narrowed": [], "retagged": ["monitoring"], "both": ["management"]})
+        eq(permitted(), ["boss", "both", "retagged"])
+
+        assert "are imported again" in ctl(own, *words, "--no-messages")
+        eq((tags()["retagged"], permitted()), ([], sorted(names)))
+
+
+@check
 def the_check_of_the_configuration_names_lacking_plugins():
     names = "rabbitmq_udp_exchange,rabbitmq_top,rabbitmq_shovel"
     with open(os.path.join(ours.directory, "other_plugins"), "w") as file:

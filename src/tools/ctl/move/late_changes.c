@@ -12,6 +12,10 @@
 #include <stdlib.h>
 
 #define FULL_IMPORT "full import"
+/* So many of the first kinds are compared before a full import. */
+#define REPLACEABLE_KINDS 5U
+/* A digest has 48 bits, which every reader of JSON keeps. */
+#define DIGEST_SHIFT 16U
 #define BINDING_ENDS "source destination destination_type routing_key"
 
 /* A fate is a definition's state at the target. The numbered values are stored (record.h), so they must not change. */
@@ -22,20 +26,21 @@ struct kind {
     const char *title;
     const char *identity; /* These two are members, with spaces between them. */
     const char *content;  /* NULL for the kinds that messages need */
+    bool grants_access;
 };
 
 /* An object depends only on objects of earlier kinds. */
 static const struct kind kinds[] = {
-    {"vhosts", "Vhost", "name", NULL},
-    {"users", "User", "name", "password_hash tags"},
-    {"permissions", "The permission of", "user", "configure write read"},
-    {"topic_permissions", "A topic permission of", "user exchange", "write read"},
-    {"policies", "Policy", "name", "pattern apply-to priority definition"},
-    {"parameters", "Parameter", "component name", ""},
-    {"global_parameters", "Global parameter", "name", ""},
-    {"exchanges", "Exchange", "name", NULL},
-    {"queues", "Queue", "name", NULL},
-    {"bindings", "Binding", BINDING_ENDS " arguments", NULL},
+    {"vhosts", "Vhost", "name", NULL, false},
+    {"users", "User", "name", "password_hash tags", true},
+    {"permissions", "The permission of", "user", "configure write read", true},
+    {"topic_permissions", "A topic permission of", "user exchange", "write read", true},
+    {"policies", "Policy", "name", "pattern apply-to priority definition", false},
+    {"parameters", "Parameter", "component name", "", false},
+    {"global_parameters", "Global parameter", "name", "", false},
+    {"exchanges", "Exchange", "name", NULL, false},
+    {"queues", "Queue", "name", NULL, false},
+    {"bindings", "Binding", BINDING_ENDS " arguments", NULL, false},
 };
 
 /* Owner: the stack. Freed by: comparison_fini. */
@@ -209,19 +214,32 @@ static enum fate judge_absent(const struct comparison *self, const json_t *objec
     return self->kind->content && needs_operator(self, object) ? FATE_CONFLICT : FATE_MISSING;
 }
 
+static bool differ(const struct comparison *self, const json_t *one, const json_t *other)
+{
+    const char *content = self->kind->content;
+
+    return content && strcmp(fingerprint(self->move, one, content),
+                             fingerprint(self->move, other, content)) != 0;
+}
+
 static enum fate judge(const struct comparison *self, const json_t *object)
 {
     const json_t *twin = json_object_get(self->present, identity_of(self, object));
-    const char *content = self->kind->content;
     enum fate fate = twin ? FATE_PRESENT : judge_absent(self, object);
 
     if (fate != FATE_CONFLICT)
         record_fate(self, object, fate);
-    if (twin && content &&
-        strcmp(fingerprint(self->move, object, content), fingerprint(self->move, twin, content)) !=
-            0)
-        return FATE_CONFLICT;
-    return fate;
+    return twin && differ(self, object, twin) ? FATE_CONFLICT : fate;
+}
+
+static void note_fate(const struct comparison *self, const json_t *object, enum fate fate)
+{
+    const char *name = json_string_in(object, "name");
+
+    if (name[0])
+        json_object_set_new(self->fates,
+                            fate_key(self, self->kind->list, json_string_in(object, "vhost"), name),
+                            json_integer(fate));
 }
 
 static void report_left_out(const struct comparison *self, const json_t *object, enum fate fate)
@@ -245,13 +263,9 @@ static bool sort_object(void *context, json_t *object)
 {
     const struct comparison *self = context;
     struct survey *survey = &self->move->survey;
-    const char *name = json_string_in(object, "name");
     enum fate fate = judge(self, object);
 
-    if (name[0])
-        json_object_set_new(self->fates,
-                            fate_key(self, self->kind->list, json_string_in(object, "vhost"), name),
-                            json_integer(fate));
+    note_fate(self, object, fate);
     if (fate == FATE_MISSING)
         json_array_append(json_object_get(survey->missing, self->kind->list), object);
     else if (fate == FATE_DELETED && is_kind(self, "queues"))
@@ -340,19 +354,106 @@ static void report_late_queues(const struct comparison *self)
                         "These new queues may get the messages of about a second twice");
 }
 
+static void index_present(struct comparison *self, const json_t *target)
+{
+    json_object_clear(self->present);
+    FOR_EACH_OBJECT (object, json_object_get(target, self->kind->list))
+        json_object_set(self->present, identity_of(self, object), object);
+}
+
+/* ---- what a full import replaces ---- */
+
+/* The record has this digest of each user and permission as it was imported. */
+static json_int_t digest_of(const struct comparison *self, const json_t *object)
+{
+    const char *content = fingerprint(self->move, object, self->kind->content);
+
+    return (json_int_t)(str_hash(str_from_c(content), 0) >> DIGEST_SHIFT) | 1;
+}
+
+static const char *digest_kind(const struct comparison *self)
+{
+    return arena_print(&self->move->target.arena, "imported %s", self->kind->list).data;
+}
+
+/* Returns 0 if no earlier run has imported the object. */
+static json_int_t recorded_digest(const struct comparison *self, const json_t *object)
+{
+    return json_integer_value(record_get(
+        self->move, digest_kind(self), json_string_in(object, "vhost"), identity_of(self, object)));
+}
+
+/* A rerun must not undo a new password or a revocation at the target. With --no-messages the operator asks for just the
+ * source's definitions. A permission that went with its vhost was not revoked. */
+static bool target_decides(const struct comparison *self, const json_t *object)
+{
+    return self->kind->grants_access && self->move->options.with_messages &&
+           !depends_on(self, object, FATE_MISSING) &&
+           recorded_digest(self, object) == digest_of(self, object);
+}
+
+/* Before RabbitMQ 3.9, the tags are one text. */
+static bool is_administrator(const json_t *user)
+{
+    bool has_tag = strstr(json_string_in(user, "tags"), "administrator") != NULL;
+
+    FOR_EACH_OBJECT (tag, json_object_get(user, "tags"))
+        has_tag |= str_equals(json_text(tag), STR("administrator"));
+    return has_tag;
+}
+
+/* Returns false for an object that stays as it is at the target. */
+static bool sort_replacement(void *context, json_t *object)
+{
+    const struct comparison *self = context;
+    struct move_report *report = &self->move->report;
+    const json_t *twin = json_object_get(self->present, identity_of(self, object));
+    bool is_different = !twin || differ(self, object, twin);
+    bool stays =
+        depends_on(self, object, FATE_DELETED) || (is_different && target_decides(self, object));
+    json_t *named = as_named(self, object);
+
+    note_fate(self, object, twin ? FATE_PRESENT : stays ? FATE_DELETED : FATE_MISSING);
+    if (stays)
+        report_note(report, PART_STAYS, named,
+                    "These %s were changed or deleted at the new broker, and stay so. A run with "
+                    "--no-messages imports them again",
+                    self->kind->list);
+    else if (twin && is_administrator(twin) && !is_administrator(object))
+        report_warn(report, PART_REPLACED, named,
+                    "These administrators of the new broker lose that tag and their passwords, "
+                    "because the old broker has users of the same names. Create another one");
+    else if (twin && is_different)
+        report_note(report, PART_REPLACED, named,
+                    "These %s of the new broker are replaced by those of the old one",
+                    self->kind->list);
+    else if (!twin && recorded_digest(self, object) != 0)
+        report_note(report, PART_REPLACED, named,
+                    "These %s were deleted at the new broker, and are imported again",
+                    self->kind->list);
+    json_decref(named);
+    return !stays;
+}
+
 int late_changes_check_full_import(struct move *move)
 {
-    json_t *target;
+    json_t *target = read_target(move);
+    struct comparison self;
 
-    if (json_object_size(move->record.page_of_key) == 0)
-        return EXIT_SUCCESS;
-    target = read_target(move);
     if (!target)
         return complain_of_target(move);
     report_stale_bindings(move, target);
+    self = comparison_of(move);
+    for (self.kind = kinds; self.kind < kinds + REPLACEABLE_KINDS; self.kind++) {
+        index_present(&self, target);
+        objects_filter(move_defined(move, self.kind->list), sort_replacement, &self);
+    }
+    comparison_fini(&self);
     json_decref(target);
     return EXIT_SUCCESS;
 }
+
+/* ---- what a later run adds ---- */
 
 int late_changes_find(struct move *move)
 {
@@ -369,9 +470,7 @@ int late_changes_find(struct move *move)
     move->survey.missing = json_object();
     move->survey.deleted_queues = json_object();
     for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
-        json_object_clear(self.present);
-        FOR_EACH_OBJECT (object, json_object_get(target, self.kind->list))
-            json_object_set(self.present, identity_of(&self, object), object);
+        index_present(&self, target);
         json_object_set_new(move->survey.missing, self.kind->list, json_array());
         objects_filter(move_defined(move, self.kind->list), sort_object, &self);
     }
@@ -392,6 +491,9 @@ static int note_imported(struct move *move, const json_t *definitions, bool name
             const char *vhost = json_string_in(object, "vhost");
 
             record_fate(&self, object, FATE_PRESENT);
+            if (self.kind->grants_access)
+                record_set(move, digest_kind(&self), vhost, identity_of(&self, object),
+                           json_integer(digest_of(&self, object)));
             if (names_each)
                 escape_print_line(stdout, "%s '%s%s%s' was missing at the new broker, and is added",
                                   self.kind->title, name_of(&self, object),

@@ -9,7 +9,8 @@
 /* Call this after topology_prepare. It fills `missing` and `deleted_queues` of the survey, takes what was deleted out
  * of its definitions, and reports conflicts. No broker is changed. */
 MUST_CHECK int late_changes_find(struct move *move);
-/* Before a full import, this only reports the bindings that the source has deleted since an earlier run. */
+/* Before a full import, this reports what it replaces, and the bindings that the source has deleted since an earlier run.
+ * It takes the users and permissions that only the target has changed since then out of the definitions. */
 MUST_CHECK int late_changes_check_full_import(struct move *move);
 /* Imports and names what is missing. */
 MUST_CHECK int late_changes_import(struct move *move);

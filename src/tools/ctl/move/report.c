@@ -22,6 +22,7 @@ static const struct {
     [PART_DIFFERENCES] = {"differences", "Differences that concern this system"},
     [PART_MOVES] = {"moves", "What will move"},
     [PART_CHANGES] = {"changes", "What will change on the way"},
+    [PART_REPLACED] = {"replaced", "What the import replaces"},
     [PART_STAYS] = {"stays", "What stays behind"},
     [PART_LIMITS] = {"limits", "Limits"},
     [PART_STEPS] = {"steps", "Steps"},
@@ -158,7 +159,7 @@ void report_print_brief(const struct move_report *report)
         {
             if (object_flag(finding, "needs_attention"))
                 print_finding(stderr, "Warning: ", finding);
-            else if (part == PART_BROKERS || part == PART_STAYS)
+            else if (part == PART_BROKERS || part == PART_REPLACED || part == PART_STAYS)
                 print_finding(stdout, "", finding);
         }
     }

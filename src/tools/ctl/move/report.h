@@ -15,6 +15,7 @@ enum report_part {
     PART_DIFFERENCES,
     PART_MOVES,
     PART_CHANGES,
+    PART_REPLACED,
     PART_STAYS,
     PART_LIMITS,
     PART_STEPS,
@@ -40,7 +41,7 @@ void report_warn(struct move_report *report, enum report_part part, const json_t
 void report_print_text(const struct move_report *report);
 /* `totals` become a member of the output. */
 void report_print_json(const struct move_report *report, json_t *totals);
-/* Prints the warnings on stderr, and what else stays behind on stdout. */
+/* Prints the warnings on stderr, and what else is replaced or stays behind on stdout. */
 void report_print_brief(const struct move_report *report);
 void move_report_fini(struct move_report *report);
 
