@@ -5,6 +5,7 @@
 #include "admin/jobs/jobs.h"
 #include "admin/request/reach.h"
 #include "admin/views/copies.h"
+#include "base/arena.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/peers.h"
 #include "core/catalog/replicated.h"
@@ -165,12 +166,60 @@ json_t *unreplicated_find_sole_copies(const struct node *node)
     return rows;
 }
 
-/* ---- replicated queues whose replicas in sync are all down ---- */
+/* ---- queues whose replicas in sync are all down ---- */
+
+#define NAMES_SHOWN 20U
 
 struct stranded {
     const struct node *node;
     json_t *rows;
+    json_t *
+        unreplicated; /* By the name of a node that is down, the names of its unreplicated queues. */
 };
+
+static void note_unreplicated(const struct stranded *all, const struct visited_queue *queue,
+                              const char *holder)
+{
+    json_t *names = json_object_get(all->unreplicated, holder);
+
+    if (queue->exchange || !queue->record->durable || queue->record->exclusive)
+        return;
+    if (!names)
+        json_object_set_new_nocheck(all->unreplicated, holder, names = json_array());
+    json_array_append_new(names, json_pack("[o, o]", json_of_text(queue->record->name),
+                                           json_of_text(queue->vhost->name)));
+}
+
+static json_t *stranded_row(struct str warning, const char *holders)
+{
+    return json_pack("{s:o, s:o}", "warning", json_of_text(warning), "holders",
+                     json_of_text(str_from_c(holders)));
+}
+
+/* A node can have thousands of them, so they share one warning. */
+static void add_unreplicated(const struct stranded *all)
+{
+    const char *holder;
+    json_t *names;
+
+    json_object_foreach(all->unreplicated, holder, names)
+    {
+        size_t count = json_array_size(names);
+        struct arena arena = {0};
+        struct str text = arena_print(&arena,
+                                      "Resetting or forgetting %s deletes the %zu durable queue(s) "
+                                      "that only it has, with their messages",
+                                      holder, count);
+
+        for (size_t i = 0; i < MIN(count, (size_t)NAMES_SHOWN); i++)
+            text = arena_print(&arena, "%s%s '%s' in vhost '%s'", text.data, i == 0 ? ":" : ",",
+                               json_string_value(json_array_get(json_array_get(names, i), 0)),
+                               json_string_value(json_array_get(json_array_get(names, i), 1)));
+        text = arena_print(&arena, "%s%s.", text.data, count > NAMES_SHOWN ? ", and others" : "");
+        json_array_append_new(all->rows, stranded_row(text, holder));
+        arena_fini(&arena);
+    }
+}
 
 static void add_if_stranded(const struct visited_queue *queue, void *context)
 {
@@ -190,17 +239,19 @@ static void add_if_stranded(const struct visited_queue *queue, void *context)
             (void)snprintf(holders + len, sizeof holders - len, "%s%.*s", len > 0 ? ", " : "",
                            STR_ARG(holder));
     }
-    if (group->count < 2 || holders[0] == '\0')
+    if (holders[0] == '\0')
         return;
+    if (group->count < 2) {
+        note_unreplicated(all, queue, holders);
+        return;
+    }
     (void)snprintf(
         text, sizeof text,
         "No running node has all messages of %s '%.*s' in vhost '%.*s'. Resetting or forgetting %s "
         "loses those that the other replicas lack.",
         queue->exchange ? "exchange" : "queue", STR_ARG(name), STR_ARG(queue->vhost->name),
         holders);
-    json_array_append_new(all->rows,
-                          json_pack("{s:o, s:o}", "warning", json_of_text(str_from_c(text)),
-                                    "holders", json_of_text(str_from_c(holders))));
+    json_array_append_new(all->rows, stranded_row(str_from_c(text), holders));
 }
 
 static bool is_holder(const json_t *row, struct str node)
@@ -233,13 +284,16 @@ static void add_own_from_others(const struct request *request, json_t *rows)
 
 json_t *unreplicated_find_stranded(struct request *request)
 {
-    struct stranded all = {.node = request->node, .rows = json_array()};
+    struct stranded all = {
+        .node = request->node, .rows = json_array(), .unreplicated = json_object()};
 
     if (request->node) {
         (void)copies_visit(request, STR(""), STR(""), add_if_stranded, &all);
         (void)copies_visit_hidden(request, STR(""), add_if_stranded, &all);
+        add_unreplicated(&all);
     } else if (!request->is_part && request->program && request->program->read_from) {
         add_own_from_others(request, all.rows);
     }
+    json_decref(all.unreplicated);
     return all.rows;
 }
