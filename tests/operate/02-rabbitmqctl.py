@@ -172,7 +172,8 @@ def emptied_and_deleted():
 
 @check
 def mistakes():
-    eq(ctl("delete_user", "nobody", code=67), 'Error:\nUser "nobody" does not exist\n')
+    ctl("delete_user", "nobody")
+    eq(ctl("change_password", "nobody", "p", code=67), 'Error:\nUser "nobody" does not exist\n')
     eq(ctl("add_user", "guest", "x", code=70), 'Error:\nUser "guest" already exists\n')
     eq(ctl("list_permissions", "-p", "no", code=65), "Virtual host 'no' does not exist\n")
     ctl("set_permissions", "-p", "no", "guest", "", "", "", code=69)

@@ -102,3 +102,13 @@ def make_program(seed):
 
     lines = sorted(COMMANDS, key=lambda line: dice.random() + 0.7 * line.startswith("delete_"))
     return Scene(f"seed-{seed}", odd_names, [["ctl", "-q", *map(value, line.split())] for line in lines])
+
+
+def make_absences():
+    """It has each command once for each of its objects that can be absent, because random programs miss some of those."""
+    commands = []
+    for words in map(str.split, COMMANDS):
+        usual = [VALUES.get(word, [word])[0] for word in words]
+        commands += [["ctl", "-q", *usual[:i], ABSENT, *usual[i + 1:]]
+                     for i, word in enumerate(words) if word in CAN_BE_ABSENT and not words[0].startswith("add_")]
+    return Scene("absences", odd_names, commands)

@@ -107,6 +107,7 @@ static const struct command commands[] = {
      .banner = "Deleting user \"$1\" ...",
      .method = "DELETE",
      .path = "/api/users/$1",
+     .only_warns_of_unknown = true,
      .help = "delete a user and close its connections"},
     {.name = "change_password",
      .usage = "<username> [<password>]",
