@@ -69,6 +69,15 @@ static inline char *text_trim_in_place(char *text)
     return text;
 }
 
+/* The items of `list` have commas between them, and perhaps blanks. */
+static inline bool text_list_has(struct str list, struct str item)
+{
+    while (list.len > 0)
+        if (str_equals(text_trim(text_cut(&list, ',')), item))
+            return true;
+    return false;
+}
+
 /* Read decimal digits, and nothing else. False also when the number is above `max`. */
 static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
 {

@@ -189,6 +189,17 @@ def a_node_that_takes_no_more_clients():
 
 
 @check
+def a_missing_listener_is_told_with_all_others():
+    """One port's digits are part of another's, as with 5672 and 25672."""
+    port = free_port()
+    with Configured(environment={"RABBITMQ_DIST_PORT": port}, starts=False) as broker:
+        broker.port = port // 10
+        broker.start()
+        listed = re.findall(r"\d+", broker.diagnostics("check_port_listener", "1", code=69).rpartition(":")[2])
+        assert {str(port), str(broker.port)} <= set(listed), listed
+
+
+@check
 def listeners_that_are_suspended():
     """RabbitMQ 4.2 passes the two commands. It closes its HTTP port too, so a probe of the routes fails."""
     with Configured() as broker:

@@ -256,12 +256,7 @@ static void add_if_stranded(const struct visited_queue *queue, void *context)
 
 static bool is_holder(const json_t *row, struct str node)
 {
-    for (struct str rest = json_text(json_object_get(row, "holders")); rest.len > 0;) {
-        if (str_equals(text_cut(&rest, ','), node))
-            return true;
-        (void)text_skip(&rest, STR(" "));
-    }
-    return false;
+    return text_list_has(json_text(json_object_get(row, "holders")), node);
 }
 
 /* A stopped node does not know what became of its queues, so it takes the answer of one that runs. */

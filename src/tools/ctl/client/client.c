@@ -286,25 +286,19 @@ static void ask_far(const struct invocation *invocation, struct http_call *call,
     explicit_bzero(&cookie, sizeof cookie);
 }
 
-struct header_reader {
-    struct answer *answer;
-    bool is_silent;
-};
-
-/* Notes and warns when an answer lacks the figures of some nodes. */
+/* Notes and warns when an answer lacks the figures of some nodes. A script with --silent must not take them for zeros. */
 static size_t on_header(const char *line, size_t size, size_t count, void *context)
 {
     const struct str name = STR("X-Missing-Nodes: ");
-    const struct header_reader *reader = context;
+    struct answer *answer = context;
     size_t len = size * count;
 
     if (len <= name.len + 2 || memcmp(line, name.data, name.len) != 0)
         return len;
-    reader->answer->lacks_nodes = true;
-    if (!reader->is_silent)
-        escape_print_line(stderr,
-                          "Warning: the result lacks the data of nodes that do not respond: %.*s",
-                          (int)(len - name.len - 2), line + name.len);
+    answer->lacks_nodes = true;
+    escape_print_line(stderr,
+                      "Warning: the result lacks the data of nodes that do not respond: %.*s",
+                      (int)(len - name.len - 2), line + name.len);
     return len;
 }
 
@@ -313,7 +307,6 @@ void client_request(const struct invocation *invocation, const char *method, con
 {
     char address[FAR_ADDRESS_MAX] = "http://localhost";
     bool is_far = far_node_is_meant(invocation, address);
-    struct header_reader reader = {out, invocation->is_silent};
     struct http_call call;
     char url[4096];
 
@@ -322,7 +315,7 @@ void client_request(const struct invocation *invocation, const char *method, con
     http_call_init(&call, method, url, invocation->timeout_s);
     curl_easy_setopt(call.curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(call.curl, CURLOPT_HEADERFUNCTION, on_header);
-    curl_easy_setopt(call.curl, CURLOPT_HEADERDATA, &reader);
+    curl_easy_setopt(call.curl, CURLOPT_HEADERDATA, out);
     if (is_far)
         ask_far(invocation, &call, body, must_be_new, out);
     else

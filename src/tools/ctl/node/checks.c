@@ -4,6 +4,7 @@
 
 #include "admin/json/json.h"
 #include "admin/json/protocol_name.h"
+#include "base/text.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
@@ -288,7 +289,7 @@ static int check_listener(struct invocation *invocation, const struct command *c
         char text[60];
         text_of_listener(listener, member, text, sizeof text);
         is_there |= strcmp(text, wanted) == 0;
-        if (!strstr(found, text) && len < sizeof found)
+        if (!text_list_has(str_from_c(found), str_from_c(text)) && len < sizeof found)
             len += (size_t)snprintf(found + len, sizeof found - len, "%s%s", len ? ", " : "", text);
     }
     json_decref(status);
