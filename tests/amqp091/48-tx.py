@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # tx: publishes and acks wait for commit; rollback drops publishes and restores acks; modes do not mix.
+import contextlib
+
 from harness import *
 
 
@@ -249,6 +251,24 @@ def a_full_queue_fails_the_commit(ch):
     ch.rpc("tx.select")
     ch.publish("", queue, "x")
     ch.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+
+
+@check
+def a_failed_commit_keeps_the_job_whose_result_was_refused(ch):
+    """The queues are declared by other connections, so that some are on other threads."""
+    limit = {"x-max-length": 0, "x-overflow": "reject-publish"}
+    for number in range(4):
+        with contextlib.closing(connect()) as one, contextlib.closing(connect()) as other:
+            jobs = one.channel().queue(unique("jobs"), durable=True, exclusive=False)
+            full = other.channel().queue(unique("full"), durable=True, exclusive=False, arguments=limit)
+        worker = ch.c.channel(2 + number)
+        worker.publish("", jobs, "job", {"delivery_mode": 2})
+        job = worker.get(jobs, no_ack=False)
+        worker.rpc("tx.select")
+        worker.ack(job.delivery_tag)
+        worker.publish("", full, "result")
+        worker.refused(406, "PRECONDITION_FAILED - partial tx completion", "tx.commit")
+        until(lambda: ch.count(jobs) == by_target(0, 1), "the job's return")
 
 
 @check

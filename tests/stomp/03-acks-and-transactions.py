@@ -143,5 +143,19 @@ def receipts_keep_their_order_and_a_rejected_message_gets_an_error():
     client.ends()
 
 
+@only("tokkimq")
+def a_commit_that_a_full_queue_fails_keeps_its_job():
+    (client, jobs), full = consuming(1, ack="client"), f"/queue/{unique()}"
+    job = client.message()
+    client.publish(full, b"fits", x_max_length=1, x_overflow="reject-publish")
+    client.call("BEGIN", transaction="t")
+    client.send("ACK", id=job["ack"], transaction="t")
+    client.send("SEND", destination=full, transaction="t")
+    client.send("COMMIT", transaction="t", receipt="r")
+    eq(client.read().command, "ERROR")
+    client.disconnect()
+    holds(jobs, "0")
+
+
 with Server() as server:
     main()

@@ -5,7 +5,7 @@
 
 #include "broker/session/session.h"
 
-/* A commit settles last (transaction_settles_last). If a queue has taken a worker's job back, the commit would store the
+/* A commit settles last (transaction_run_last_step). If a queue has taken a worker's job back, the commit would store the
  * result and then fail, and the job's next delivery would double that result. A link or leader that fails during the commit
  * can still cause this.
  *

@@ -13,15 +13,11 @@ void transaction_begin(struct session *session);
  * the commit record, and that is durable. */
 void transaction_end(struct session *session, struct barrier *barrier);
 
-/* Other nodes commit their parts by themselves, so a transaction in a cluster can fail in part. If it has publishes, it
- * must settle in barrier->last_step, and only if all of them are safe. Else a worker's message could be gone although
- * its result was never stored. */
-static inline bool transaction_settles_last(const struct session *session)
-{
-    return session->broker->node->agreed != NULL;
-}
-
-/* Run barrier->last_step within its transaction. The barrier must then visit the shards that the step has reached. */
+/* Run barrier->last_step within its transaction. The barrier must then visit the shards that the step has reached.
+ *
+ * A transaction can fail in part, because a queue may be full, and other nodes commit their parts by themselves. So if it
+ * has publishes, it must settle in that step, and only if all of them were taken. Else a worker's message could be gone
+ * although its result was never stored. */
 void transaction_run_last_step(struct barrier *barrier, struct broker_shard *here);
 /* The barrier is on this shard: all that its transaction has done here is staged. */
 void transaction_passes(struct barrier *barrier, struct broker_shard *here);

@@ -330,7 +330,7 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
         publish_committed(channel, &tx->publishes[i].message, tx->publishes[i].mandatory, &routes,
                           tx->publishes[i].route);
     kept_routes_clear(&routes);
-    if (count > 0 && tx->settle_count > 0 && transaction_settles_last(&channel->session))
+    if (count > 0 && tx->settle_count > 0)
         barrier.last_step = settle_if_published;
     else
         apply_settles(channel);

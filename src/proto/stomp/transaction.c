@@ -351,8 +351,7 @@ static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transactio
     conn->progress.first_publish = conn->session.confirms.next;
     barrier.operation = stomp_operation(conn, STAGE_COMPLETE);
     share_give_back(&transaction->claim);
-    transaction->settles_last = transaction_settles_last(&conn->session) &&
-                                has_messages(transaction) && has_action(transaction, ACTION_SETTLE);
+    transaction->settles_last = has_messages(transaction) && has_action(transaction, ACTION_SETTLE);
     transaction_begin(&conn->session);
     for (uint32_t i = 0; i < transaction->actions.count && conn->client.state == CLIENT_OPEN; i++)
         if (!transaction->settles_last || action_at(transaction, i)->kind == ACTION_SEND)
