@@ -59,7 +59,8 @@ def an_empty_mirror_leaves_the_lead_to_one_with_messages():
     shows(a, "plain", state="down")
     code, _, said = a.tool("forget_cluster_node", c.name)
     eq(code, 0, said)
-    assert f"forgetting {c.name} deletes the 2 durable queue(s)" in said and "'plain'" in said and "'single'" in said, said
+    for words in f"forgetting {c.name} deletes the 2 durable queue(s)", "'plain'", "'single'":
+        assert words in said, said
     d.ctl("start_app")
     replace_disk(c)
     shows(a, "manual", on="d", state="running")

@@ -412,7 +412,8 @@ def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
 
     names = "boss", "gone", "narrowed", "retagged", "both"
     everything = {"vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}
-    definitions = {"users": [user(name) for name in names], "permissions": [{"user": name, **everything} for name in names]}
+    definitions = {"users": [user(name) for name in names],
+                   "permissions": [{"user": name, **everything} for name in names]}
     words = import_from_mock({"definitions": definitions})
     with start_with_plugins() as own:
         api = Site(own).api

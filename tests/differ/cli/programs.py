@@ -105,7 +105,7 @@ def make_program(seed):
 
 
 def make_absences():
-    """It has each command once for each of its objects that can be absent, because random programs miss some of those."""
+    """It has each command once for each object that can be absent, because random programs miss some of those."""
     commands = []
     for words in map(str.split, COMMANDS):
         usual = [VALUES.get(word, [word])[0] for word in words]
