@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # A message does not expire on its way to a consumer that has room for it, however long its replication takes.
 # timeout: 120
+import time
+
 from harness import check, eq, main, until
 from replicated import QUORUM, await_all_in_sync, bodies, empty, fill, mirror, numbers, three_nodes
 
@@ -78,6 +80,26 @@ def a_silent_replica_costs_only_the_messages_that_no_consumer_had_room_for():
             channel.c.end()
     finally:
         c.thaw()
+
+
+@check
+def a_consumer_that_comes_during_the_wait_gets_no_expired_message():
+    queue, _ = declare("late", **{"x-message-ttl": 100})
+    waiting = consumer(a, queue, prefetch=1)
+    c.freeze()
+    try:
+        with a.visit() as publisher:
+            for body in numbers(0, 4):
+                publisher.publish("", queue, body, {"delivery_mode": 2})
+        time.sleep(0.3)  # Their TTL passes.
+        late = consumer(a, queue)
+        until(lambda: waiting.count("dead") >= 3, "the dead letters")
+        late.quiet(queue)
+    finally:
+        c.thaw()
+    for channel in waiting, late:
+        channel.c.end()
+    eq(sorted(dead_letters(4)), numbers(0, 4))
 
 
 @check

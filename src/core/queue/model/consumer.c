@@ -402,6 +402,9 @@ void consumer_ignore_max_prefetch(struct consumer *consumer)
 static void change_count(struct queue *queue, int change)
 {
     queue->consumer_count += (uint32_t)change;
+    /* A new consumer has not waited, so it must not get what has expired by now. */
+    if (change > 0 && queue->copy)
+        queue->copy->consumer_waits_ms = 0;
     if (UNLIKELY(queue->tells_consumers))
         shared_numbers_set(&queue->host->table->consumers, queue->ref, queue->consumer_count);
 }
