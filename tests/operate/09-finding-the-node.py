@@ -70,6 +70,8 @@ def another_node_of_this_machine_by_its_name():
         own.start()
         own.tool("rabbitmqctl", "await_startup", **own.environment)
         own.tool("rabbitmqctl", "-n", name, "add_vhost", "there", **own.environment)
+        renamed = {**own.environment, "RABBITMQ_NODENAME": name}
+        assert "there" in own.tool("rabbitmqctl", "list_vhosts", **renamed)
         eq(["there" in own.tool("rabbitmqctl", "list_vhosts", **node.environment) for node in (own, other)], [False, True])
 
 

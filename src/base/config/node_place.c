@@ -242,6 +242,31 @@ bool node_note_find(const char *node_name, char *path, size_t cap)
     return false;
 }
 
+bool node_note_leads_to(const char *data_dir)
+{
+    struct stat wanted;
+    bool is_found = false;
+
+    if (stat(data_dir, &wanted) != 0)
+        return false;
+    for (unsigned i = 0; i < PLACE_COUNT && !is_found; i++) {
+        const struct dirent *entry;
+        struct stat target;
+        char place[100];
+        DIR *notes;
+
+        fill_place(i, geteuid(), place, sizeof place);
+        notes = is_trusted(i, geteuid(), place) ? opendir(place) : NULL;
+        while (notes && !is_found && (entry = readdir(notes)))
+            is_found = entry->d_name[0] != '.' &&
+                       fstatat(dirfd(notes), entry->d_name, &target, 0) == 0 &&
+                       target.st_dev == wanted.st_dev && target.st_ino == wanted.st_ino;
+        if (notes)
+            closedir(notes);
+    }
+    return is_found;
+}
+
 /* ---- nodes of other users ---- */
 
 /* A note can lead anywhere, so the socket says whose node it is. */

@@ -45,7 +45,9 @@ void node_note_write(const char *node_name, const char *data_dir);
 void node_note_remove(const char *node_name, const char *data_dir);
 /* The path of the note, which leads to the data directory. */
 bool node_note_find(const char *node_name, char *path, size_t cap);
-/* The same for root, with the notes of `user` and a node that he runs himself. */
+/* Returns whether the note of any name leads to this directory. */
+bool node_note_leads_to(const char *data_dir);
+/* The same as node_note_find for root, with the notes of `user` and a node that he runs himself. */
 bool node_note_find_of(uid_t user, const char *node_name, char *path, size_t cap);
 /* For root: how many other users run a node of this name, counted up to 2. `*user` is one of them. */
 unsigned node_note_count_users(const char *node_name, uid_t *user);

@@ -61,21 +61,15 @@ static bool is_local(const char *data_dir)
     return is_same_file(data_dir, "data");
 }
 
-/* The environment's directory is that of $RABBITMQ_NODENAME, but --node may name another node of this machine. The directory
- * still counts if an unknown node runs in it, because two nodes may have one name. */
+/* The name may be that of another node of this machine than the one in the environment's directory. That directory still
+ * counts if a node without a note runs in it, because that is the second of two nodes with one name. */
 static void prefer_named_node(const char *name, struct client_place *place)
 {
-    char own[NODE_NAME_MAX];
     char path[sizeof place->data_dir + sizeof "/admin.sock"];
-    bool has_own_node;
 
-    node_name_fill(getenv("RABBITMQ_NODENAME"), own);
-    if (strcmp(own, name) == 0)
-        return;
-    has_own_node = node_note_find(own, path, sizeof path) && is_same_file(path, place->data_dir);
     snprintf(path, sizeof path, "%s/admin.sock", place->data_dir);
-    if ((has_own_node || access(path, F_OK) != 0) &&
-        node_note_find(name, path, sizeof place->data_dir))
+    if ((access(path, F_OK) != 0 || node_note_leads_to(place->data_dir)) &&
+        node_note_find(name, path, sizeof place->data_dir) && !is_same_file(path, place->data_dir))
         memcpy(place->data_dir, path, strlen(path) + 1);
 }
 
@@ -94,7 +88,8 @@ void client_find_place(const struct invocation *invocation, struct client_place 
         return;
     }
     if (node_place_of_environment(name, out->data_dir, sizeof out->data_dir)) {
-        prefer_named_node(name, out);
+        if (invocation->node || getenv("RABBITMQ_NODENAME"))
+            prefer_named_node(name, out);
         return;
     }
     if (!wants_local && node_note_find(name, out->data_dir, sizeof out->data_dir))
