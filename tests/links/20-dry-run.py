@@ -435,6 +435,16 @@ def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
         assert "are imported again" in ctl(own, *words, "--no-messages")
         eq((tags()["retagged"], permitted()), ([], sorted(names)))
 
+        # What both brokers have got since then counts as imported.
+        definitions["topic_permissions"] = [{"user": "both", "vhost": "/", "exchange": "x", "write": "", "read": ""}]
+        api.put("/topic-permissions/%2F/both", {"exchange": "x", "write": "", "read": ""})
+        ctl(own, *words, "--no-definitions")
+        api.delete("/topic-permissions/%2F/both")
+        del definitions["users"][0], definitions["permissions"][0]
+        report = json.loads(ctl(own, *words, "--dry-run", "--formatter", "json", code=1))
+        eq(named(report, "stays", "stay so"), ["both"])
+        eq(named(report, "changes", "the new one still has them"), ["boss", "boss"])
+
 
 @check
 def the_check_of_the_configuration_names_lacking_plugins():

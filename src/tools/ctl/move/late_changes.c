@@ -51,7 +51,7 @@ struct comparison {
     json_t *forwardings; /* only of an export */
     json_t *fates;       /* of the objects that were judged, by fate_key */
     const struct kind *kind;
-    json_t *present; /* the target's objects of this kind, by identity_of */
+    json_t *present; /* one broker's objects of this kind, by identity_of; usually the target's */
 };
 
 static struct comparison comparison_of(struct move *move)
@@ -146,6 +146,40 @@ static void record_fate(const struct comparison *self, const json_t *object, enu
                identity_of(self, object), json_integer(fate));
 }
 
+/* The record has this digest of each user and permission as both brokers last had it. */
+static json_int_t digest_of(const struct comparison *self, const json_t *object)
+{
+    const char *content = fingerprint(self->move, object, self->kind->content);
+
+    return (json_int_t)(str_hash(str_from_c(content), 0) >> DIGEST_SHIFT) | 1;
+}
+
+static const char *digest_kind(const struct comparison *self)
+{
+    return arena_print(&self->move->target.arena, "imported %s", self->kind->list).data;
+}
+
+static void record_digest(const struct comparison *self, const json_t *object)
+{
+    if (self->kind->grants_access)
+        record_set(self->move, digest_kind(self), json_string_in(object, "vhost"),
+                   identity_of(self, object), json_integer(digest_of(self, object)));
+}
+
+/* Returns 0 if no earlier run has imported the object. */
+static json_int_t recorded_digest(const struct comparison *self, const json_t *object)
+{
+    return json_integer_value(record_get(
+        self->move, digest_kind(self), json_string_in(object, "vhost"), identity_of(self, object)));
+}
+
+static void index_objects(struct comparison *self, const json_t *definitions)
+{
+    json_object_clear(self->present);
+    FOR_EACH_OBJECT (object, json_object_get(definitions, self->kind->list))
+        json_object_set(self->present, identity_of(self, object), object);
+}
+
 static const char *fate_key(const struct comparison *self, const char *list, const char *vhost,
                             const char *name)
 {
@@ -229,7 +263,11 @@ static enum fate judge(const struct comparison *self, const json_t *object)
 
     if (fate != FATE_CONFLICT)
         record_fate(self, object, fate);
-    return twin && differ(self, object, twin) ? FATE_CONFLICT : fate;
+    if (twin && differ(self, object, twin))
+        return FATE_CONFLICT;
+    if (twin)
+        record_digest(self, object);
+    return fate;
 }
 
 static void note_fate(const struct comparison *self, const json_t *object, enum fate fate)
@@ -343,6 +381,32 @@ static void report_stale_bindings(struct move *move, const json_t *target)
     comparison_fini(&self);
 }
 
+/* They are not removed, since the old broker may only be shutting out the clients that have moved. */
+static void report_stale_access(struct move *move, const json_t *target)
+{
+    struct comparison self = comparison_of(move);
+
+    for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
+        if (!self.kind->grants_access || move->options.vhost)
+            continue;
+        index_objects(&self, move->survey.definitions);
+        FOR_EACH_OBJECT (object, json_object_get(target, self.kind->list)) {
+            json_t *named;
+
+            if (json_object_get(self.present, identity_of(&self, object)) ||
+                recorded_digest(&self, object) == 0)
+                continue;
+            named = as_named(&self, object);
+            report_warn(&move->report, PART_CHANGES, named,
+                        "These %s were deleted at the old broker, but the new one still has them. "
+                        "Delete them there unless they are wanted",
+                        self.kind->list);
+            json_decref(named);
+        }
+    }
+    comparison_fini(&self);
+}
+
 /* Until the tap is unbound, the other broker routes to both copies of such a queue. */
 static void report_late_queues(const struct comparison *self)
 {
@@ -354,34 +418,7 @@ static void report_late_queues(const struct comparison *self)
                         "These new queues may get the messages of about a second twice");
 }
 
-static void index_present(struct comparison *self, const json_t *target)
-{
-    json_object_clear(self->present);
-    FOR_EACH_OBJECT (object, json_object_get(target, self->kind->list))
-        json_object_set(self->present, identity_of(self, object), object);
-}
-
 /* ---- what a full import replaces ---- */
-
-/* The record has this digest of each user and permission as it was imported. */
-static json_int_t digest_of(const struct comparison *self, const json_t *object)
-{
-    const char *content = fingerprint(self->move, object, self->kind->content);
-
-    return (json_int_t)(str_hash(str_from_c(content), 0) >> DIGEST_SHIFT) | 1;
-}
-
-static const char *digest_kind(const struct comparison *self)
-{
-    return arena_print(&self->move->target.arena, "imported %s", self->kind->list).data;
-}
-
-/* Returns 0 if no earlier run has imported the object. */
-static json_int_t recorded_digest(const struct comparison *self, const json_t *object)
-{
-    return json_integer_value(record_get(
-        self->move, digest_kind(self), json_string_in(object, "vhost"), identity_of(self, object)));
-}
 
 /* A rerun must not undo a new password or a revocation at the target. With --no-messages the operator asks for just the
  * source's definitions. A permission that went with its vhost was not revoked. */
@@ -443,9 +480,10 @@ int late_changes_check_full_import(struct move *move)
     if (!target)
         return complain_of_target(move);
     report_stale_bindings(move, target);
+    report_stale_access(move, target);
     self = comparison_of(move);
     for (self.kind = kinds; self.kind < kinds + REPLACEABLE_KINDS; self.kind++) {
-        index_present(&self, target);
+        index_objects(&self, target);
         objects_filter(move_defined(move, self.kind->list), sort_replacement, &self);
     }
     comparison_fini(&self);
@@ -463,6 +501,7 @@ int late_changes_find(struct move *move)
     if (!target)
         return complain_of_target(move);
     report_stale_bindings(move, target);
+    report_stale_access(move, target);
     self = comparison_of(move);
     if (move->options.is_export)
         self.forwardings = side_get(&move->source, "parameters/shovel", move->options.vhost, NULL);
@@ -470,7 +509,7 @@ int late_changes_find(struct move *move)
     move->survey.missing = json_object();
     move->survey.deleted_queues = json_object();
     for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
-        index_present(&self, target);
+        index_objects(&self, target);
         json_object_set_new(move->survey.missing, self.kind->list, json_array());
         objects_filter(move_defined(move, self.kind->list), sort_object, &self);
     }
@@ -491,9 +530,7 @@ static int note_imported(struct move *move, const json_t *definitions, bool name
             const char *vhost = json_string_in(object, "vhost");
 
             record_fate(&self, object, FATE_PRESENT);
-            if (self.kind->grants_access)
-                record_set(move, digest_kind(&self), vhost, identity_of(&self, object),
-                           json_integer(digest_of(&self, object)));
+            record_digest(&self, object);
             if (names_each)
                 escape_print_line(stdout, "%s '%s%s%s' was missing at the new broker, and is added",
                                   self.kind->title, name_of(&self, object),
