@@ -100,6 +100,22 @@ def the_port_variable_undoes_no_restriction_of_a_file():
 
 
 @check
+def a_later_line_undoes_no_restriction_where_rabbitmq_keeps_it():
+    port, local = free_port(), free_port()
+    restricted = f'[{{rabbit, [{{tcp_listeners, [{{"127.0.0.1", {local}}}]}}]}}].'
+    for conf, terms, amqp in (
+        (f"listeners.tcp = none\nlisteners.tcp.a = {port}\nlisteners.tcp.b = {local}\n", "[].", None),
+        (f"listeners.tcp.default = {port}\n", restricted, ("127.0.0.1", local)),
+    ):
+        with WithoutPortOption(conf, terms) as broker:
+            eq((listeners(broker).get("amqp"), answers(port)), (amqp, False))
+    with WithoutPortOption(terms=f"[{{rabbit, [{{tcp_listeners, [{port}]}}]}}].", starts=False) as broker:
+        broker.environment["RABBITMQ_CONFIG_FILE"] = broker.write("rabbitmq.config", restricted)
+        broker.start()
+        eq((listeners(broker)["amqp"], answers(port)), (("127.0.0.1", local), False))
+
+
+@check
 def the_first_users_variable_leaves_loopback_users_alone():
     for user, conf in ("guest", ""), ("admin", "loopback_users.admin = true\n"):
         environment = {"RABBITMQ_DEFAULT_USER": user, "RABBITMQ_DEFAULT_PASS": "secret"}
@@ -111,8 +127,10 @@ def the_first_users_variable_leaves_loopback_users_alone():
 @check
 def erlangs_own_variables_can_restrict_the_distribution_port():
     for name in "ERL_FLAGS", "ERL_AFLAGS", "ERL_ZFLAGS":
-        flags = "+S 2 -kernel shell_history enabled -kernel inet_dist_use_interface {127,0,0,1}"
+        flags = "+S 2 -kernel shell_history enabled -kernel inet_dist_use_interface '{127,0,0,1}' -args_file vm.args"
+        flags += r""" -ssl protocol_version '["tlsv1.2"]' -rabbit default_pass <<\"secret\">>"""
         with Configured(environment={name: flags}) as broker:
+            assert logs_in(broker, password="secret") and b"-args_file in $ERL" in broker.log()
             eq(listeners(broker)["clustering"][0], "127.0.0.1")
 
 

@@ -179,7 +179,33 @@ static void prefer_absolute(struct config_items *items, struct str absolute, str
     }
 }
 
-/* Erlang terms override the lines of all other files, also when they are in the main file. */
+/* In these files, "none" wins over all listeners of its list, wherever they stand. So it goes behind the last one. */
+static void prefer_no_listener(struct config_items *items)
+{
+    for (size_t i = 0; i < items->count; i++) {
+        const struct config_item none = items->all[i];
+        const struct setting_key *list = setting_key_find(none.key);
+
+        if (!list || list->type != SETTING_LISTENER || !str_equals(none.value, STR("none")))
+            continue;
+        for (size_t later = i + 1; later < items->count; later++) {
+            const struct config_item item = items->all[later];
+            const struct setting_key *key = setting_key_find(item.key);
+
+            if (!key || key->type != SETTING_LISTENER || !setting_keys_share_field(key, list) ||
+                str_equals(item.key, none.key))
+                continue;
+            config_warn(items, "%s:%u: '%s' has no effect, because '%s' is none", item.file,
+                        item.line, item.key.data, none.key.data);
+            items->all[i] = item;
+            items->all[later] = none;
+            break;
+        }
+    }
+}
+
+/* Erlang terms override the lines of all other files, also when they are in the main file. RabbitMQ does not read
+ * advanced.config beside such a main file, so the main file wins. */
 void config_files_read(struct config_items *items, const char *option, struct lines *errors)
 {
     struct search search = {.items = items, .errors = errors};
@@ -197,9 +223,10 @@ void config_files_read(struct config_items *items, const char *option, struct li
     prefer_absolute(items, STR("vm_memory_high_watermark.absolute"),
                     STR("vm_memory_high_watermark.relative"));
     prefer_absolute(items, STR("disk_free_limit.absolute"), STR("disk_free_limit.relative"));
-    if (main_has_terms)
-        config_read_terms(items, main_path, errors);
+    prefer_no_listener(items);
     if (advanced_has_terms)
         config_read_terms(items, advanced, errors);
+    if (main_has_terms)
+        config_read_terms(items, main_path, errors);
     arena_fini(&search.arena);
 }

@@ -35,17 +35,37 @@ static bool can_be_left_out(const struct config_item *item)
            !str_starts_with(item->value, STR(SECRET_PREFIX)) && !setting_is_usable(item);
 }
 
+/* Erlang takes one level of quotes and backslashes off its own variables, as a shell would. */
+static struct str unquote(struct arena *arena, const char *value)
+{
+    char *plain = arena_take(arena, strlen(value) + 1);
+    size_t len = 0;
+    char quote = '\0';
+
+    for (const char *at = value; *at; at++) {
+        if (quote ? *at == quote : *at == '\'' || *at == '"')
+            quote = quote ? '\0' : *at;
+        else
+            plain[len++] = !quote && *at == '\\' && at[1] ? *++at : *at;
+    }
+    plain[len] = '\0';
+    return str_of(plain, len);
+}
+
 /* `source` is the variable's name behind a '$'. */
 static void read_tolerantly(struct config_items *items, const char *source, struct lines *errors,
                             struct lines *warnings)
 {
     const char *value = getenv(source + 1);
     struct config_items found = {0};
+    struct str text;
 
     if (!value)
         return;
-    if (config_read_arguments(&found, str_from_c(value), source,
-                              may_concern_security(str_from_c(value)) ? errors : warnings) != 0)
+    text = str_starts_with(str_from_c(source), STR("$ERL_")) ? unquote(&found.arena, value)
+                                                             : str_from_c(value);
+    if (config_read_arguments(&found, text, source,
+                              may_concern_security(text) ? errors : warnings) != 0)
         lines_add(warnings, "%s: the arguments after that have no effect", source);
     for (size_t i = 0; i < found.count; i++) {
         const struct config_item *item = &found.all[i];
@@ -101,12 +121,33 @@ static void warn_of_distribution_tls(const char *variable, struct lines *warning
                   variable);
 }
 
+static void warn_of_files(struct lines *warnings)
+{
+    static const char *const variables[] = {"ERL_AFLAGS",
+                                            "ERL_FLAGS",
+                                            "ERL_ZFLAGS",
+                                            "RABBITMQ_SERVER_ERL_ARGS",
+                                            "RABBITMQ_SERVER_START_ARGS",
+                                            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"};
+
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        const char *arguments = getenv(variables[i]);
+
+        if (arguments && strstr(arguments, "-args_file"))
+            lines_add(warnings,
+                      "the file of -args_file in $%s is not read; put its settings, such as "
+                      "addresses of listeners, into that variable or rabbitmq.conf",
+                      variables[i]);
+    }
+}
+
 void erlang_arguments_warn(struct lines *warnings)
 {
     struct config_items items = {0};
     struct lines errors = {0};
 
     read_variables(&items, &errors, warnings);
+    warn_of_files(warnings);
     warn_of_distribution_tls("SERVER_ERL_ARGS", warnings);
     warn_of_distribution_tls("SERVER_START_ARGS", warnings);
     warn_of_distribution_tls("SERVER_ADDITIONAL_ERL_ARGS", warnings);

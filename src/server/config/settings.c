@@ -97,15 +97,23 @@ static char source_of(const struct config_item *item)
     return item->file[0] == '$' || item->file[0] == '-' ? item->file[0] : '/';
 }
 
+static bool is_erlang_term(const struct config_item *item)
+{
+    char text[SETTING_NAME_MAX];
+
+    return !str_equals(setting_name(item->key, text), item->key);
+}
+
 /* The first listener of a source takes the place of those that came before: files of the default
- * one, the command line of all. */
+ * one, the command line of all. A list in Erlang terms is a source of its own, as in RabbitMQ. */
 static bool begins_source(const struct config_items *items, const struct config_item *item,
                           const struct setting_key *list)
 {
     for (const struct config_item *before = item; before > items->all; before--) {
         const struct setting_key *key = setting_key_find(before[-1].key);
         if (key && key->type == SETTING_LISTENER && setting_keys_share_field(key, list))
-            return source_of(&before[-1]) != source_of(item);
+            return source_of(&before[-1]) != source_of(item) ||
+                   (is_erlang_term(item) && strcmp(before[-1].file, item->file) != 0);
     }
     return true;
 }
