@@ -445,6 +445,11 @@ def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
         eq(named(report, "stays", "stay so"), ["both"])
         eq(named(report, "changes", "the new one still has them"), ["boss", "boss"])
 
+        definitions["policies"] = [{"vhost": "/", "name": "cap", "pattern": "x", "definition": {"max-length": 1}}]
+        ctl(own, *words)
+        api.delete("/policies/%2F/cap")
+        assert "policies were deleted at the new broker, and are imported again" in ctl(own, *words)
+
 
 @check
 def the_check_of_the_configuration_names_lacking_plugins():

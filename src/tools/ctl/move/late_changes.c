@@ -235,10 +235,15 @@ static bool needs_operator(const struct comparison *self, const json_t *object)
            depends_on(self, object, FATE_CONFLICT) || backlogs_policy_would_drop(move, object);
 }
 
+static json_int_t recorded_fate(const struct comparison *self, const json_t *object)
+{
+    return json_integer_value(record_get(
+        self->move, self->kind->list, json_string_in(object, "vhost"), identity_of(self, object)));
+}
+
 static enum fate judge_absent(const struct comparison *self, const json_t *object)
 {
-    json_int_t recorded = json_integer_value(record_get(
-        self->move, self->kind->list, json_string_in(object, "vhost"), identity_of(self, object)));
+    json_int_t recorded = recorded_fate(self, object);
 
     if (depends_on(self, object, FATE_DELETED) || recorded == FATE_DELETED)
         return FATE_DELETED;
@@ -464,7 +469,7 @@ static bool sort_replacement(void *context, json_t *object)
         report_note(report, PART_REPLACED, named,
                     "These %s of the new broker are replaced by those of the old one",
                     self->kind->list);
-    else if (!twin && recorded_digest(self, object) != 0)
+    else if (!twin && recorded_fate(self, object) != FATE_MISSING)
         report_note(report, PART_REPLACED, named,
                     "These %s were deleted at the new broker, and are imported again",
                     self->kind->list);
