@@ -282,6 +282,16 @@ def the_http_api_has_backends_of_its_own():
 
 
 @check
+def a_default_user_beside_definitions_costs_a_warning():
+    for users, is_added in ([], True), ([{"name": "anna", "password": "p", "tags": []}], False):
+        with Configured(starts=False) as broker:
+            path = broker.write("definitions.json", json.dumps({"vhosts": [{"name": "/"}], "users": users}))
+            broker.write("rabbitmq.conf", f"load_definitions = {path}\n")
+            broker.start()
+            eq((logs_in(broker), b"RabbitMQ would add none" in broker.log()), (is_added, is_added))
+
+
+@check
 def keys_by_plain_http_cost_a_warning():
     conf = "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = shop\n"
     warning = "'auth_oauth2.jwks_uri' is not an https:// address"

@@ -92,6 +92,10 @@ static void add_user(struct node *node)
     w = writer_of(table, sizeof table);
     permission_patterns_write(&defaults->permissions, &w);
     put(node, defaults->vhost, SETTING_PERMISSION, defaults->user, written(&w));
+    if (defaults->has_import)
+        log_warn("the definitions have no users, so the default user is added, although RabbitMQ "
+                 "would add none. Delete it unless clients need it",
+                 "user='%.*s'", STR_ARG(defaults->user));
     log_info("default user added", "user='%.*s' vhost='%.*s'", STR_ARG(defaults->user),
              STR_ARG(defaults->vhost));
 }

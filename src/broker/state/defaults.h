@@ -39,6 +39,7 @@ struct node_defaults {
     /* An import that follows makes vhosts and users, so these are not added. */
     bool has_vhosts;
     bool has_users;
+    bool has_import; /* RabbitMQ would add no user then, whatever the import has. */
 };
 
 /* RabbitMQ's. */

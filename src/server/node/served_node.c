@@ -307,6 +307,7 @@ static int make_node(const struct settings *settings, struct node_settings *node
         return rc;
     node_settings->defaults.has_vhosts = definitions->definitions.has_vhosts || is_restored;
     node_settings->defaults.has_users = definitions->definitions.has_users || is_restored;
+    node_settings->defaults.has_import = definitions->count > 0;
     rc = node_new(node_settings, node);
     if (rc != 0)
         lines_add(errors, "cannot set up the node: %s", err_text(rc));
