@@ -262,7 +262,7 @@ def a_node_that_hangs_is_named():
     try:
         # All requests begin before the link to the node times out.
         with ThreadPoolExecutor(16) as pool:
-            command = pool.submit(b.tool, "--silent", "list_queues")
+            command = pool.submit(b.tool, "list_queues")
             preview = pool.submit(api.post, "/policies/%2F/preview", CAP)
             contents = pool.submit(api.get, "/vhosts/%2F/contents")
             memory = pool.submit(api.get, f"/nodes/{c.name}/memory", 404)

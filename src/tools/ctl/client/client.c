@@ -281,19 +281,25 @@ static void ask_far(const struct invocation *invocation, struct http_call *call,
     explicit_bzero(&cookie, sizeof cookie);
 }
 
-/* Notes and warns when an answer lacks the figures of some nodes. A script with --silent must not take them for zeros. */
+struct header_reader {
+    struct answer *answer;
+    bool is_silent;
+};
+
+/* Notes and warns when an answer lacks the figures of some nodes. */
 static size_t on_header(const char *line, size_t size, size_t count, void *context)
 {
     const struct str name = STR("X-Missing-Nodes: ");
-    struct answer *answer = context;
+    const struct header_reader *reader = context;
     size_t len = size * count;
 
     if (len <= name.len + 2 || memcmp(line, name.data, name.len) != 0)
         return len;
-    answer->lacks_nodes = true;
-    escape_print_line(stderr,
-                      "Warning: the result lacks the data of nodes that do not respond: %.*s",
-                      (int)(len - name.len - 2), line + name.len);
+    reader->answer->lacks_nodes = true;
+    if (!reader->is_silent)
+        escape_print_line(stderr,
+                          "Warning: the result lacks the data of nodes that do not respond: %.*s",
+                          (int)(len - name.len - 2), line + name.len);
     return len;
 }
 
@@ -302,6 +308,7 @@ void client_request(const struct invocation *invocation, const char *method, con
 {
     char address[FAR_ADDRESS_MAX] = "http://localhost";
     bool is_far = far_node_is_meant(invocation, address);
+    struct header_reader reader = {out, invocation->is_silent};
     struct http_call call;
     char url[4096];
 
@@ -310,7 +317,7 @@ void client_request(const struct invocation *invocation, const char *method, con
     http_call_init(&call, method, url, invocation->timeout_s);
     curl_easy_setopt(call.curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(call.curl, CURLOPT_HEADERFUNCTION, on_header);
-    curl_easy_setopt(call.curl, CURLOPT_HEADERDATA, out);
+    curl_easy_setopt(call.curl, CURLOPT_HEADERDATA, &reader);
     if (is_far)
         ask_far(invocation, &call, body, must_be_new, out);
     else
