@@ -20,7 +20,7 @@ struct retry_queue {
 
 void retry_queue_init(struct retry_queue *queue);
 void retry_queue_fini(struct retry_queue *queue);
-/* Returns true if the caller has a turn. Otherwise `link` waits until retry_queue_pass_on returns it. */
+/* Returns true if the caller may send its retry now. Otherwise `link` is queued until retry_queue_pass_on returns it. */
 MUST_CHECK bool retry_queue_enter(struct retry_queue *queue, struct list *link);
 /* Returns whether `link` was waiting. */
 MUST_CHECK bool retry_queue_leave(struct retry_queue *queue, struct list *link);

@@ -89,7 +89,7 @@ static void read_strictly(struct config_items *items, const char *name, const ch
         config_read_arguments(items, str_from_c(value), source, errors);
 }
 
-/* This is the order in which Erlang's command line has them. */
+/* The variables are read in the order in which they reach Erlang's command line, so a later one overrides an earlier one. */
 static void read_variables(struct config_items *items, struct lines *errors, struct lines *warnings)
 {
     read_tolerantly(items, "$ERL_AFLAGS", errors, warnings);

@@ -173,8 +173,8 @@ json_t *unreplicated_find_sole_copies(const struct node *node)
 struct stranded {
     const struct node *node;
     json_t *rows;
-    json_t *
-        unreplicated; /* By the name of a node that is down, the names of its unreplicated queues. */
+    /* This maps the name of each node that is down to its unreplicated queues. */
+    json_t *unreplicated;
 };
 
 static void note_unreplicated(const struct stranded *all, const struct visited_queue *queue,
@@ -196,7 +196,7 @@ static json_t *stranded_row(struct str warning, const char *holders)
                      json_of_text(str_from_c(holders)));
 }
 
-/* A node can have thousands of them, so they share one warning. */
+/* A node can have thousands of unreplicated queues, so they share one warning. */
 static void add_unreplicated(const struct stranded *all)
 {
     const char *holder;

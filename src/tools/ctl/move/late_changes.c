@@ -12,9 +12,9 @@
 #include <stdlib.h>
 
 #define FULL_IMPORT "full import"
-/* So many of the first kinds are compared before a full import. */
+/* A full import is checked against the first rows of `kinds`, from the vhosts to the policies. */
 #define REPLACEABLE_KINDS 5U
-/* A digest has 48 bits, which every reader of JSON keeps. */
+/* A digest is stored as a JSON number, so it is cut to 48 bits, which a double holds exactly. */
 #define DIGEST_SHIFT 16U
 #define BINDING_ENDS "source destination destination_type routing_key"
 
@@ -386,7 +386,8 @@ static void report_stale_bindings(struct move *move, const json_t *target)
     comparison_fini(&self);
 }
 
-/* They are not removed, since the old broker may only be shutting out the clients that have moved. */
+/* Warns of users and permissions that were deleted at the source, but are still at the target. They are not removed there,
+ * because the operator may have deleted them only to keep migrated clients off the old broker. */
 static void report_stale_access(struct move *move, const json_t *target)
 {
     struct comparison self = comparison_of(move);
