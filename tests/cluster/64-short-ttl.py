@@ -103,6 +103,28 @@ def a_consumer_that_comes_during_the_wait_gets_no_expired_message():
 
 
 @check
+def only_the_active_consumer_waits_for_replication():
+    """A new standby costs the active consumer nothing, and one that takes over gets no expired message."""
+    kept, passed = (declare(name, **{"x-message-ttl": 100, "x-single-active-consumer": True})[0]
+                    for name in ("kept", "passed"))
+    staying, leaving, standby = consumer(a, kept), consumer(a, passed), consumer(a, passed)
+    c.freeze()
+    try:
+        with a.visit() as publisher:
+            for queue in kept, passed:
+                publisher.publish("", queue, queue.encode(), {"delivery_mode": 2})
+        time.sleep(0.3)  # Their TTL passes.
+        newcomer = consumer(a, kept)
+        leaving.c.end()
+        eq(take(staying, 1), [b"kept"])
+        eq(dead_letters(1), [b"passed"])
+    finally:
+        c.thaw()
+    for channel in newcomer, standby, staying:
+        channel.c.end()
+
+
+@check
 def without_a_consumer_they_expire():
     for queue in declare("unread"):
         for expiration in "0", "5":

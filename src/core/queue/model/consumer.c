@@ -167,6 +167,14 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
     queue_mark_dirty(queue);
 }
 
+/* A consumer that may get messages only from now on has not waited for their replication, so those whose TTL has passed
+ * meanwhile must expire (lane_expiry_time). */
+static void end_replication_wait(struct queue *queue)
+{
+    if (queue->copy)
+        queue->copy->consumer_waits_ms = 0;
+}
+
 /* ---- single active consumer ---- */
 
 static void tell_activity(struct consumer *consumer)
@@ -230,6 +238,7 @@ static void activate(struct queue *queue, struct consumer *consumer)
 {
     consumer->is_waiting = false;
     consumer->since_ms = queue->host->shard->now_ms;
+    end_replication_wait(queue);
     make_ready(queue, consumer);
     tell_activity(consumer);
 }
@@ -402,9 +411,6 @@ void consumer_ignore_max_prefetch(struct consumer *consumer)
 static void change_count(struct queue *queue, int change)
 {
     queue->consumer_count += (uint32_t)change;
-    /* A new consumer has not waited, so it must not get what has expired by now. */
-    if (change > 0 && queue->copy)
-        queue->copy->consumer_waits_ms = 0;
     if (UNLIKELY(queue->tells_consumers))
         shared_numbers_set(&queue->host->table->consumers, queue->ref, queue->consumer_count);
 }
@@ -435,6 +441,8 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     insert_in_order(is_single ? &queue->waiting : &queue->consumers, consumer);
     if (queue->consumer_count == 0 || consumer->priority < queue->lowest_priority)
         queue->lowest_priority = consumer->priority;
+    if (!is_single)
+        end_replication_wait(queue);
     change_count(queue, 1);
     queue->abandoned_ms = 0;
     if (queue->scheduler)
