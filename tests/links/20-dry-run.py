@@ -449,6 +449,8 @@ def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
         ctl(own, *words)
         api.delete("/policies/%2F/cap")
         assert "policies were deleted at the new broker, and are imported again" in ctl(own, *words)
+        definitions["policies"] = []
+        assert "policies were deleted at the old broker" in ctl(own, *words, "--no-definitions")
 
 
 @check

@@ -386,21 +386,21 @@ static void report_stale_bindings(struct move *move, const json_t *target)
     comparison_fini(&self);
 }
 
-/* Warns of users and permissions that were deleted at the source, but are still at the target. They are not removed there,
- * because the operator may have deleted them only to keep migrated clients off the old broker. */
-static void report_stale_access(struct move *move, const json_t *target)
+/* Warns of users, permissions and policies that were deleted at the source, but are still at the target. They are not removed
+ * there, because the operator may have deleted them only to keep migrated clients off the old broker. */
+static void report_stale_settings(struct move *move, const json_t *target)
 {
     struct comparison self = comparison_of(move);
 
-    for (self.kind = kinds; self.kind < kinds + ARRAY_LEN(kinds); self.kind++) {
-        if (!self.kind->grants_access || move->options.vhost)
+    for (self.kind = kinds; self.kind < kinds + REPLACEABLE_KINDS; self.kind++) {
+        if (!self.kind->content)
             continue;
         index_objects(&self, move->survey.definitions);
         FOR_EACH_OBJECT (object, json_object_get(target, self.kind->list)) {
             json_t *named;
 
             if (json_object_get(self.present, identity_of(&self, object)) ||
-                recorded_digest(&self, object) == 0)
+                recorded_fate(&self, object) != FATE_PRESENT)
                 continue;
             named = as_named(&self, object);
             report_warn(&move->report, PART_CHANGES, named,
@@ -486,7 +486,7 @@ int late_changes_check_full_import(struct move *move)
     if (!target)
         return complain_of_target(move);
     report_stale_bindings(move, target);
-    report_stale_access(move, target);
+    report_stale_settings(move, target);
     self = comparison_of(move);
     for (self.kind = kinds; self.kind < kinds + REPLACEABLE_KINDS; self.kind++) {
         index_objects(&self, target);
@@ -507,7 +507,7 @@ int late_changes_find(struct move *move)
     if (!target)
         return complain_of_target(move);
     report_stale_bindings(move, target);
-    report_stale_access(move, target);
+    report_stale_settings(move, target);
     self = comparison_of(move);
     if (move->options.is_export)
         self.forwardings = side_get(&move->source, "parameters/shovel", move->options.vhost, NULL);
