@@ -57,6 +57,17 @@ def a_link_that_reads_an_exchange_moves_while_its_publishers_pause():
     eq(new.bodies("b", 2), ["before", "after"])
 
 
+@check
+def a_move_of_one_vhost_names_a_policy_that_the_old_broker_has_deleted():
+    for command in "import-from", "export-to":
+        move = Move(command, ours, remote)
+        for name in "stays", "goes":
+            move.old.api.put(f"/policies/{move.old.vhost}/{name}", {"pattern": name, "definition": {"max-length": 9}})
+        move.run()
+        move.old.api.delete(f"/policies/{move.old.vhost}/goes")
+        eq(named(move.report(), "changes", "the new one still has them"), ["goes"])
+
+
 def policies_of(site):
     return [site.names(kind) for kind in ("policies", "operator-policies")]
 

@@ -336,6 +336,10 @@ static json_t *read_target(struct move *move)
         json_array_extend(listed, json_object_get(all, listings[i][0]));
         json_object_set_new(all, listings[i][0], listed);
     }
+    /* The record finds a policy by its vhost, which the definitions of a single vhost do not name. */
+    if (move->options.vhost)
+        FOR_EACH_OBJECT (policy, json_object_get(all, "policies"))
+            json_object_set_new(policy, "vhost", json_string(move->options.vhost));
     return all;
 }
 
