@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 import codec
-from clusters import cpu_ns, written_bytes
+from clusters import cpu_ns, frozen, written_bytes
 from rows import Metric, Row, cpu, rate
 from wire import connect
 
@@ -131,6 +131,24 @@ def failover(count):
     return load
 
 
+def frozen_replica(run):
+    """Returns the time for one confirm just after a follower's node has frozen. Each follower is frozen in turn, and the
+    longer time counts, because one of them may lead etcd."""
+    channel = run.connect().channel()
+    channel.queue("q1", exclusive=False, durable=True, arguments={**QUORUM, "x-queue-leader-locator": "client-local"})
+    channel.rpc("confirm.select")
+    waits = []
+    for pid in run.cluster.pids[1:]:
+        time.sleep(5)  # All replicas get in sync.
+        with frozen(pid):
+            began = time.monotonic()
+            channel.publish("", "q1", b"x", {"delivery_mode": 2})
+            channel.wait("basic.ack", patience=PATIENCE_S)
+            waits.append(time.monotonic() - began)
+    channel.c.end()
+    return {"seconds": max(waits)}
+
+
 def subscribe_and_leave(port, vhost, pids, count):
     """Returns the CPU time and the bytes written to the disk, for each client."""
     before = sum(map(cpu_ns, pids)), sum(map(written_bytes, pids))
@@ -181,6 +199,7 @@ ROWS = [
     row("quorum-1000-alone", "1,000 quorum queues with one replica each, so that nothing is replicated",
         messages(f"{SAFELY} -X 1000 -Y 1000 -c 1 -q 100", 1000, {**QUORUM, "x-quorum-initial-group-size": 1}, 0), rate(), cpu(),
         has_rabbit=False),
+    row("frozen-replica", "a confirm just after a follower has frozen", frozen_replica, Metric("seconds", "s", 0.1)),
     row("failover", "kill -9 of a quorum queue's leader, until it serves again", failover(1), Metric("seconds", "s", 0.1),
         has_rabbit=False),
     row("failover-10000", "the same with 10,000 queues", failover(10000), Metric("seconds", "s", 10), has_rabbit=False,

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import secrets
+import signal
 import subprocess
 import tempfile
 import time
@@ -35,6 +36,19 @@ def cpu_ns(pid):
         return 0  # it has just ended
     total = (int(fields[11]) + int(fields[12])) * 1e9 / os.sysconf("SC_CLK_TCK")
     return total + sum(map(cpu_ns, children_of(pid)))
+
+
+@contextlib.contextmanager
+def frozen(pid):
+    """Stops a node and its etcd for a while, as when a virtual machine is suspended."""
+    pids = [*map(int, children_of(pid)), pid]
+    for each in pids:
+        os.kill(each, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for each in pids:
+            os.kill(each, signal.SIGCONT)
 
 
 class OwnCluster:

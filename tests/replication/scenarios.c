@@ -379,6 +379,11 @@ static const struct scenario scenarios[] = {
     /* Members that have lost their disks must not take the queue for a new one. */
     {"lost-members", .script = "quorum 012; publish 0; wipe 12, heal 12, mute 0; wait 500; kill 0; "
                                "wait 8000; heal 0; serves"},
+    /* A quorum queue does without a silent member after a second. */
+    {"silent-member", .script = "quorum 012; publish 0; pause 2, publish 0; wait 1400; delivers"},
+    {"silent-members",
+     .script =
+         "quorum 0123; publish 0; hold-answers 0 3, consume 0, publish 0; wait 1400; delivers"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

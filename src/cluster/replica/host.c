@@ -8,6 +8,7 @@
 #define UNSURE_MS 500U
 /* Nodes notice at slightly different times that a third one has come or gone. */
 #define BETTER_ECHOES (3000U / BEAT_MS)
+#define SILENT_BEATS (FRESH_MS / BEAT_MS)
 /* Of one turn. When a node goes, all replicas are dirty at once. */
 #define LOOKS_PER_TURN 1024U
 
@@ -72,12 +73,19 @@ bool peer_is_better_connected(const struct replica_peer *peer)
     return peer->better_echoes >= BETTER_ECHOES;
 }
 
-static void send_beat(struct replica_host *host, const struct replica_peer *peer)
+/* Beats are counted instead of time, so that a pause of this node makes no other one look silent. */
+bool peer_is_silent(const struct replica_peer *peer)
 {
-    if (peer->reach == REACH_UP && !list_is_empty(&host->all))
-        host->events->send(host, peer->node,
-                           &(struct replica_note){.kind = NOTE_BEAT, .value = host_now(host)},
-                           NULL);
+    return peer->unanswered_beats >= SILENT_BEATS;
+}
+
+static void send_beat(struct replica_host *host, struct replica_peer *peer)
+{
+    if (peer->reach != REACH_UP || list_is_empty(&host->all))
+        return;
+    peer->unanswered_beats++;
+    host->events->send(host, peer->node,
+                       &(struct replica_note){.kind = NOTE_BEAT, .value = host_now(host)}, NULL);
 }
 
 /* Followers send beats, too: so one that is elected can deliver at once. */
@@ -110,6 +118,7 @@ void replica_host_set_reach(struct replica_host *host, uint32_t node, enum peer_
 
     peer->reach = reach;
     peer->better_echoes = 0;
+    peer->unanswered_beats = 0;
     peer->since_ms = host_now(host);
     LIST_FOR_EACH (link, &host->all) {
         const struct leader *leader = CONTAINER_OF(link, struct replica, link)->leader;
@@ -150,6 +159,7 @@ static void on_echo(struct replica_host *host, struct replica_peer *peer,
         peer->echo_ms = MIN(note->value, host_now(host));
         window_note_echo(peer, host_now(host));
     }
+    peer->unanswered_beats = 0;
     peer->better_echoes = note->first > count_reached(host) ? peer->better_echoes + 1 : 0;
     if (peer_is_better_connected(peer) && peer->better_echoes % BETTER_ECHOES == 0)
         replica_host_plan_again(host);

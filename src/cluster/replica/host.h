@@ -24,13 +24,14 @@ struct replica_peer {
     struct list link;
     uint32_t node;
     enum peer_reach reach;
-    uint64_t since_ms;      /* when `reach` last changed */
-    uint64_t echo_ms;       /* when the newest BEAT was sent that it has answered */
-    uint64_t answered_ms;   /* when this shard last answered a BEAT of it */
-    uint64_t in_flight;     /* bytes that it was sent and has not acknowledged */
-    uint64_t progress_ms;   /* when it last acknowledged some, or owed none */
-    uint32_t better_echoes; /* how many of its last answers said that it reaches more nodes */
-    struct list waiting;    /* feeds that wait until `in_flight` falls */
+    uint64_t since_ms;         /* when `reach` last changed */
+    uint64_t echo_ms;          /* when the newest BEAT was sent that it has answered */
+    uint64_t answered_ms;      /* when this shard last answered a BEAT of it */
+    uint64_t in_flight;        /* bytes that it was sent and has not acknowledged */
+    uint64_t progress_ms;      /* when it last acknowledged some, or owed none */
+    uint32_t unanswered_beats; /* They were sent since its last ECHO came. */
+    uint32_t better_echoes;    /* how many of its last answers said that it reaches more nodes */
+    struct list waiting;       /* feeds that wait until `in_flight` falls */
     struct replica_window {
         uint64_t bytes;     /* This limits `in_flight` (window.c). */
         uint64_t base_ms;   /* A BEAT's round trip takes this long without the window's messages. */

@@ -192,15 +192,35 @@ void members_watch_lag(struct leader *leader, const struct open_round *oldest)
     }
 }
 
+/* Rule 15. Returns whether clients wait for this silent member, although a majority could serve them. An idle queue keeps its
+ * member for longer, so a short outage costs no changes of thousands of groups. */
+static bool holds_up_majority(const struct feed *feed)
+{
+    const struct replica *replica = feed->replica;
+    const struct leader *leader = replica->leader;
+    uint32_t answering = 1;
+
+    if (LIKELY(!peer_is_silent(feed->peer)) || !replica_is_quorum(replica) ||
+        (leader->rounds.count == 0 && !leader->was_refused))
+        return false;
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct feed *other = leader->feeds[i];
+
+        answering += other->is_needed && feed_is_fresh(other) && !peer_is_silent(other->peer);
+    }
+    return answering >= replica_majority(replica, &replica->group);
+}
+
 static bool must_go(const struct feed *feed)
 {
     struct replica_host *host = feed->replica->host;
     const struct replica_peer *peer = feed->peer;
     uint64_t heard_ms = MAX(MAX(peer->echo_ms, peer->since_ms), feed->progress_ms);
 
-    return feed->is_needed && (feed->state == FEED_UNFIT || replica_host_misses(host, peer->node) ||
-                               feed_stalled_ms(feed) >= STALL_MS ||
-                               host_now(host) >= heard_ms + STALL_MS || lags(feed));
+    return feed->is_needed &&
+           (feed->state == FEED_UNFIT || replica_host_misses(host, peer->node) ||
+            feed_stalled_ms(feed) >= STALL_MS || host_now(host) >= heard_ms + STALL_MS ||
+            lags(feed) || holds_up_majority(feed));
 }
 
 /* An unfit copy goes even if too few are left: it could lead with less than was confirmed. */

@@ -245,6 +245,8 @@ void host_add(struct replica_host *host, struct replica *replica);
 uint64_t host_random(struct replica_host *host);
 /* Returns whether that node has reached more nodes than this one for some seconds. */
 bool peer_is_better_connected(const struct replica_peer *peer);
+/* Returns whether that node has answered no beat for about a second, although its link is up. */
+bool peer_is_silent(const struct replica_peer *peer);
 bool host_is_durable(const struct replica_host *host, lsn_t lsn);
 /* Send `ack` when the log has `lsn`. */
 void host_send_when_durable(struct replica_host *host, uint32_t node,
