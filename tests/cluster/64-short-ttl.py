@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A message does not expire on its way to a consumer that has room for it, however long its replication takes.
+# A wait for replication costs a consumer no message by a TTL or a length limit.
 # timeout: 120
 import time
 
@@ -80,6 +80,34 @@ def a_silent_replica_costs_only_the_messages_that_no_consumer_had_room_for():
             channel.c.end()
     finally:
         c.thaw()
+
+
+@check
+def consumers_that_keep_up_get_the_backlog_of_a_silent_replica():
+    """Mirrored queues wait longest for it. The limit of a consumer that does not keep up applies again by itself."""
+    rules = {"head": {"x-max-length": 3}, "bytes": {"x-max-length-bytes": 3}, "ttl": {"x-message-ttl": 3000},
+             "refusing": {"x-max-length": 3, "x-overflow": "reject-publish"}, "stuck": {"x-max-length": 3}}
+    queues = [declare(name, **arguments)[1] for name, arguments in rules.items()]
+    *channels, stuck = (consumer(b, queue, prefetch=2) for queue in queues)
+    with a.visit() as publisher:
+        publisher.rpc("confirm.select")
+        c.freeze()
+        try:
+            for half in numbers(0, 5), numbers(5, 10):
+                for queue in queues:
+                    for body in half:
+                        publisher.publish("", queue, body, {"delivery_mode": 2})
+                time.sleep(1.2)  # The queues stop serving.
+            publisher.confirms(10 * len(queues))
+            for first in range(0, 10, 2):
+                for channel in channels:
+                    eq(take(channel, 2), numbers(first, first + 2))
+        finally:
+            c.thaw()
+    eq(dead_letters(5), numbers(2, 7))
+    for channel in *channels, stuck:
+        channel.c.end()
+    eq(dead_letters(2), numbers(0, 2))
 
 
 @check

@@ -329,9 +329,11 @@ static void commit(struct leader *leader)
 {
     struct replica *replica = leader->replica;
     uint64_t round = 0;
+    uint64_t sealed_ms;
 
     if (leader->rounds.count == 0)
         return;
+    sealed_ms = round_at(leader, 0)->sealed_ms;
     if (may_commit(leader))
         round = take_committed(leader);
     else
@@ -344,6 +346,8 @@ static void commit(struct leader *leader)
     }
     leader->committed = round;
     leader->committed_ms = host_now(replica->host);
+    consumer_wait_note_commit(&replica->copy.wait, leader->committed_ms - sealed_ms,
+                              leader->committed_ms);
     leader->is_stuck = false;
     replica->election.tries = 0;
     replace_last_values(leader);
@@ -410,6 +414,20 @@ static void watch_auto_delete(struct leader *leader)
     }
 }
 
+/* The length limit applies again when the consumers' time to catch up is over, even if nothing else happens then. */
+static void watch_catch_up(struct replica *replica)
+{
+    struct consumer_wait *wait = &replica->copy.wait;
+    uint64_t now_ms = host_now(replica->host);
+
+    if (consumer_wait_is_catching_up(wait, now_ms)) {
+        replica_look_in(replica, wait->until_ms - now_ms);
+        return;
+    }
+    wait->until_ms = 0;
+    queue_mark_dirty(replica->queue);
+}
+
 void leader_look(struct leader *leader)
 {
     bool gathers = gathers_changes(leader);
@@ -432,6 +450,8 @@ void leader_look(struct leader *leader)
     if (leader->is_new && has_its_first_copies(leader))
         leader->is_new = false;
     commit(leader);
+    if (UNLIKELY(leader->replica->copy.wait.until_ms != 0))
+        watch_catch_up(leader->replica);
     if (gathers && leader->rounds.count == 0)
         replica_mark_dirty(leader->replica);
     if (UNLIKELY(leader->replica->copy.awaits_claims))

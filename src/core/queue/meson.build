@@ -88,6 +88,7 @@ unit_tests += {
   'core-queue-capacity': files('model/capacity_test.c'),
   'core-queue-classic': files('classic/classic_test.c'),
   'core-queue-consumer': files('model/consumer_test.c'),
+  'core-queue-consumer-wait': files('model/consumer_wait_test.c'),
   'core-queue-dead': files('lane/dead_test.c'),
   'core-queue-entries': files('index/entries_test.c'),
   'core-queue-hold': files('classic/hold_test.c'),

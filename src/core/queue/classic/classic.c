@@ -275,12 +275,10 @@ static void dispatch_by_rules(struct classic_queue *classic)
 /* Begins or ends the wait that stops lane_expiry_time. */
 static void note_consumer_wait(struct queue *queue, bool is_replicating)
 {
-    struct queue_copy *copy = queue->copy;
+    bool is_paused = !queue_serves(queue);
+    bool is_waiting = !list_is_empty(&queue->consumers) && (is_paused || is_replicating);
 
-    if (!is_replicating || list_is_empty(&queue->consumers))
-        copy->consumer_waits_ms = 0;
-    else if (copy->consumer_waits_ms == 0)
-        copy->consumer_waits_ms = queue->host->shard->now_ms;
+    consumer_wait_note(&queue->copy->wait, is_waiting, is_paused, queue->host->shard->now_ms);
 }
 
 HOT void classic_dispatch(struct queue *queue)
@@ -295,7 +293,7 @@ HOT void classic_dispatch(struct queue *queue)
     }
     dispatch_by_rules(classic);
     if (queue->copy)
-        note_consumer_wait(queue, classic_waits_for_copies(queue) || !queue_serves(queue));
+        note_consumer_wait(queue, classic_waits_for_copies(queue));
 }
 
 /* A message with TTL 0 is delivered at once or not at all (RabbitMQ, TTL guide). */

@@ -150,6 +150,22 @@ bool classic_waits_for_copies(const struct queue *queue)
     return false;
 }
 
+static bool is_catching_up(const struct queue *queue)
+{
+    return queue->copy &&
+           consumer_wait_is_catching_up(&queue->copy->wait, queue->host->shard->now_ms);
+}
+
+/* Returns whether only replication has made the queue as long as it is. */
+static bool is_held_up(struct queue *queue)
+{
+    if (!queue->copy)
+        return false;
+    if (!queue_serves(queue))
+        return consumer_wait_is_short_pause(&queue->copy->wait, queue->host->shard->now_ms);
+    return classic_waits_for_copies(queue) || is_catching_up(queue);
+}
+
 /* From the head, as RabbitMQ: messages go in the order in which they would be delivered. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns)
 {
@@ -166,7 +182,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         queue_serves(queue))
         measure_excess(classic);
     if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
-        !queue_serves(queue) || classic_waits_for_copies(queue))
+        !queue_serves(queue) || is_held_up(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
@@ -209,7 +225,7 @@ bool classic_has_room(struct lane *lane, const struct message *message)
     if (classic_fits(queue, message) || classic->is_restoring)
         return true;
     dispatch_now(queue);
-    return classic_fits(queue, message) || (classic_waits_for_copies(queue) && queue_serves(queue));
+    return classic_fits(queue, message) || is_held_up(queue);
 }
 
 /* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */

@@ -77,9 +77,6 @@ static inline void take_first(struct lane *lane, uint64_t position, const struct
     lane->ready_bytes -= message->body_bytes;
 }
 
-/* A message is delivered at most so long after its deadline. */
-#define EXPIRY_DELAY_MAX_MS 15000U
-
 /* Returns the time up to which messages have expired. That time stands still while a consumer waits only for replication,
  * because without replicas it would have its messages already. RabbitMQ's quorum queues do not count that wait either. */
 static inline uint64_t lane_expiry_time(const struct lane *lane)
@@ -87,9 +84,7 @@ static inline uint64_t lane_expiry_time(const struct lane *lane)
     const struct queue_copy *copy = lane->queue->copy;
     uint64_t now_ms = lane->host->shard->now_ms;
 
-    if (LIKELY(!copy || copy->consumer_waits_ms == 0))
-        return now_ms;
-    return now_ms - MIN(now_ms - copy->consumer_waits_ms + 1, (uint64_t)EXPIRY_DELAY_MAX_MS);
+    return LIKELY(!copy) ? now_ms : consumer_wait_expiry_time(&copy->wait, now_ms);
 }
 
 static inline bool is_expired(const struct lane *lane, const struct message *message)

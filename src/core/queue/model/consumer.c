@@ -172,7 +172,7 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
 static void end_replication_wait(struct queue *queue)
 {
     if (queue->copy)
-        queue->copy->consumer_waits_ms = 0;
+        consumer_wait_drop_delay(&queue->copy->wait);
 }
 
 /* ---- single active consumer ---- */

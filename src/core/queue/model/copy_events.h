@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_MODEL_COPY_EVENTS_H
 #define TOKKI_CORE_QUEUE_MODEL_COPY_EVENTS_H
 
+#include "core/queue/model/consumer_wait.h"
 #include "core/queue/model/queue.h"
 
 enum lane_edit_kind {
@@ -45,8 +46,7 @@ struct queue_copy {
     bool holds_dead_letters; /* it is about to hand over the lead (dead_hold) */
     bool has_taken_counts;   /* Another leader has set delivery counts since this replica led. */
     uint32_t last_seniority; /* the highest that a consumer has */
-    /* Since then a consumer has had room, and only replication has kept messages from it. It is 0 at other times. */
-    uint64_t consumer_waits_ms;
+    struct consumer_wait wait;
 };
 
 /* May the queue act by itself? One that is not replicated may until it is deleted. */

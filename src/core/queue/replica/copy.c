@@ -86,7 +86,7 @@ void queue_copy_follow(struct queue *queue)
 
     queue->state = QUEUE_FOLLOWING;
     queue->copy->missed_idle = false;
-    queue->copy->consumer_waits_ms = 0;
+    queue->copy->wait = (struct consumer_wait){0};
     queue_note_change(queue); /* its messages leave this node's totals */
     queue->type_ops->follow(queue);
     queue->copy->awaits_claims = false;
