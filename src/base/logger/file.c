@@ -16,6 +16,9 @@
 #include <unistd.h>
 #include <zlib.h>
 
+/* Logs name users and their queues, so other local users may not read them. */
+#define FILE_MODE 0640
+
 /* How long a reader of a pipe or terminal may rest before lines are lost. */
 #define PATIENCE_MS 1000
 
@@ -36,7 +39,7 @@ static int make_parents(const char *path)
 static int open_path(struct log_file *file)
 {
     struct stat now;
-    int fd = open(file->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+    int fd = open(file->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, FILE_MODE);
 
     if (fd == -1 || fstat(fd, &now) == -1) {
         int rc = -errno;
@@ -165,10 +168,14 @@ static void move_archive(const struct log_file *file, uint32_t number, bool is_c
 static int copy_compressed(int from, const char *path)
 {
     char buffer[65536];
-    gzFile to = gzopen(path, "wbe1"); /* entries wait meanwhile: fast rather than small */
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, FILE_MODE);
+    /* Entries wait meanwhile, so the compression is fast rather than small. */
+    gzFile to = fd == -1 ? NULL : gzdopen(fd, "wb1");
     ssize_t n = 0;
     bool is_good = to != NULL;
 
+    if (!to && fd != -1)
+        close(fd);
     while (is_good && (n = read(from, buffer, sizeof buffer)) > 0)
         is_good = gzwrite(to, buffer, (unsigned)n) == n;
     if (to && gzclose(to) != Z_OK)

@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -121,6 +122,22 @@ static void compresses(void **state)
     assert_holds(f, ".0", "-");
 }
 
+static void archives_are_as_private_as_the_log(void **state)
+{
+    struct fixture *f = *state;
+    mode_t old_mask = umask(0);
+    char path[PATH_MAX];
+    struct stat status;
+
+    open_file(f, (struct log_rotation){.size_bytes = 4, .count = 1, .compresses = true});
+    add(f, "one\n");
+    add(f, "two\n");
+    umask(old_mask);
+    snprintf(path, sizeof path, "%s.0.gz", f->path);
+    assert_int_equal(stat(path, &status), 0);
+    assert_int_equal(status.st_mode & 0777, 0640);
+}
+
 static void rotates_by_date(void **state)
 {
     struct fixture *f = *state;
@@ -182,6 +199,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(rotates_by_size, set_up, tear_down),
         cmocka_unit_test_setup_teardown(keeps_none, set_up, tear_down),
         cmocka_unit_test_setup_teardown(compresses, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(archives_are_as_private_as_the_log, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rotates_by_date, set_up, tear_down),
         cmocka_unit_test_setup_teardown(follows_its_name, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_pipe_that_nobody_reads, set_up, tear_down),
