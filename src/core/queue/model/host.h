@@ -164,6 +164,7 @@ struct queue_host {
     uint32_t loads;                 /* requests to the log that have no answer yet */
     struct log_fetch *failed_loads; /* requests that `retry_timer` will send once more (load.h) */
     struct timer retry_timer;
+    uint64_t lacks_files_until_ms; /* Until then, a read from a missing file is not tried again. */
     uint32_t page_pause; /* turns until the next page-out, since the last one freed nothing */
     /* The last turn in which messages waited because all consumers had used up their prefetch, and
      * the length of one of these messages. Publishers are read in smaller parts then. */

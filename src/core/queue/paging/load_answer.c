@@ -14,7 +14,10 @@
 #include "core/queue/paging/paging.h"
 #include "core/queue/paging/set_aside.h"
 
+#include <errno.h>
 #include <string.h>
+
+#define LACKS_FILES_MS 60000U
 
 /* ---- on the reader's thread ---- */
 
@@ -110,11 +113,18 @@ static bool has_log_ended(const struct load_request *load, int rc)
     return log_failure(load->fetch.stream->log) != 0 || err_is_shortage(rc);
 }
 
-/* Damage stays, but a disk that fails may work again later. */
+/* Damage stays, but a disk that fails may work again later. Missing files are waited for only once, or each chunk of a lost
+ * directory would hold up the intact messages behind it for all of its tries. */
 static bool is_worth_a_retry(const struct lane *lane, const struct load_request *load, int rc)
 {
-    return rc != ERR_CORRUPT && rc != ERR_NOT_FOUND && load->failures + 1 < LOAD_TRIES &&
-           !lane->host->shard->stopping;
+    struct queue_host *host = lane->host;
+    bool has_tries = load->failures + 1 < LOAD_TRIES;
+
+    if (rc == -ENOENT && (!has_tries || host->shard->now_ms < host->lacks_files_until_ms)) {
+        host->lacks_files_until_ms = host->shard->now_ms + LACKS_FILES_MS;
+        return false;
+    }
+    return rc != ERR_CORRUPT && rc != ERR_NOT_FOUND && has_tries && !host->shard->stopping;
 }
 
 /* A message of this run keeps the time that it had left when the wall clock stepped. */

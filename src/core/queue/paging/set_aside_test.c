@@ -161,6 +161,31 @@ static void test_a_read_that_fails_for_ever(void **state)
     end(&p);
 }
 
+static void test_missing_files_are_waited_for_once(void **state)
+{
+    struct paging p;
+    struct fake fake;
+    (void)state;
+
+    begin(&p);
+    put(&p, 40 * ENTRIES_PER_CHUNK, 3000, 0);
+    page_out(&p);
+    turn(&p);
+    disk_memory_fail(p.disk, DISK_CALL_READ, 0, -ENOENT, DISK_FAULT_FOR_EVER);
+    fake_consume(&p.f, &fake, (struct consumer_settings){.no_ack = true});
+    for (uint32_t i = 0; i < LOAD_TRIES; i++) {
+        assert_int_equal(p.named, 0);
+        turn(&p);
+        turn(&p);
+        shard_advance(p.f.shard, p.f.shard->now_ms + LOAD_RETRY_MS);
+    }
+    for (uint32_t i = 0; i < 200; i++)
+        turn(&p);
+    assert_int_equal(queue_count(p.f.queue).ready, 0);
+    leave(&p, &fake);
+    end(&p);
+}
+
 /* The log ends while something waits for its next try. */
 static void test_the_end_while_a_read_is_tried(void **state)
 {
@@ -244,6 +269,7 @@ int main(void)
         cmocka_unit_test(test_a_damaged_page),
         cmocka_unit_test(test_a_read_that_fails_for_a_while),
         cmocka_unit_test(test_a_read_that_fails_for_ever),
+        cmocka_unit_test(test_missing_files_are_waited_for_once),
         cmocka_unit_test(test_the_end_while_a_read_is_tried),
         cmocka_unit_test(test_a_log_that_has_failed),
         cmocka_unit_test(test_a_purge_drops_it),
