@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 300
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -17,6 +18,7 @@ import stream_client
 import streams
 from amqp10_codec import message
 from broker import TokkiMQ, free_port, rss_kib
+from configured import run_tool
 from durable import FILLER, PERSISTENT, take
 from flood import flooding
 from harness import PATIENCE, TOKKI, Closed, check, eq, main, memory_below, skip, until
@@ -391,6 +393,11 @@ def an_import_that_does_not_fit_is_refused():
         site.fill()
         status, _, text = site.api.send("POST", "/definitions", {"global_parameters": parameters})
         eq((status, b"the import does not fit on the disk" in text), (400, True))
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            json.dump({"global_parameters": parameters}, file)
+            file.flush()
+            said = run_tool("rabbitmqctl", "--data-dir", f"{site.mount.outside}/data", "import_definitions", file.name, code=65)
+        assert "the import does not fit on the disk" in said, said
 
 
 @check

@@ -36,7 +36,7 @@ int definitions_import(struct definitions *definitions, struct node *node,
                        const struct identity *by)
 {
     definitions_check(definitions, node);
-    if (by && definitions->errors.count == 0) /* A node must start even on a full disk. */
+    if (definitions->must_fit && definitions->errors.count == 0)
         check_room(definitions, node);
     if (definitions->errors.count > 0)
         return ERR_CORRUPT;

@@ -134,6 +134,7 @@ static void import(struct request *request, const struct str *vhost)
         definitions_read((const json_t *[]){document}, 1, vhost, &request->node->settings,
                          request->node, &definitions);
     }
+    definitions.must_fit = true;
     if (!request->skips_unchanged ||
         definitions_have_changed(&definitions, request->node, &request->body, 1))
         rc = definitions_import(&definitions, request->node, caller_identity(&request->caller));
