@@ -225,6 +225,48 @@ def a_directory_of_files():
         assert "3.json:1:" in said and "4.json:1:" in said, said
 
 
+@check
+def nothing_is_dropped_at_a_start_before_its_definitions_apply():
+    """The file raises a stream's retention, and brings back a dead-letter exchange that is not durable."""
+    def queue(name, **arguments):
+        return {"name": name, "vhost": "/", "durable": True, "arguments": arguments}
+
+    def write(age):
+        return file_of({
+            "policies": [{"name": "age", "vhost": "/", "pattern": "^log$", "definition": {"max-age": age}}],
+            "exchanges": [{"name": "x", "vhost": "/", "type": "fanout", "durable": False}],
+            "queues": [
+                queue("log", **{"x-queue-type": "stream", "x-stream-max-segment-size-bytes": 1000}),
+                queue("work", **{"x-dead-letter-exchange": "x"}),
+                *map(queue, ["dead", *map(str, range(2000))]),
+            ],
+            "bindings": [{"source": "x", "vhost": "/", "destination": "dead", "destination_type": "queue"}],
+        }, "start.json")
+
+    with TokkiMQ(starts=False) as broker:
+        settings(broker, f"load_definitions = {write('3s')}\n")
+        broker.start()
+        ch = connect(port=broker.port).channel()
+        ch.rpc("confirm.select")
+        for number in range(5):
+            ch.publish("", "log", bytes(2000))
+            ch.publish("", "work", "m", {"delivery_mode": 2, "expiration": "3000"})
+            ch.confirms(2, 2 * number + 1)
+        began = time.monotonic()
+        ch.c.end()
+        eq(broker.halt(), [])
+        if time.monotonic() - began > 1:
+            skip("the stop took so long that the old policy may have applied")
+        write("7D")
+        time.sleep(4)
+        broker.start()
+        ch = connect(port=broker.port).channel()
+        until(lambda: ch.count("dead") == 5, "the dead letters")
+        ch.rpc("basic.qos", prefetch_count=10)
+        ch.consume("log", arguments={"x-stream-offset": "first"})
+        eq(ch.delivery().props["headers"]["x-stream-offset"], 0)
+
+
 def is_there(ch, queue):
     ch.send("queue.declare", queue=queue, passive=True)
     if ch.wait("queue.declare-ok", "channel.close").name == "queue.declare-ok":

@@ -759,7 +759,7 @@ bool dead_letters_are_due(const struct broker_shard *here)
 {
     const struct dead_letters *letters;
 
-    if (LIKELY(!has_letters_to_send(here)))
+    if (LIKELY(!has_letters_to_send(here)) || atomic_load(&here->node->awaits_definitions))
         return false;
     letters = service_of(here)->letters;
     return !letters || (letters->count < WAITING_MAX && letter_pace_allows(&letters->pace) &&

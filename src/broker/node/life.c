@@ -140,7 +140,11 @@ static bool postpones_retention(const struct queue_host *host)
 {
     const struct broker_shard *here = broker_of(host->shard);
 
-    if (!agreed_may_be_outdated(here) || (node_alarms(here->node) & ALARMS_OF_DISK))
+    if (node_alarms(here->node) & ALARMS_OF_DISK)
+        return false;
+    if (atomic_load(&here->node->awaits_definitions))
+        return true;
+    if (!agreed_may_be_outdated(here))
         return false;
     if (agreed_is_alone(here->node->agreed))
         log_warn_rarely(

@@ -145,8 +145,10 @@ struct node {
      * whose queues are behind. */
     _Atomic uint64_t full_homes;
     _Atomic uint64_t homes_behind;
-    _Atomic uint32_t alarms;       /* enum alarm bits */
-    _Atomic bool has_failed;       /* the log: nothing is promised any more */
+    _Atomic uint32_t alarms; /* enum alarm bits */
+    _Atomic bool has_failed; /* the log: nothing is promised any more */
+    /* The definitions of the start may raise a limit or declare a dead-letter exchange, so retention and dead letters wait. */
+    _Atomic bool awaits_definitions;
     _Atomic bool is_drained;       /* under maintenance: no clients */
     _Atomic bool is_about_to_stop; /* Requests that wait for others are to give up. */
     _Atomic bool ignores_disk;     /* an administrator's wish: the alarm stays as it is */

@@ -200,6 +200,13 @@ static int open_to_clients(struct node *node, const struct settings *settings,
     return rc;
 }
 
+static void end_wait_for_definitions(struct node *node)
+{
+    atomic_store(&node->awaits_definitions, false);
+    for (uint16_t i = 0; i < node->shards->count; i++)
+        shard_wake(node->shards->shards[i]);
+}
+
 /* The node runs; before this nobody could see that it has not everything yet. */
 static int serve_clients(struct node *node, const struct settings *settings,
                          struct definitions_file *definitions,
@@ -212,6 +219,7 @@ static int serve_clients(struct node *node, const struct settings *settings,
         rc = definitions_file_import(definitions, node, errors);
     if (rc != 0)
         return rc;
+    end_wait_for_definitions(node);
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
     definitions->is_first_start = preparation->is_first_start;
@@ -278,6 +286,8 @@ static int serve(struct node *node, const struct settings *settings,
     bridges_attach(node, &settings->links, node->log ? settings->data_dir : NULL);
     if (seat->cookie)
         peers_start(node, seat->cookie);
+    atomic_store(&node->awaits_definitions,
+                 definitions->count > 0 || definitions_file_is_restored(settings));
     if (rc == 0)
         rc = node_start(node);
     if (rc != 0) {
