@@ -40,6 +40,14 @@ def history():
 
 
 @check
+def the_bound_of_histories_leaves_streams_their_limits():
+    tenant = Tenant(broker, None)
+    tenant.operator_policy({"history": "1h", "max-length-bytes": 20000})
+    stream = tenant.queue({"x-queue-type": "stream"})
+    eq(tenant.api.get(f"/queues/{tenant.name}/{stream}")["effective_policy_definition"].get("max-length-bytes"), 20000)
+
+
+@check
 def undo():
     tenant = tenant_under({"undo-window": 0}, {"undo-window": 3_600_000})
     channel, (purged, deleted) = tenant.channel(), (tenant.queue() for _ in range(2))

@@ -188,7 +188,8 @@ const struct argument_rule queue_rules[] = {
           .help = "When the queue is deleted or expires, its messages are dead-lettered.")},
     {ARGUMENT("x-history", TYPE_BOTH),
      POLICY("history", TYPE_BOTH, "history: a time such as \"2h\" or a size such as \"500MB\""),
-     OPERATOR, .value = VALUE_RETENTION, .policy_wins = true, FIELD(history), EXTENDS(TYPE_ALL),
+     OPERATOR, .is_only_bound = true, .value = VALUE_RETENTION, .policy_wins = true, FIELD(history),
+     EXTENDS(TYPE_ALL),
      PAGE(.group = "Beyond RabbitMQ", .place = 1,
           .help = "How much acknowledged history to keep for rewinding: a time (2h) or a size "
                   "(500MB).")},

@@ -70,8 +70,9 @@ unsigned policy_types(struct str apply_to)
     return 0;
 }
 
-/* Without the types of queue that do not know one of its keys. */
-static unsigned types_of(const struct policy_value *value)
+/* Without the types of queue that do not know one of its keys. A mere bound shuts none out, or they would lose the policy's
+ * other limits. */
+static unsigned types_of(const struct policy_value *value, bool is_of_operator)
 {
     unsigned asked = policy_types(value->apply_to);
     unsigned types = asked;
@@ -82,7 +83,7 @@ static unsigned types_of(const struct policy_value *value)
     table_iter_init(&iter, value->definition);
     while (table_next(&iter, &key, &ignored)) {
         const struct argument_rule *rule = rule_of_key(key);
-        if (rule && (asked & ~rule->asked_types) != 0)
+        if (rule && !(is_of_operator && rule->is_only_bound) && (asked & ~rule->asked_types) != 0)
             types &= rule->policy_types | TYPE_EXCHANGE;
     }
     return types;
@@ -101,7 +102,8 @@ static int compare(const void *a, const void *b)
     return str_compare(first->name, second->name);
 }
 
-static void policy_init(struct policy *policy, const struct setting *setting)
+static void policy_init(struct policy *policy, const struct setting *setting,
+                        enum setting_kind kind)
 {
     struct policy_value value;
 
@@ -109,7 +111,7 @@ static void policy_init(struct policy *policy, const struct setting *setting)
     /* An empty pattern is found in every name; that of a permission is not. */
     *policy = (struct policy){.name = setting->name,
                               .definition = value.definition,
-                              .types = types_of(&value),
+                              .types = types_of(&value, kind == SETTING_OPERATOR_POLICY),
                               .priority = value.priority,
                               .source = value.pattern.len ? value.pattern : STR(".*"),
                               .prefix = pattern_prefix_of(value.pattern)};
@@ -147,12 +149,13 @@ static bool is_for(struct policy *policy, enum type_bit type, struct str name,
     return policy->types != 0 && pattern_matches_counted(&policy->pattern, name, shared_steps);
 }
 
-static void add_policy(struct policy_list *list, const struct setting *setting)
+static void add_policy(struct policy_list *list, const struct setting *setting,
+                       enum setting_kind kind)
 {
     struct policy *policy = &list->all[list->count++];
     struct table_value value;
 
-    policy_init(policy, setting);
+    policy_init(policy, setting, kind);
     list->divides |= table_find(policy->definition, STR("shards-per-node"), &value);
 }
 
@@ -166,7 +169,7 @@ bool policy_matches(const struct setting *setting, enum type_bit type, struct st
     struct policy policy;
     bool matches;
 
-    policy_init(&policy, setting);
+    policy_init(&policy, setting, SETTING_POLICY);
     matches = is_for(&policy, type, name, &(uint32_t){PATTERN_SHARED_STEPS});
     pattern_fini(&policy.pattern);
     return matches;
@@ -184,7 +187,7 @@ static void index_prefixes(struct policy_list *list)
 }
 
 /* `draft` may be NULL. */
-static struct policy_list *list_new(const struct settings_of_kind *settings,
+static struct policy_list *list_new(const struct settings_of_kind *settings, enum setting_kind kind,
                                     const struct policy_draft *draft)
 {
     struct policy_list *list =
@@ -196,9 +199,9 @@ static struct policy_list *list_new(const struct settings_of_kind *settings,
     hamt_iter_init(&iter, &settings->entries);
     while ((setting = setting_next(&iter)))
         if (!is_replaced(setting, draft))
-            add_policy(list, setting);
+            add_policy(list, setting, kind);
     if (draft)
-        add_policy(list, draft->setting);
+        add_policy(list, draft->setting, kind);
     qsort(list->all, list->count, sizeof list->all[0], compare);
     index_prefixes(list);
     return list;
@@ -224,13 +227,13 @@ void policy_cache_fini(struct policy_cache *cache)
 /* Two lists may want the same place: with very many vhosts some are compiled again and again. */
 static struct policy_list *find_list(struct policy_cache *cache,
                                      const struct settings_of_kind *settings,
-                                     const struct policy_draft *draft)
+                                     enum setting_kind kind, const struct policy_draft *draft)
 {
     struct policy_list **place = &cache->lists[settings->generation % POLICY_LISTS];
 
     if (!*place || (*place)->generation != settings->generation) {
         list_free(*place);
-        *place = list_new(settings, draft);
+        *place = list_new(settings, kind, draft);
     }
     return *place;
 }
@@ -277,7 +280,7 @@ static const struct policy *find_policy(struct policy_cache *cache, const struct
      * them by its choice of a name. */
     if (kind == SETTING_POLICY && str_starts_with(name, STR(RESCUE_QUEUE_PREFIX)))
         return NULL;
-    return find_first(find_list(cache, settings, draft), type, name);
+    return find_first(find_list(cache, settings, kind, draft), type, name);
 }
 
 /* Copy the first result before the second search, which may evict it from the cache. */
@@ -447,7 +450,8 @@ struct str policy_alternate(struct policy_cache *cache, const struct vhost_view 
 bool policies_divide(struct policy_cache *cache, const struct vhost_view *view)
 {
     const struct settings_of_kind *policies = &view->settings->kinds[SETTING_POLICY];
-    return UNLIKELY(policies->entries.count > 0) && find_list(cache, policies, NULL)->divides;
+    return UNLIKELY(policies->entries.count > 0) &&
+           find_list(cache, policies, SETTING_POLICY, NULL)->divides;
 }
 
 bool policy_federates(struct policy_cache *cache, const struct vhost_view *view,
