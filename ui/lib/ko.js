@@ -1190,7 +1190,7 @@ export default {
   "{used_bytes} is in use, and the limit is {limit_bytes}.": "사용량은 {used_bytes}, 제한은 {limit_bytes}입니다.",
   "{free_bytes} is free, and the limit is {limit_bytes}.": "여유 공간은 {free_bytes}, 제한은 {limit_bytes}입니다.",
   "Let consumers drain the queues, or raise the memory limit.": "컨슈머가 큐를 비우게 하거나 메모리 제한을 높이세요.",
-  "Free up disk space, or let consumers drain the queues.": "디스크 공간을 확보하거나 컨슈머가 큐를 비우게 하세요.",
+  "Free up disk space, let consumers drain the queues, or shorten their history and retention.": "디스크 공간을 확보하거나, 컨슈머가 큐를 비우게 하거나, 큐의 이력과 보존 범위를 줄이세요.",
   "{name} is unavailable": "{name} 큐를 사용할 수 없습니다",
   "{count} queues are unavailable": "큐 {count}개를 사용할 수 없습니다",
   "Replicas online: {online_replicas} of {replicas}.": "복제본 {replicas}개 중 {online_replicas}개가 온라인입니다.",

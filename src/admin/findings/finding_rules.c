@@ -34,7 +34,7 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title = "Disk alarm on {name}: publishers are blocked",
         .title_of_many = "Disk alarm on {count} nodes: publishers are blocked",
         .detail = "{free_bytes} is free, and the limit is {limit_bytes}.",
-        .advice = "Free up disk space, or let consumers drain the queues."},
+        .advice = "Free up disk space, let consumers drain the queues, or shorten their history and retention."},
     [FINDING_UNAVAILABLE] = {
         .kind = "queue_unavailable", .object = ABOUT_QUEUE, .is_critical = true,
         .begin_s = 5, .end_s = 5, .is_seen_by_all = true,
@@ -185,7 +185,7 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title = "The disk is filling up on {name}",
         .title_of_many = "The disk is filling up on {count} nodes",
         .detail = "At this rate, publishers will be blocked in {seconds}.",
-        .advice = "Free up disk space, or let consumers drain the queues."},
+        .advice = "Free up disk space, let consumers drain the queues, or shorten their history and retention."},
     [FINDING_VHOST_CONNECTIONS] = {
         .kind = "vhost_limit", .cause = "max_connections", .object = ABOUT_VHOST,
         .end_s = 15, .is_seen_by_all = true,
