@@ -2,6 +2,7 @@
 /* Looks up what is set for the queues of a route. */
 #include "broker/limits/throttle.h"
 #include "broker/policy/queue_controls.h"
+#include "broker/session/deliver.h"
 #include "broker/state/service.h"
 #include "base/bucket.h"
 #include "base/id_map.h"
@@ -38,6 +39,11 @@ static uint64_t rate_of_user(const struct session *session)
                              : 0;
 }
 
+static void release_confirms(struct timer *timer)
+{
+    session_offer_confirms(CONTAINER_OF(timer, struct session, quota_timer));
+}
+
 void throttle_follow(struct session *session)
 {
     const struct vhost_view *view;
@@ -51,6 +57,10 @@ void throttle_follow(struct session *session)
     session->awaits_resume = session->awaits_resume && throttle_is_paused(session);
     session->over_quota_until_ms =
         0; /* if its quota is still used up, the next publish stops it again */
+    if (timer_is_running(&session->quota_timer)) {
+        timer_stop(&session->broker->shard->timers, &session->quota_timer);
+        release_confirms(&session->quota_timer);
+    }
     if (session->route)
         session->route->is_valid =
             false; /* a repeated publish skips all checks while it is valid */
@@ -150,12 +160,31 @@ static uint64_t use_quotas(struct session *session, uint64_t tokens)
     return due_ms;
 }
 
+/* A client that connects anew for each message is not slowed by a connection that is not read. So a message that comes
+ * before the quota has a token for it is confirmed only then. Confirms that are about to be sent are not held. */
+static void hold_confirms(struct session *session)
+{
+    struct shard *shard = session->broker->shard;
+    uint64_t due_ms;
+
+    if (!session->is_confirming || timer_is_running(&session->quota_timer) ||
+        list_is_linked(&session->confirming))
+        return;
+    due_ms = use_quotas(session, 0);
+    if (due_ms <= shard->now_ms)
+        return;
+    timer_init(&session->quota_timer, release_confirms);
+    timer_start(&shard->timers, &session->quota_timer, due_ms);
+}
+
 bool throttle_take_tokens(struct session *session, uint64_t messages, bool may_owe)
 {
     uint64_t now_ms = session->broker->shard->now_ms;
 
     if (!may_owe && use_quotas(session, 0) > now_ms)
         return false;
+    if (may_owe)
+        hold_confirms(session);
     session_note_activity(session);
     session->over_quota_until_ms = MAX(session->over_quota_until_ms, use_quotas(session, messages));
     return !may_owe || session->over_quota_until_ms <= now_ms;

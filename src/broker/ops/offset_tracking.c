@@ -6,14 +6,14 @@
 #include "base/ring.h"
 #include "broker/limits/share_growth.h"
 #include "broker/ops/operation_stream.h"
+#include "broker/ops/streams.h"
 #include "broker/state/service.h"
 #include "core/image.h"
+#include "core/stream/reader.h"
 #include "core/table.h"
 
 /* A stored offset costs the stream a chunk and a sync, so a busy consumer stores one only this often. */
 #define STORE_MS 250U
-#define START_ARGUMENT STR("x-stream-offset")
-#define START_ARGUMENT_BYTES 32U
 
 struct tracked_delivery {
     uint64_t tag;
@@ -58,22 +58,10 @@ bool offset_tracking_is_wanted(const struct consume *consume)
             str_equals(text, STR("true")));
 }
 
-static void set_start(struct subscription *subscription, uint64_t offset)
-{
-    const struct str replaced[] = {START_ARGUMENT, STR(STREAM_FROM_MS)};
-    size_t bytes = subscription->arguments.len + START_ARGUMENT_BYTES;
-    struct writer w = writer_of(mem_alloc(bytes), bytes);
-
-    table_copy_without(&w, subscription->arguments, replaced, ARRAY_LEN(replaced));
-    table_put_i64(&w, START_ARGUMENT, (int64_t)MIN(offset, (uint64_t)INT64_MAX));
-    str_free(subscription->arguments);
-    subscription->arguments = writer_text(&w);
-}
-
 /* "next" means another place each time, so the first one is stored even if nothing is delivered. */
 static void pin_next(struct consume *consume, const struct stream_facts *facts)
 {
-    set_start(consume->subscription, facts->last_offset + 1);
+    streams_set_start(consume->subscription, facts->last_offset + 1);
     consume->stores_start = true;
 }
 
@@ -94,9 +82,9 @@ static void on_stored_offset(struct operation *operation, struct broker_shard *h
     if (operation->refusal.code != REFUSAL_NONE)
         search.consume->operation.refusal = operation->refusal;
     else if (stored != STREAM_NONE || query->facts.has_offset)
-        set_start(subscription, stored + 1);
+        streams_set_start(subscription, stored + 1);
     else if (!table_find(subscription->arguments, START_ARGUMENT, &given))
-        set_start(subscription, 0);
+        streams_set_start(subscription, 0);
     else if (given.tag == 'S' && str_equals(given.bytes, STR("next")))
         pin_next(search.consume, &query->facts);
     search.next(&search.consume->operation, here);
@@ -255,30 +243,6 @@ void offset_tracking_session_end(struct session *session)
 
 /* ---- deliveries and settles ---- */
 
-/* Returns the message's offset, and sets `*end` behind it. The position of a delivery from another node is not its offset, so
- * the headers are read. The stream's own ones come last, and a batch size before them is the publisher's. */
-static uint64_t read_offsets(const struct message *message, uint64_t *end)
-{
-    struct content_props props;
-    struct table_value value;
-    struct table_iter iter;
-    struct str name;
-    uint64_t offset = 0;
-
-    if (content_props_parse(message_properties(message), &props) != 0)
-        return *end;
-    table_iter_init(&iter, props.headers);
-    while (table_next(&iter, &name, &value)) {
-        if (str_equals(name, STR("x-stream-offset"))) {
-            offset = (uint64_t)value.integer;
-            *end = offset + 1;
-        } else if (str_equals(name, STR("x-stream-batch-size"))) {
-            *end = offset + (uint64_t)value.integer;
-        }
-    }
-    return offset;
-}
-
 /* One old delivery may stay open while many later ones come and go. */
 static void drop_settled(struct ring *deliveries)
 {
@@ -294,7 +258,7 @@ void offset_tracking_delivered(struct subscription *subscription, const struct m
                                uint64_t tag)
 {
     struct offset_tracker *tracker = subscription->tracker;
-    uint64_t offset = read_offsets(message, &tracker->delivered_end);
+    uint64_t offset = stream_read_offsets(message, &tracker->delivered_end);
 
     if (offset == 0 && tracker->stored_end == 0)
         tracker->owes_start = true;

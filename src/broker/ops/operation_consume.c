@@ -164,7 +164,7 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
     far_ask(&consume->operation, here, &question, consuming_far);
 }
 
-/* A reader gets no standing, because it does not follow the leader. A member of a group does. */
+/* A reader gets no standing, because it has nothing to claim from the next leader. A member of a group does. */
 static void begin_in_stream(struct consume *consume, struct consumer *consumer, bool had_turn)
 {
     const struct replica *replica = replica_of(consumer->queue);
@@ -336,8 +336,8 @@ static const struct replicated_queue *find_planned_move(const struct subscriptio
                                                                                              : NULL;
 }
 
-/* Only its client knows where a stream's reader goes on. After a failure, the active member of a group must stop reading at
- * once, because its node may be cut off. */
+/* Unless streams_can_resume, only its client knows where a stream's reader goes on. After a failure, the active member of a
+ * group must stop reading at once, because its node may be cut off. */
 static bool wants_to_be_told(const struct subscription *subscription)
 {
     if (subscription->queue.type == QUEUE_STREAM)
@@ -399,7 +399,8 @@ static bool begin_move(struct subscription *subscription)
 
 void consumer_lost(struct subscription *subscription)
 {
-    bool goes_on = subscription->session->vhost && !wants_to_be_told(subscription);
+    bool resumes = subscription->session->vhost && streams_can_resume(subscription);
+    bool goes_on = resumes || (subscription->session->vhost && !wants_to_be_told(subscription));
 
     subscription->local = NULL;
     holdings_consumer_lost(subscription, goes_on);
@@ -407,6 +408,8 @@ void consumer_lost(struct subscription *subscription)
     if (subscription->activity == ACTIVITY_ACTIVE && subscription->session->vhost &&
         !holdings_may_claim(subscription))
         receive_activity(subscription, false); /* the next leader may choose another one */
+    if (resumes)
+        streams_set_start(subscription, subscription->next_offset);
     if (goes_on && begin_move(subscription))
         return;
     subscription->session->events->cancelled(subscription);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/commit/durable.h"
 #include "broker/remote/replicas.h"
+#include "broker/session/far.h"
 #include "broker/state/memory_use.h"
 #include "broker/state/peers.h"
 #include "core/catalog/replicated.h"
@@ -13,6 +14,7 @@
 #include "core/stream/stream.h"
 #include "storage/log/room.h"
 
+#define START_ARGUMENT_BYTES 32U
 /* Of one pass of the copier, over all shards. Passes of 16 MiB reach a third of the rate with 10,000 streams. */
 #define PASS_BYTES (64U * 1024U * 1024U)
 /* With little memory a pass takes this part of it at most, so that streams alone raise no alarm. */
@@ -199,6 +201,36 @@ static bool has_private_argument(const struct session *session, struct str argum
     return session->connection && !session->events->count_batched &&
            (joins_group(arguments) || table_is_true(arguments, STR(STREAM_AS_CHUNKS)) ||
             table_is_true(arguments, STR(STREAM_UNLISTED)));
+}
+
+void streams_set_start(struct subscription *subscription, uint64_t offset)
+{
+    const struct str replaced[] = {START_ARGUMENT, STR(STREAM_FROM_MS)};
+    size_t bytes = subscription->arguments.len + START_ARGUMENT_BYTES;
+    struct writer w = writer_of(mem_alloc(bytes), bytes);
+
+    table_copy_without(&w, subscription->arguments, replaced, ARRAY_LEN(replaced));
+    table_put_i64(&w, START_ARGUMENT, (int64_t)MIN(offset, (uint64_t)INT64_MAX));
+    str_free(subscription->arguments);
+    subscription->arguments = writer_text(&w);
+}
+
+/* Links and the stream protocol's clients keep their own offsets. Without a delivery nobody knows where "next" was. A leader
+ * that has cancelled the reader would do so again. */
+bool streams_can_resume(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    struct queue_ref lost = subscription->queue;
+    const struct queue_record *stream;
+
+    if (lost.type != QUEUE_STREAM || lost.shard != node_link_shard(session->broker->node) ||
+        subscription->next_offset == 0 || !session->connection || !session->connection->port ||
+        session->events->count_batched)
+        return false;
+    stream =
+        view_find_queue(broker_view(session->broker, session->vhost), subscription->queue_name);
+    return stream && (stream->ref.shard != lost.shard || stream->ref.slot != lost.slot ||
+                      far_is_unlinked(session->broker->node, lost));
 }
 
 static void prefer_own_copy(struct broker_shard *here, struct consume *consume)

@@ -20,6 +20,8 @@ void streams_free(struct node *node);
 
 /* ---- requests ---- */
 
+#define START_ARGUMENT STR("x-stream-offset")
+
 /* Can this node, and its cluster, have a new stream? */
 MUST_CHECK int streams_check_declare(const struct node *node, struct str name,
                                      struct refusal *refusal);
@@ -30,6 +32,10 @@ MUST_CHECK int streams_check_not_one(struct queue_ref queue, const char *what, s
  * in sync. */
 MUST_CHECK int streams_check_consumer(struct broker_shard *here, struct consume *consume,
                                       struct str arguments);
+/* Changes the subscription's arguments, so that its next consumer begins at this offset. */
+void streams_set_start(struct subscription *subscription, uint64_t offset);
+/* Returns whether a reader that has lost its consumer on another node can go on at the leader, behind its last delivery. */
+bool streams_can_resume(const struct subscription *subscription);
 /* Does a consumer with these arguments read `queue` though it does not lead? `queue` may be NULL. */
 bool streams_read_copy(struct broker_shard *here, struct queue *queue, struct str arguments);
 

@@ -12,6 +12,7 @@
 #include "broker/state/peers.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/replica/copy.h"
+#include "core/stream/reader.h"
 #include "broker/session/byte_window.h"
 
 #include <stdio.h>
@@ -166,6 +167,9 @@ void receive_delivery(struct subscription *subscription, struct message *message
         give_back(subscription, position);
         return;
     }
+    if (UNLIKELY(subscription->queue.type == QUEUE_STREAM) &&
+        subscription->queue.shard == node_link_shard(subscription->session->broker->node))
+        (void)stream_read_offsets(message, &subscription->next_offset);
     /* Without acks the queue has forgotten it: until the channel ends the client gets it. */
     if (!is_closing && UNLIKELY(name.epoch != 0))
         deliver_named(subscription, message, position, name);
@@ -184,11 +188,16 @@ void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generatio
     tell_lost(subscription);
 }
 
+void session_offer_confirms(struct session *session)
+{
+    if (!list_is_linked(&session->confirming))
+        list_push_back(&session->broker->confirming, &session->confirming);
+}
+
 void session_answered(struct session *session, uint64_t first, uint64_t count, bool is_refused)
 {
     confirms_answer(&session->confirms, first, count, is_refused);
-    if (!list_is_linked(&session->confirming))
-        list_push_back(&session->broker->confirming, &session->confirming);
+    session_offer_confirms(session);
 }
 
 /* ---- direct reply-to ---- */
@@ -352,7 +361,8 @@ void broker_send_confirms(struct broker_shard *broker)
     struct list *link;
     while ((link = list_pop_front(&broker->confirming))) {
         struct session *session = CONTAINER_OF(link, struct session, confirming);
-        confirms_flush(&session->confirms, tell_session, session);
+        if (LIKELY(!timer_is_running(&session->quota_timer)))
+            confirms_flush(&session->confirms, tell_session, session);
     }
 }
 

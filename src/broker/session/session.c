@@ -32,6 +32,8 @@ void session_detach(struct session *session)
     struct broker_shard *broker = session->broker;
 
     list_remove(&session->confirming);
+    if (timer_is_running(&session->quota_timer))
+        timer_stop(&broker->shard->timers, &session->quota_timer);
     list_remove(&session->places.changed);
     list_remove(&session->link);
     list_remove(&session->active);

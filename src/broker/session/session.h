@@ -147,12 +147,13 @@ struct subscription {
     struct list peers;                 /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
-    uint64_t reply_token;              /* with is_reply: the secret in its address */
-    struct holding *holding;           /* remote/holdings.h; NULL: it has none */
-    struct offset_tracker *tracker;    /* ops/offset_tracking.h; or NULL */
-    _Atomic uint64_t *overhead;        /* its vhost's sum (limits/share_overhead.h), or NULL */
-    uint64_t overhead_bytes;           /* what it has added to that sum */
-    void *context;                     /* the protocol's */
+    uint64_t next_offset; /* It follows the last delivery of a stream on another node, or is 0. */
+    uint64_t reply_token; /* with is_reply: the secret in its address */
+    struct holding *holding;        /* remote/holdings.h; NULL: it has none */
+    struct offset_tracker *tracker; /* ops/offset_tracking.h; or NULL */
+    _Atomic uint64_t *overhead;     /* its vhost's sum (limits/share_overhead.h), or NULL */
+    uint64_t overhead_bytes;        /* what it has added to that sum */
+    void *context;                  /* the protocol's */
     char names[];
 };
 
@@ -282,6 +283,7 @@ struct session {
     struct session_holdings *holdings; /* remote/holdings.h; NULL: it never had any */
     struct offset_tracker *trackers;   /* ops/offset_tracking.h; a list */
     uint64_t over_quota_until_ms;      /* throttle.h */
+    struct timer quota_timer;          /* The confirms wait while it runs (throttle.h). */
 };
 
 /* Begin a session in the caller's storage. */

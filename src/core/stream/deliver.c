@@ -4,6 +4,7 @@
 #include "core/amqp10/convert.h"
 #include "core/stream/client_chunk.h"
 #include "core/stream/raw_entry.h"
+#include "core/stream/reader.h"
 #include "core/stream/sharing.h"
 #include "core/stream/unpack.h"
 #include "core/queue/paging/load_budget.h"
@@ -365,4 +366,27 @@ void readers_dispatch(struct queue *queue)
         else if (LIKELY(!list_is_linked(&reader->paused)))
             work += dispatch_one(reader);
     }
+}
+
+/* The stream's own headers come last, and a batch size before them is the publisher's. */
+uint64_t stream_read_offsets(const struct message *message, uint64_t *end)
+{
+    struct content_props props;
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+    uint64_t offset = 0;
+
+    if (content_props_parse(message_properties(message), &props) != 0)
+        return *end;
+    table_iter_init(&iter, props.headers);
+    while (table_next(&iter, &name, &value)) {
+        if (str_equals(name, STR("x-stream-offset"))) {
+            offset = (uint64_t)value.integer;
+            *end = offset + 1;
+        } else if (str_equals(name, STR("x-stream-batch-size"))) {
+            *end = offset + (uint64_t)value.integer;
+        }
+    }
+    return offset;
 }

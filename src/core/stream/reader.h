@@ -23,6 +23,9 @@ bool stream_reader_is_member(const struct consumer *consumer);
 void stream_reader_keep_turn(struct consumer *consumer);
 /* 0 when it has read all that is committed; else about how many records are left. */
 uint64_t stream_reader_available(const struct consumer *consumer);
+/* Returns the offset of a delivered message, and sets `*end` behind it. The position of a delivery from another node is not its
+ * offset, so the headers are read. */
+uint64_t stream_read_offsets(const struct message *message, uint64_t *end);
 /* The consumer leaves its stream. */
 void stream_reader_end(struct consumer *consumer);
 
