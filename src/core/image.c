@@ -105,13 +105,18 @@ bool image_has_original(const struct message *message)
     return image_own_deaths(message) > 0 || image_is_moved(message) || image_is_forwarded(message);
 }
 
-uint32_t image_own_deaths(const struct message *message)
+uint32_t image_read_own_deaths(const uint8_t *image, uint16_t names_len)
 {
-    const uint8_t *tail = message_image(message) + message->names_len;
+    const uint8_t *tail = image + names_len;
 
-    if (tail[1] != DEAD_LETTER_MARK && !image_is_moved(message))
+    if (tail[1] != DEAD_LETTER_MARK && tail[1] != MOVED_MARK && tail[1] != MIGRATED_MARK)
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
+}
+
+uint32_t image_own_deaths(const struct message *message)
+{
+    return image_read_own_deaths(message_image(message), message->names_len);
 }
 
 void image_set_own_deaths(struct message *message, uint32_t count)

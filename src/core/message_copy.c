@@ -3,6 +3,7 @@
 #include "core/message_copy.h"
 
 #include "base/mem.h"
+#include "core/image.h"
 
 static void copy_body_frames(struct message_copy *copy, const uint8_t *at, const uint8_t *end)
 {
@@ -33,6 +34,7 @@ struct message_copy *message_copy_new(struct str image, uint16_t names_len, uint
     copy->body = str_of(properties + properties_len, 0);
     copy->body_bytes = body_bytes;
     copy->room = room;
+    copy->own_deaths = image_read_own_deaths(start, names_len);
     copy_body_frames(copy, header + MESSAGE_FRAME_OVERHEAD + header_len, start + image.len);
     return copy;
 }
@@ -49,6 +51,7 @@ struct message_copy *message_copy_with(const struct message_copy *copy, struct s
     other->body = str_place(copy->body, &at);
     other->body_bytes = copy->body_bytes;
     other->room = 0;
+    other->own_deaths = copy->own_deaths;
     return other;
 }
 

@@ -13,6 +13,7 @@ struct message_copy {
     struct str body;       /* as much of it as was asked for */
     uint64_t body_bytes;   /* all of it */
     uint64_t room;         /* for what is still missing of `body` */
+    uint32_t own_deaths;   /* image_own_deaths */
     uint8_t bytes[];
 };
 

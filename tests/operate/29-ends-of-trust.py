@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What outlives a request ends with its user, permission or vhost, and a message claims only what its sender may send.
 import json
+import time
 
 from broker import free_port
 from configured import Configured
@@ -371,6 +372,92 @@ def a_returned_letter_claims_only_what_the_user_may_send():
     arrived = [tenant.ch.get("ledger") for _ in range(2)]
     eq(tuple((message.exchange, message.routing_key) for message in arrived), claims[2:])
     eq((tenant.ch.count("ledger"), tenant.ch.count("dead")), (0, 2))
+
+
+@check
+def a_return_warns_of_queues_that_only_a_publisher_has_named():
+    tenant = Tenant()
+    for queue in "payouts", "dead":
+        tenant.fill(queue)
+    tenant.ch.queue("work", exclusive=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
+    death = {"queue": "payouts", "exchange": "", "routing-keys": ["payouts"], "reason": "rejected", "count": 1, "time": 0}
+
+    def returned(key, headers):
+        """Returns the warning of the job, and the lengths of the two queues."""
+        tenant.ch.publish("", key, "m", {"headers": headers})
+        if key == "work":
+            until(lambda: tenant.ch.count("work") == 1, "the message")
+            tenant.ch.send("basic.reject", delivery_tag=tenant.ch.get("work", no_ack=False).delivery_tag, requeue=False)
+        until(lambda: tenant.ch.count("dead") == 1, "the letter")
+        warning = ended(tenant.start("dead", "return-dead-letters"))["warning"]
+        return "the last one to 'payouts'" in warning, len(tenant.ch.drain("work")), len(tenant.ch.drain("payouts"))
+
+    eq(returned("work", {}), (False, 1, 0))
+    eq(returned("work", {"x-death": [death]}), (False, 1, 0))
+    for key in "dead", "work":
+        eq(returned(key, {"x-death": [death], "x-first-death-queue": "payouts"}), (True, 0, 1))
+
+
+@check
+def a_job_quotes_messages_only_to_those_who_may_read_them():
+    tenant = Tenant()
+    tenant.fill("hr", 1)
+    job = tenant.start("hr", action="delete", filter="body=anna")
+    other = unique("user")
+    api.put(f"/users/{other}", {"password": "secret", "tags": "management"})
+    for read, shown in ("^$", "***"), ("^hr$", "body=anna"):
+        api.put(f"/permissions/{tenant.vhost}/{other}", ALL | {"read": read})
+        view = api.as_user(other, "secret")
+        eq([view.get(job)["filter"], *(row["filter"] for row in view.get("/jobs"))], [shown] * 2)
+    ended(job)
+    api.delete(f"/permissions/{tenant.vhost}/{tenant.user}")
+    eq(tenant.api.send("DELETE", job)[0], 401)
+
+
+@check
+def a_subscriber_cannot_pause_the_publishers_of_a_shared_exchange():
+    tenant = Tenant(configure="^own")
+    pause = f"/queues/{tenant.vhost}/own/pause"
+    tenant.fill("own")
+    for exchange in "own.a", "own.b":
+        tenant.ch.exchange(exchange, "fanout")
+    tenant.ch.bind("own", "own.a")
+    for source, destination in ("own.b", "own.a"), ("own.a", "own.b"):
+        tenant.ch.rpc("exchange.bind", source=source, destination=destination)
+    tenant.api.put(f"{pause}/publishing")
+    tenant.api.delete(f"{pause}/publishing")
+    tenant.ch.rpc("exchange.bind", source="amq.topic", destination="own.b", routing_key="#")
+    status, _, text = tenant.api.send("PUT", f"{pause}/publishing")
+    eq((status, b"configure access to exchange 'amq.topic'" in text), (401, True))
+    tenant.api.put(f"{pause}/delivery")
+    broker.ctl("set_user_tags", tenant.user, "policymaker")
+    tenant.api.put(f"{pause}/publishing")
+
+
+@check
+def a_new_connection_for_each_message_does_not_escape_a_quota():
+    """A second's worth passes at once, so the rest takes at least 0.4 s."""
+    def by_amqp(tenant):
+        channel = connect(port=broker.port, vhost=tenant.vhost, user=tenant.user, password="secret").channel()
+        channel.rpc("confirm.select")
+        channel.publish("amq.topic", "t", "m")
+        channel.confirms(1)
+        return channel.c
+
+    def by_mqtt(tenant):
+        client = mqtt.client(unique(), login=(f"{tenant.vhost}:{tenant.user}", "secret"))
+        client.publish("t", "m", 1)
+        return client
+
+    for publish in by_amqp, by_mqtt:
+        tenant = Tenant()
+        tenant.fill("q")
+        tenant.ch.bind("q", "amq.topic", "t")
+        api.put(f"/user-limits/{tenant.user}/max-publish-rate", {"value": 4})
+        began = time.monotonic()
+        clients = [publish(tenant) for _ in range(6)]
+        assert time.monotonic() - began > 0.4
+        eq(tenant.ch.count("q"), len(clients))
 
 
 @check

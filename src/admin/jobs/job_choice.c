@@ -73,8 +73,10 @@ static bool is_meant(const struct job_choice *choice, const struct browsed_messa
 
 /* ---- dead letters ---- */
 
-/* The entry of x-death for the queue in which the message died first: the last one that names it. */
-static bool find_first_death(struct str headers, struct str queue, struct str *out)
+/* The entry of x-death for the queue in which the message died first: the last one that names it. `*newest` is the index of
+ * the first one that does. */
+static bool find_first_death(struct str headers, struct str queue, struct str *out,
+                             uint32_t *newest)
 {
     struct table_value deaths;
     struct table_value death;
@@ -85,10 +87,11 @@ static bool find_first_death(struct str headers, struct str queue, struct str *o
     if (!table_find(headers, STR("x-death"), &deaths) || deaths.tag != 'A')
         return false;
     table_iter_init(&iter, deaths.bytes);
-    while (array_next(&iter, &death))
+    for (uint32_t i = 0; array_next(&iter, &death); i++)
         if (death.tag == 'F' && table_find_longstr(death.bytes, STR("queue"), &name) &&
             str_equals(name, queue)) {
             *out = death.bytes;
+            *newest = is_found ? *newest : i;
             is_found = true;
         }
     return is_found;
@@ -97,6 +100,13 @@ static bool find_first_death(struct str headers, struct str queue, struct str *o
 static bool is_name(struct str text)
 {
     return text.len <= UINT8_MAX;
+}
+
+/* A message that was published with an x-death of its own gets no x-first-death-queue when it dies. */
+static bool find_home(struct str headers, struct str *queue)
+{
+    return table_find_longstr(headers, STR("x-first-death-queue"), queue) ||
+           table_find_longstr(headers, STR("x-last-death-queue"), queue);
 }
 
 /* It says again what it said when it came to that queue. */
@@ -108,11 +118,13 @@ static bool send_back(const struct message_copy *copy, struct chosen_message *ou
     struct table_iter iter;
     struct str death;
     struct str exchange;
+    uint32_t index = 0;
 
     if (content_props_parse(copy->properties, &props) != 0 ||
-        !table_find_longstr(props.headers, STR("x-first-death-queue"), &out->queue) ||
-        !find_first_death(props.headers, out->queue, &death))
+        !find_home(props.headers, &out->queue) ||
+        !find_first_death(props.headers, out->queue, &death, &index))
         return false;
+    out->is_named_by_publisher = index >= copy->own_deaths;
     if (table_find_longstr(death, STR("exchange"), &exchange) && is_name(exchange))
         out->draft.exchange = exchange;
     if (!table_find(death, STR("routing-keys"), &keys) || keys.tag != 'A')

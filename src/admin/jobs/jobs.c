@@ -59,7 +59,8 @@ struct job {
     enum job_state state;
     uint64_t read;
     uint64_t done;
-    uint64_t left; /* chosen, but delayed or taken by no queue */
+    uint64_t left;   /* chosen, but delayed or taken by no queue */
+    uint64_t claims; /* returned dead letters whose queue a publisher has named */
     char reason[REFUSAL_TEXT_MAX];
     char warning[JOB_WARNING_MAX]; /* of the order, or of a rewind's check */
     struct drop_risk risk;
@@ -286,6 +287,18 @@ static bool may_go_on(struct job *job, const struct browsing *browsing)
     return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);
 }
 
+/* A retry library publishes a real x-death again, so such a message cannot be refused. But anybody can invent one. Under the
+ * mutex. */
+static void warn_of_claim(struct job *job, const struct chosen_message *chosen)
+{
+    if (!chosen->is_named_by_publisher || chosen->result != CHOSEN_IS_DONE)
+        return;
+    (void)snprintf(job->warning, sizeof job->warning,
+                   "%llu messages went to queues that only their publishers had named in x-death, "
+                   "the last one to '%.*s'",
+                   (unsigned long long)++job->claims, STR_ARG(chosen->queue));
+}
+
 static void note_results(struct job *job, const struct message_change *change)
 {
     uint64_t left_before = job->left;
@@ -294,6 +307,7 @@ static void note_results(struct job *job, const struct message_change *change)
     for (uint32_t i = 0; i < change->count; i++) {
         job->done += change->list[i].result == CHOSEN_IS_DONE;
         job->left += change->list[i].result == CHOSEN_STAYS;
+        warn_of_claim(job, &change->list[i]);
     }
     if (job->risk.kind == DROPS_NOTHING && job->done > 0)
         job->risk = change->risk;

@@ -79,6 +79,7 @@ struct chosen_message {
     struct logged_message logged; /* instead: `queue` is to share its record */
     struct str queue;  /* it goes to this queue; without data: wherever draft.exchange sends it */
     uint32_t delay_ms; /* not 0: `queue` names a delayed exchange, which keeps it so long */
+    bool is_named_by_publisher; /* `queue` comes from an entry of x-death that a client has sent. */
     enum {
         CHOSEN_IS_GONE, /* somebody else had it first */
         CHOSEN_STAYS,   /* no queue took it */

@@ -411,25 +411,67 @@ static void fork_queue(struct request *request)
 
 /* ---- watch and stop ---- */
 
-/* Only administrators see the jobs of a deleted user, so that a later user of that name does not. Returns `jobs`. */
-static json_t *without_orphans(const struct request *request, json_t *jobs)
+enum job_access { JOB_IS_FOREIGN, JOB_IS_IN_OWN_VHOST, JOB_IS_READABLE };
+
+static enum job_access find_access(const struct request *request, const json_t *job)
 {
-    if (request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR))
+    struct requester by = {.identity = caller_identity(&request->caller)};
+    const char *kind = json_object_get(job, "exchange") ? "exchange" : "queue";
+    enum job_access access = JOB_IS_FOREIGN;
+    const struct vhost *vhost;
+    struct refusal refusal;
+    struct reclaim_pin pin;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, json_text(json_object_get(job, "vhost")));
+    if (vhost && caller_may_enter(&request->caller, vhost))
+        access = check_permission(by, vhost, PERMISSION_READ, kind,
+                                  json_text(json_object_get(job, kind)), &refusal) == 0
+                     ? JOB_IS_READABLE
+                     : JOB_IS_IN_OWN_VHOST;
+    reclaim_unpin(request->node->reclaim, &pin);
+    return access;
+}
+
+static bool has_started(const struct request *request, const json_t *job)
+{
+    return str_equals(json_text(json_object_get(job, "started_by")),
+                      identity_name(&request->caller.identity));
+}
+
+/* A filter or a reason may quote a message. */
+static void hide_quotes(json_t *job)
+{
+    if (json_object_get(job, "filter"))
+        json_object_set_new(job, "filter", json_string("***"));
+    if (*json_string_in(job, "reason"))
+        json_object_set_new(job, "reason", json_string("***"));
+}
+
+/* Only administrators see the jobs of a deleted user, so that a later user of that name does not. Returns `jobs`. */
+static json_t *keep_visible(const struct request *request, json_t *jobs)
+{
+    if (caller_is_administrator(&request->caller))
         return jobs;
-    for (size_t i = json_array_size(jobs); i-- > 0;)
-        if (json_object_get(json_array_get(jobs, i), "user_deleted"))
+    for (size_t i = json_array_size(jobs); i-- > 0;) {
+        json_t *job = json_array_get(jobs, i);
+
+        if (json_object_get(job, "user_deleted"))
             json_array_remove(jobs, i);
+        else if (!has_started(request, job) && find_access(request, job) != JOB_IS_READABLE)
+            hide_quotes(job);
+    }
     return jobs;
 }
 
 static void get_jobs(struct request *request)
 {
-    request_answer(request, without_orphans(request, jobs_describe(request->jobs, 0)));
+    request_answer(request, keep_visible(request, jobs_describe(request->jobs, 0)));
 }
 
 static void merge_jobs(struct request *request)
 {
-    (void)without_orphans(request, request->answer);
+    (void)keep_visible(request, request->answer);
 }
 
 static uint64_t id_of(const struct request *request)
@@ -461,7 +503,7 @@ static void get_job(struct request *request)
     const char *verdict = request_argument(request, SPONSOR_ARGUMENT);
 
     request_answer_first(request,
-                         without_orphans(request, jobs_describe(request->jobs, id_of(request))));
+                         keep_visible(request, jobs_describe(request->jobs, id_of(request))));
     if (verdict && request->caller.is_local && request->status == 200)
         serve_sponsor(request, verdict);
 }
@@ -469,15 +511,13 @@ static void get_job(struct request *request)
 /* Who started it, and administrators. */
 static bool may_stop(const struct request *request, const json_t *job)
 {
-    struct str user = json_text(json_object_get(job, "started_by"));
-
-    return request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR) ||
-           str_equals(user, identity_name(&request->caller.identity));
+    return caller_is_administrator(&request->caller) ||
+           (has_started(request, job) && find_access(request, job) != JOB_IS_FOREIGN);
 }
 
 static void delete_job(struct request *request)
 {
-    json_t *jobs = without_orphans(request, jobs_describe(request->jobs, id_of(request)));
+    json_t *jobs = keep_visible(request, jobs_describe(request->jobs, id_of(request)));
 
     if (json_array_size(jobs) == 0) {
         request_refuse(request, REQUEST_NOT_FOUND, "There is no such job");

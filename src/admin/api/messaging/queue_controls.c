@@ -3,9 +3,11 @@
 #include "admin/api/routes.h"
 #include "broker/policy/queue_controls.h"
 #include "admin/jobs/queue_request.h"
+#include "admin/request/object_answer.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "broker/limits/lease.h"
+#include "broker/session/access.h"
 
 static json_t *read_controls(const struct request *request, uint64_t incarnation)
 {
@@ -99,9 +101,71 @@ static bool may_pause(struct request *request)
     return !is_foreign;
 }
 
+/* Adds the names of the exchanges that are bound to this destination to the keys of `names`. */
+static void add_sources(const struct vhost_view *view, const struct hamt *bindings_to,
+                        json_t *names)
+{
+    const struct binding *binding;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, bindings_to);
+    while ((binding = view_next_binding_to(view, &iter)))
+        if (!json_object_getn(names, binding->source.data, binding->source.len))
+            json_object_setn_new_nocheck(names, binding->source.data, binding->source.len,
+                                         json_null());
+}
+
+/* Under a pin. The walk also reaches the names that it adds, because an object keeps their order. */
+static int check_sources(const struct request *request, const struct vhost *vhost,
+                         struct refusal *refusal)
+{
+    struct requester by = {.identity = caller_identity(&request->caller)};
+    const struct vhost_view *view = catalog_view(vhost);
+    const struct queue_record *queue = view_find_queue(view, request->names[1]);
+    json_t *names = json_object();
+    int rc = 0;
+
+    if (queue)
+        add_sources(view, &queue->bindings_to, names);
+    for (void *at = json_object_iter(names); at && rc == 0; at = json_object_iter_next(names, at)) {
+        struct str name = str_of(json_object_iter_key(at), json_object_iter_key_len(at));
+        const struct exchange *exchange = view_find_exchange(view, name);
+
+        rc = check_permission(by, vhost, PERMISSION_CONFIGURE, "exchange", name, refusal);
+        if (exchange)
+            add_sources(view, &exchange->bindings_to, names);
+    }
+    json_decref(names);
+    return rc;
+}
+
+/* The publishers that wait also serve the other queues of their exchanges. So a mere subscriber must not stop them, but only a
+ * policymaker, or a user who could delete those exchanges. False: the request is refused. */
+static bool may_stop_publishers(struct request *request)
+{
+    const struct vhost *vhost;
+    struct refusal refusal;
+    struct reclaim_pin pin;
+    int rc;
+
+    if (caller_is_administrator(&request->caller) || (request->caller.tags & TAG_POLICYMAKER))
+        return true;
+    if (!request_may_use_queue(request, PERMISSION_CONFIGURE))
+        return false;
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    rc = vhost ? check_sources(request, vhost, &refusal) : ERR_NOT_FOUND;
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (rc != 0)
+        object_refuse(request, rc, &refusal);
+    return rc == 0;
+}
+
 static void put_queue_pause(struct request *request)
 {
-    if (may_pause(request))
+    bool is_of_publishers = str_equals(request->names[2], STR("publishing"));
+
+    if (may_pause(request) && (!is_of_publishers || may_stop_publishers(request)))
         change_pause(request, json_true());
 }
 
