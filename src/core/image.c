@@ -105,18 +105,26 @@ bool image_has_original(const struct message *message)
     return image_own_deaths(message) > 0 || image_is_moved(message) || image_is_forwarded(message);
 }
 
-uint32_t image_read_own_deaths(const uint8_t *image, uint16_t names_len)
+static bool says_moved(const uint8_t *tail)
 {
-    const uint8_t *tail = image + names_len;
+    return tail[1] == MOVED_MARK || tail[1] == MIGRATED_MARK;
+}
 
-    if (tail[1] != DEAD_LETTER_MARK && tail[1] != MOVED_MARK && tail[1] != MIGRATED_MARK)
+static uint32_t read_own_deaths(const uint8_t *tail)
+{
+    if (tail[1] != DEAD_LETTER_MARK && !says_moved(tail))
         return 0;
     return tail[0] == UINT8_MAX ? UINT32_MAX : tail[0];
 }
 
 uint32_t image_own_deaths(const struct message *message)
 {
-    return image_read_own_deaths(message_image(message), message->names_len);
+    return read_own_deaths(message_image(message) + message->names_len);
+}
+
+uint32_t image_trusted_deaths(const uint8_t *image, uint16_t names_len)
+{
+    return says_moved(image + names_len) ? UINT32_MAX : read_own_deaths(image + names_len);
 }
 
 void image_set_own_deaths(struct message *message, uint32_t count)
@@ -137,8 +145,7 @@ void image_mark_moved(struct message *message)
 
 bool image_is_moved(const struct message *message)
 {
-    return message_image(message)[message->names_len + 1] == MOVED_MARK ||
-           image_is_migrated(message);
+    return says_moved(message_image(message) + message->names_len);
 }
 
 void image_mark_migrated(struct message *message)

@@ -24,8 +24,8 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
  * the broker has recorded since. These are the first entries, and the image of a dead letter has their number. It is 0
  * for every other image, and UINT32_MAX when all entries are meant. */
 uint32_t image_own_deaths(const struct message *message);
-/* The same for an image that has no entry, as one from the disk. */
-uint32_t image_read_own_deaths(const uint8_t *image, uint16_t names_len);
+/* The same for a bare image, but all entries of a moved message count, because a move forgets their number. */
+uint32_t image_trusted_deaths(const uint8_t *image, uint16_t names_len);
 /* `message` must come straight from image_readdress or image_new. */
 void image_set_own_deaths(struct message *message, uint32_t count);
 /* A job, a restore or a migration marks the messages that it moves, so that no queue takes them for new publishes. Clients

@@ -34,7 +34,7 @@ struct message_copy *message_copy_new(struct str image, uint16_t names_len, uint
     copy->body = str_of(properties + properties_len, 0);
     copy->body_bytes = body_bytes;
     copy->room = room;
-    copy->own_deaths = image_read_own_deaths(start, names_len);
+    copy->trusted_deaths = image_trusted_deaths(start, names_len);
     copy_body_frames(copy, header + MESSAGE_FRAME_OVERHEAD + header_len, start + image.len);
     return copy;
 }
@@ -51,7 +51,7 @@ struct message_copy *message_copy_with(const struct message_copy *copy, struct s
     other->body = str_place(copy->body, &at);
     other->body_bytes = copy->body_bytes;
     other->room = 0;
-    other->own_deaths = copy->own_deaths;
+    other->trusted_deaths = copy->trusted_deaths;
     return other;
 }
 

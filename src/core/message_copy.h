@@ -9,11 +9,11 @@
 struct message_copy {
     struct str exchange;
     struct str routing_key;
-    struct str properties; /* flags and values: content_props_parse */
-    struct str body;       /* as much of it as was asked for */
-    uint64_t body_bytes;   /* all of it */
-    uint64_t room;         /* for what is still missing of `body` */
-    uint32_t own_deaths;   /* image_own_deaths */
+    struct str properties;   /* flags and values: content_props_parse */
+    struct str body;         /* as much of it as was asked for */
+    uint64_t body_bytes;     /* all of it */
+    uint64_t room;           /* for what is still missing of `body` */
+    uint32_t trusted_deaths; /* image_trusted_deaths */
     uint8_t bytes[];
 };
 

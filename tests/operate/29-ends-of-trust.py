@@ -377,22 +377,25 @@ def a_returned_letter_claims_only_what_the_user_may_send():
 @check
 def a_return_warns_of_queues_that_only_a_publisher_has_named():
     tenant = Tenant()
-    for queue in "payouts", "dead":
+    for queue in "payouts", "dead", "parked":
         tenant.fill(queue)
     tenant.ch.queue("work", exclusive=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
     death = {"queue": "payouts", "exchange": "", "routing-keys": ["payouts"], "reason": "rejected", "count": 1, "time": 0}
 
-    def returned(key, headers):
+    def returned(key, headers, is_parked=False):
         """Returns the warning of the job, and the lengths of the two queues."""
         tenant.ch.publish("", key, "m", {"headers": headers})
         if key == "work":
             until(lambda: tenant.ch.count("work") == 1, "the message")
             tenant.ch.send("basic.reject", delivery_tag=tenant.ch.get("work", no_ack=False).delivery_tag, requeue=False)
         until(lambda: tenant.ch.count("dead") == 1, "the letter")
-        warning = ended(tenant.start("dead", "return-dead-letters"))["warning"]
-        return "the last one to 'payouts'" in warning, len(tenant.ch.drain("work")), len(tenant.ch.drain("payouts"))
+        if is_parked:
+            ended(tenant.start("dead", action="move", destination="parked"))
+        warning = ended(tenant.start("parked" if is_parked else "dead", "return-dead-letters"))["warning"]
+        return "named in x-death" in warning, len(tenant.ch.drain("work")), len(tenant.ch.drain("payouts"))
 
-    eq(returned("work", {}), (False, 1, 0))
+    for is_parked in False, True:
+        eq(returned("work", {}, is_parked), (False, 1, 0))
     eq(returned("work", {"x-death": [death]}), (False, 1, 0))
     for key in "dead", "work":
         eq(returned(key, {"x-death": [death], "x-first-death-queue": "payouts"}), (True, 0, 1))

@@ -13,8 +13,8 @@ struct definitions {
     struct import import; /* the commands that make it */
     struct lines errors;  /* any of them stops the import */
     struct lines notes;   /* about what is left out, or has no effect */
-    bool
-        must_fit; /* The importer sets this, unless the node is starting: it must start even on a full disk. */
+    /* The importer sets this unless the node is starting, because it must start even on a full disk. */
+    bool must_fit;
     bool has_users;
     bool has_vhosts;
 };

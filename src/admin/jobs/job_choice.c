@@ -124,7 +124,7 @@ static bool send_back(const struct message_copy *copy, struct chosen_message *ou
         !find_home(props.headers, &out->queue) ||
         !find_first_death(props.headers, out->queue, &death, &index))
         return false;
-    out->is_named_by_publisher = index >= copy->own_deaths;
+    out->is_named_by_publisher = index >= copy->trusted_deaths;
     if (table_find_longstr(death, STR("exchange"), &exchange) && is_name(exchange))
         out->draft.exchange = exchange;
     if (!table_find(death, STR("routing-keys"), &keys) || keys.tag != 'A')

@@ -25,8 +25,8 @@
 
 /* Owner: the queue_copy that embeds it. All zero means that no consumer waits or catches up. */
 struct consumer_wait {
-    uint64_t
-        since_ms; /* Since then a consumer has had room, and only replication has kept messages from it. */
+    /* Since then a consumer has had room, and only replication has kept messages from it. */
+    uint64_t since_ms;
     uint64_t paused_ms; /* Since then the queue has not served at all during this wait. */
     uint64_t lost_ms;   /* This is the length of the wait that is being caught up on. */
     uint64_t until_ms;  /* The catch-up ends then; the leader sets this to 0 afterwards. */
