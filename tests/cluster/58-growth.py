@@ -75,6 +75,20 @@ def the_definitions_are_imported_with_the_third_node():
 
 
 @check
+def a_cluster_that_has_formed_imports_all_although_a_node_is_down():
+    """A new policy would drop dead letters until its exchange has its binding."""
+    binding = {**DEFINITIONS["bindings"][0], "source": "amq.fanout"}
+    with open(path, "w") as file:
+        json.dump({**DEFINITIONS, "bindings": [*DEFINITIONS["bindings"], binding]}, file)
+    for node in c, a:
+        eq(node.halt(), [])
+    a.start()
+    assert "amq.fanout\tdefined" in a.ctl("list_bindings", "source_name", "destination_name")
+    c.start()
+    await_in_sync(defined="abc", early="abc", five="abc", log="abc")
+
+
+@check
 def no_queue_gets_more_than_it_asked_for():
     add(d)
     await_in_sync(five="abcd")

@@ -135,6 +135,11 @@ static uint64_t common_date_ms(const struct queue_host *host)
     return peers_common_date_ms(broker_of(host->shard)->node);
 }
 
+static bool awaits_definitions(const struct queue_host *host)
+{
+    return atomic_load(&broker_of(host->shard)->node->awaits_definitions);
+}
+
 /* Retention may be all that can end a disk alarm. */
 static bool postpones_retention(const struct queue_host *host)
 {
@@ -142,7 +147,7 @@ static bool postpones_retention(const struct queue_host *host)
 
     if (node_alarms(here->node) & ALARMS_OF_DISK)
         return false;
-    if (atomic_load(&here->node->awaits_definitions))
+    if (awaits_definitions(host))
         return true;
     if (!agreed_may_be_outdated(here))
         return false;
@@ -188,6 +193,7 @@ static const struct queue_host_events host_events = {
     .needs_rising_times = needs_rising_times,
     .common_date_ms = common_date_ms,
     .postpones_retention = postpones_retention,
+    .awaits_definitions = awaits_definitions,
     .hears_node = hears_node,
     .undo_window_ms = undo_window_ms,
     .disconnected_timeout_ms = disconnected_timeout_ms,

@@ -46,7 +46,7 @@ bool peer_is_heard(const struct node *node, uint32_t home)
            (peer_is_up(node, peer) || atomic_load(&node->peers.seen[peer]) != UINT64_MAX);
 }
 
-uint32_t peers_count_running(const struct node *node)
+static uint32_t count_nodes(const struct node *node, bool must_be_heard)
 {
     struct peer_facts facts;
     struct reclaim_pin pin;
@@ -56,9 +56,19 @@ uint32_t peers_count_running(const struct node *node)
     reclaim_pin(node->reclaim, &pin);
     peers_iter_init(&iter, node);
     while (peer_next(&iter, &facts))
-        count += facts.home != node->home && peer_is_heard(node, facts.home);
+        count += facts.home != node->home && (!must_be_heard || peer_is_heard(node, facts.home));
     reclaim_unpin(node->reclaim, &pin);
     return count;
+}
+
+uint32_t peers_count_running(const struct node *node)
+{
+    return count_nodes(node, true);
+}
+
+uint32_t peers_count_members(const struct node *node)
+{
+    return count_nodes(node, false);
 }
 
 bool peer_named_is_heard(const struct node *node, struct str name)

@@ -97,6 +97,7 @@ unit_tests += {
   'core-queue-message_keys': files('index/message_keys_test.c'),
   'core-queue-paging': files('paging/paging_test.c'),
   'core-queue-paging_window': files('paging/paging_window_test.c'),
+  'core-queue-past': files('features/past_forget_test.c'),
   'core-queue-pick': files('features/pick_test.c'),
   'core-queue-receipts': files('index/receipts_test.c'),
   'core-queue-set_aside': files('paging/set_aside_test.c'),

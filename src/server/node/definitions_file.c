@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/exchange/divided.h"
+#include "broker/state/peers.h"
 #include "server/node/definitions_download.h"
 #include "storage/log/log.h"
 
@@ -323,6 +324,14 @@ int definitions_file_import_queues(const struct definitions_file *self, struct n
     return rc;
 }
 
+/* A cluster that has formed serves clients. New policies would drop their dead letters if the bindings had to wait for a node that
+ * is down. */
+static bool is_cluster_forming(const struct definitions_file *self, const struct node *node)
+{
+    return self->size_hint > 1 &&
+           (self->is_first_start || peers_count_members(node) < self->size_hint);
+}
+
 int definitions_file_import(struct definitions_file *self, struct node *node, struct lines *errors)
 {
     const json_t *const *documents = (const json_t *const *)self->documents;
@@ -342,7 +351,7 @@ int definitions_file_import(struct definitions_file *self, struct node *node, st
         log_info("definitions were imported before and have not changed", "files=%zu", self->count);
         return 0;
     }
-    if (self->size_hint > 1)
+    if (is_cluster_forming(self, node))
         return import_without_queues(self, node, errors);
     return import(&self->definitions, self->count, "all", node, errors);
 }

@@ -14,10 +14,9 @@ struct definitions_file {
     size_t count;
     struct definitions definitions;
     bool skips_unchanged;
-    uint32_t size_hint;   /* so many nodes must run before queues and bindings are imported */
+    uint32_t size_hint;   /* A new cluster gets queues and bindings when so many nodes run. */
     bool has_queues_left; /* definitions_file_import has left them out */
-    bool
-        is_first_start; /* The caller sets it for node_start_divisions, which follows the queues. */
+    bool is_first_start;  /* The caller sets it before the import. */
 };
 
 /* Read them before the node: if they have users or vhosts, it makes no default ones. ERR_USAGE:

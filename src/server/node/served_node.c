@@ -215,6 +215,7 @@ static int serve_clients(struct node *node, const struct settings *settings,
 {
     int rc = definitions_file_import_restored(settings, node, errors);
 
+    definitions->is_first_start = preparation->is_first_start;
     if (rc == 0)
         rc = definitions_file_import(definitions, node, errors);
     if (rc != 0)
@@ -222,7 +223,6 @@ static int serve_clients(struct node *node, const struct settings *settings,
     end_wait_for_definitions(node);
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
-    definitions->is_first_start = preparation->is_first_start;
     if (!definitions->has_queues_left)
         node_start_divisions(node, preparation->is_first_start);
     start_protocols(node);

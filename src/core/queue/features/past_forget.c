@@ -135,8 +135,14 @@ static void on_sweep(struct timer *timer)
 {
     struct lane *lane = CONTAINER_OF(timer, struct lane_past, sweep)->lane;
     struct shard *shard = lane->host->shard;
-    bool has_more = sweep_shelf(lane, PAST_PURGED);
+    const struct queue_host_events *events = lane->host->events;
+    bool has_more;
 
+    if (events->awaits_definitions && events->awaits_definitions(lane->host)) {
+        timer_start(&shard->timers, timer, shard->now_ms + SWEEP_MS);
+        return;
+    }
+    has_more = sweep_shelf(lane, PAST_PURGED);
     has_more |= sweep_shelf(lane, PAST_ACKED);
     if (lane->retired == 0)
         lane_free_past(lane);

@@ -90,6 +90,8 @@ struct queue_host_events {
     uint64_t (*common_date_ms)(const struct queue_host *host);
     /* Must retention wait, because a policy may have been changed without this node? NULL: it never must. */
     bool (*postpones_retention)(const struct queue_host *host);
+    /* Returns true until the definitions of the start are imported, which may lengthen histories and undo windows. May be NULL. */
+    bool (*awaits_definitions)(const struct queue_host *host);
     /* Is that node of the cluster this one, or in reach of it? */
     bool (*hears_node)(const struct queue_host *host, uint32_t node);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
