@@ -292,24 +292,6 @@ def a_default_user_beside_definitions_costs_a_warning():
 
 
 @check
-def definitions_without_users_leave_no_default_password_for_other_machines():
-    for conf, user, password, is_added in (
-        ("loopback_users = none", "guest", "guest", False),
-        ("loopback_users.guest = false", "guest", "guest", False),
-        ("default_user = anna", "anna", "guest", False),
-        ("loopback_users = none\ndefault_pass = secret", "guest", "secret", True),
-    ):
-        with Configured(starts=False) as broker:
-            path = broker.write("definitions.json", json.dumps({"vhosts": [{"name": "/"}]}))
-            broker.write("rabbitmq.conf", f"load_definitions = {path}\n{conf}\n")
-            for _ in "the first start", "a restart":
-                broker.start()
-                eq(logs_in(broker, user=user, password=password), is_added)
-                eq(broker.halt(), [])
-            eq(b"the default user is not added" in broker.log(), not is_added)
-
-
-@check
 def keys_by_plain_http_cost_a_warning():
     conf = "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = shop\n"
     warning = "'auth_oauth2.jwks_uri' is not an https:// address"

@@ -100,29 +100,6 @@ static void add_user(struct node *node)
              STR_ARG(defaults->vhost));
 }
 
-static bool is_loopback_user(const struct node_settings *settings, struct str user)
-{
-    for (size_t i = 0; i < settings->loopback_user_count; i++)
-        if (str_equals(settings->loopback_users[i], user))
-            return true;
-    return false;
-}
-
-/* RabbitMQ adds no user beside definitions. Programs for 0.11.0 may rely on ours, so it is only left out if anybody could
- * log in as it from another machine. */
-static void add_user_if_safe(struct node *node)
-{
-    const struct node_defaults *defaults = &node->settings.defaults;
-
-    if (defaults->has_import && str_equals(defaults->password, NODE_DEFAULTS.password) &&
-        !is_loopback_user(&node->settings, defaults->user))
-        log_warn("the definitions have no users, and the default user is not added, because it "
-                 "has the default password. Set 'default_pass', or use 'rabbitmqctl add_user'",
-                 "user='%.*s'", STR_ARG(defaults->user));
-    else
-        add_user(node);
-}
-
 static void add_cluster_id(struct node *node)
 {
     char id[GENERATED_NAME_MAX];
@@ -164,7 +141,7 @@ void node_add_defaults(struct node *node, bool has_lost)
             add_settings(node);
         }
         if (!defaults->has_users)
-            add_user_if_safe(node);
+            add_user(node);
     }
     /* Should the import fail, the next start adds what is missing. */
     if (has_lost || !defaults->has_users)
