@@ -111,6 +111,27 @@ def consumers_that_keep_up_get_the_backlog_of_a_silent_replica():
 
 
 @check
+def a_full_queue_goes_on_refusing_while_its_consumer_waits():
+    """Otherwise each wait would make the queue of a slow consumer longer."""
+    _, queue = declare("full", **{"x-max-length": 3, "x-overflow": "reject-publish"})
+    fill(a, queue, numbers(0, 3))
+    with a.visit() as publisher:
+        publisher.rpc("confirm.select")
+        publisher.publish("", queue, b"refused", {"delivery_mode": 2})
+        publisher.wait("basic.nack")
+        c.freeze()
+        try:
+            slow = consumer(a, queue, prefetch=1)
+            for body in numbers(3, 20):
+                publisher.publish("", queue, body, {"delivery_mode": 2})
+            slow.delivery()
+            assert publisher.count(queue) <= 3
+        finally:
+            c.thaw()
+    slow.c.end()
+
+
+@check
 def a_consumer_that_comes_during_the_wait_gets_no_expired_message():
     queue, _ = declare("late", **{"x-message-ttl": 100})
     waiting = consumer(a, queue, prefetch=1)

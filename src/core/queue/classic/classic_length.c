@@ -211,6 +211,16 @@ bool classic_fits(struct queue *queue, const struct message *message)
     return !is_over(queue, 1, message->body_bytes);
 }
 
+/* Nothing trims such a queue, so it exceeds its limit only from a length that was within it. Otherwise each wait for
+ * replication would add to the excess of the last one. */
+static bool takes_another(struct queue *queue, bool fits)
+{
+    if (!queue->copy)
+        return fits;
+    queue->copy->wait.is_full = !fits && (queue->copy->wait.is_full || !is_held_up(queue));
+    return !queue->copy->wait.is_full;
+}
+
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
@@ -222,10 +232,12 @@ bool classic_has_room(struct lane *lane, const struct message *message)
             dispatch_now(queue);
         return true;
     }
-    if (classic_fits(queue, message) || classic->is_restoring)
+    if (classic->is_restoring)
         return true;
+    if (classic_fits(queue, message))
+        return takes_another(queue, true);
     dispatch_now(queue);
-    return classic_fits(queue, message) || is_held_up(queue);
+    return takes_another(queue, classic_fits(queue, message));
 }
 
 /* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */

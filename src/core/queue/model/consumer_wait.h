@@ -31,6 +31,9 @@ struct consumer_wait {
     uint64_t lost_ms;   /* This is the length of the wait that is being caught up on. */
     uint64_t until_ms;  /* The catch-up ends then; the leader sets this to 0 afterwards. */
     uint64_t next_ms;   /* No catch-up begins before then. */
+    /* With reject-publish: the queue has refused a message, and none has fitted since. Its consumers are too slow, so
+     * replication is no reason to take more. */
+    bool is_full;
 };
 
 /* Call this after each dispatch. */
