@@ -54,6 +54,21 @@ def a_higher_quota_holds_at_once():
 
 
 @check
+def another_setting_erases_no_debt():
+    queue, ch = site.declare(), site.channel()
+    site.api.put(f"/queues/%2F/{queue}/limits", {"max-publish-rate": 1})
+    began = time.monotonic()
+    for _ in range(50):
+        ch.publish("", queue, b"m")
+    for limit in range(20):
+        site.api.put("/user-limits/guest/max-channels", {"value": 10000 + limit})
+    count = site.channel().count(queue)
+    assert count <= 3 + time.monotonic() - began, count
+    site.api.delete("/user-limits/guest/max-channels")
+    site.api.delete(f"/queues/%2F/{queue}")
+
+
+@check
 def an_alarm_blocks_who_fills_the_memory():
     queue, heavy = site.declare(), site.channel()
 

@@ -39,33 +39,6 @@ static uint64_t rate_of_user(const struct session *session)
                              : 0;
 }
 
-static void release_confirms(struct timer *timer)
-{
-    session_offer_confirms(CONTAINER_OF(timer, struct session, quota_timer));
-}
-
-void throttle_follow(struct session *session)
-{
-    const struct vhost_view *view;
-
-    if (!session->vhost)
-        return;
-    view = broker_view(session->broker, session->vhost);
-    session->is_throttled = view->settings->kinds[SETTING_QUEUE].entries.count > 0 ||
-                            rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")) > 0 ||
-                            rate_of_user(session) > 0;
-    session->awaits_resume = session->awaits_resume && throttle_is_paused(session);
-    session->over_quota_until_ms =
-        0; /* if its quota is still used up, the next publish stops it again */
-    if (timer_is_running(&session->quota_timer)) {
-        timer_stop(&session->broker->shard->timers, &session->quota_timer);
-        release_confirms(&session->quota_timer);
-    }
-    if (session->route)
-        session->route->is_valid =
-            false; /* a repeated publish skips all checks while it is valid */
-}
-
 bool throttle_finds_pause(const struct session *session)
 {
     const struct vhost_view *view = broker_view(session->broker, session->vhost);
@@ -160,6 +133,11 @@ static uint64_t use_quotas(struct session *session, uint64_t tokens)
     return due_ms;
 }
 
+static void release_confirms(struct timer *timer)
+{
+    session_offer_confirms(CONTAINER_OF(timer, struct session, quota_timer));
+}
+
 /* A client that connects anew for each message is not slowed by a connection that is not read. So a message that comes
  * before the quota has a token for it is confirmed only then. Confirms that are about to be sent are not held. */
 static void hold_confirms(struct session *session)
@@ -188,4 +166,38 @@ bool throttle_take_tokens(struct session *session, uint64_t messages, bool may_o
     session_note_activity(session);
     session->over_quota_until_ms = MAX(session->over_quota_until_ms, use_quotas(session, messages));
     return !may_owe || session->over_quota_until_ms <= now_ms;
+}
+
+/* ---- changes of settings ---- */
+
+/* A new rate has a new bucket, and so ends the wait. A change of any other setting does not. */
+static void review_wait(struct session *session)
+{
+    struct shard *shard = session->broker->shard;
+    bool waits =
+        session->over_quota_until_ms > shard->now_ms || timer_is_running(&session->quota_timer);
+    uint64_t due_ms = waits && session->route ? use_quotas(session, 0) : 0;
+
+    session->over_quota_until_ms = MIN(session->over_quota_until_ms, due_ms);
+    if (timer_is_running(&session->quota_timer) && due_ms < session->quota_timer.due_ms) {
+        timer_stop(&shard->timers, &session->quota_timer);
+        release_confirms(&session->quota_timer);
+    }
+}
+
+void throttle_follow(struct session *session)
+{
+    const struct vhost_view *view;
+
+    if (!session->vhost)
+        return;
+    view = broker_view(session->broker, session->vhost);
+    session->is_throttled = view->settings->kinds[SETTING_QUEUE].entries.count > 0 ||
+                            rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")) > 0 ||
+                            rate_of_user(session) > 0;
+    session->awaits_resume = session->awaits_resume && throttle_is_paused(session);
+    review_wait(session);
+    if (session->route)
+        session->route->is_valid =
+            false; /* a repeated publish skips all checks while it is valid */
 }
