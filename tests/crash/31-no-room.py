@@ -396,7 +396,8 @@ def an_import_that_does_not_fit_is_refused():
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
             json.dump({"global_parameters": parameters}, file)
             file.flush()
-            said = run_tool("rabbitmqctl", "--data-dir", f"{site.mount.outside}/data", "import_definitions", file.name, code=65)
+            data = f"{site.mount.outside}/data"
+            said = run_tool("rabbitmqctl", "--data-dir", data, "import_definitions", file.name, code=65)
         assert "the import does not fit on the disk" in said, said
 
 

@@ -379,8 +379,9 @@ def a_return_warns_of_queues_that_only_a_publisher_has_named():
     tenant = Tenant()
     for queue in "payouts", "dead", "parked":
         tenant.fill(queue)
-    tenant.ch.queue("work", exclusive=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
-    death = {"queue": "payouts", "exchange": "", "routing-keys": ["payouts"], "reason": "rejected", "count": 1, "time": 0}
+    to_dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+    tenant.ch.queue("work", exclusive=False, arguments=to_dead)
+    death = {"queue": "payouts", "exchange": "", "reason": "rejected", "count": 1, "time": 0}
 
     def returned(key, headers, is_parked=False):
         """Returns the warning of the job, and the lengths of the two queues."""
