@@ -397,7 +397,7 @@ def an_import_that_does_not_fit_is_refused():
             json.dump({"global_parameters": parameters}, file)
             file.flush()
             data = f"{site.mount.outside}/data"
-            said = run_tool("rabbitmqctl", "--data-dir", data, "import_definitions", file.name, code=65)
+            said = run_tool("rabbitmqctl", "--data-dir", data, "import_definitions", file.name, code=69)
         assert "the import does not fit on the disk" in said, said
 
 
