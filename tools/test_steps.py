@@ -17,8 +17,9 @@ SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, 
           "beyond": 3, "crash": 2, "management": 3, "page": 3, "clients": 3, "stomp": 3, "cluster": 3}
 # These suites mostly wait, so two of them run together even under a sanitizer.
 LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
-# These suites spend most of their time in starting tools, browsers and clients. CI runs them on the release build.
-ASAN_ONLY_IN_TORTURE = ("operate", "page", "clients")
+# These suites take too long under a sanitizer, so CI runs them on the release build. The first three mostly start
+# tools, browsers and clients. Their files in medium.list still run under ASan in CI.
+ASAN_ONLY_IN_TORTURE = ("operate", "page", "clients", "durable", "links")
 TSAN_SUITES = ("amqp091", "amqp10", "mqtt", "stomp", "streams", "links", "cluster")
 PROGRAMS = ("tokkimq tokkictl tokki-perf rabbitmqctl rabbitmqadmin "
             "rabbitmq-{server,diagnostics,plugins,queues,streams,upgrade}")
