@@ -24,7 +24,8 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
  * the broker has recorded since. These are the first entries, and the image of a dead letter has their number. It is 0
  * for every other image, and UINT32_MAX when all entries are meant. */
 uint32_t image_own_deaths(const struct message *message);
-/* The same for a bare image, but all entries of a moved message count, because a move forgets their number. */
+/* Returns how many x-death entries, from the first, are not suspected of coming from a client. That is all of them
+ * (UINT32_MAX) if a job or a migration has moved the message, because a move does not keep the broker's count. */
 uint32_t image_trusted_deaths(const uint8_t *image, uint16_t names_len);
 /* `message` must come straight from image_readdress or image_new. */
 void image_set_own_deaths(struct message *message, uint32_t count);

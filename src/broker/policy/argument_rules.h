@@ -50,7 +50,7 @@ struct argument_rule {
     unsigned policy_types; /* queues of other types pass over a policy that has it */
     unsigned asked_types;  /* queues that follow it when the policy is for their type alone */
     bool is_for_operators; /* operator policies may have it */
-    bool is_only_bound;    /* In those, the key only bounds what a queue has from elsewhere. */
+    bool is_only_bound;    /* In an operator policy, the key only caps a queue's own value. */
     bool policy_wins;      /* over the argument */
     bool highest_wins;     /* of the two numbers in a policy and an operator policy */
     const char *what;      /* its value in RabbitMQ's words: "... is not a valid message TTL" */

@@ -70,8 +70,8 @@ unsigned policy_types(struct str apply_to)
     return 0;
 }
 
-/* Without the types of queue that do not know one of its keys. A mere bound shuts none out, or they would lose the policy's
- * other limits. */
+/* Returns the types that a policy applies to, without the queue types that do not know one of its keys. A key that only caps
+ * a value excludes no type, because those queues would lose the operator policy's other limits. */
 static unsigned types_of(const struct policy_value *value, bool is_of_operator)
 {
     unsigned asked = policy_types(value->apply_to);

@@ -28,7 +28,7 @@ void settle_here(struct broker_shard *here, const struct ledger_run *run,
                  enum queue_settle_how how);
 /* The same, on whatever shard the queue is. */
 void settle_run(struct broker_shard *here, const struct ledger_run *run, enum queue_settle_how how);
-/* Has the end of the turn send the confirms that the session has. */
+/* Schedules the session's pending confirms to be sent at the end of this turn. */
 void session_offer_confirms(struct session *session);
 /* One of the queues of each of these publishes has taken it, or would not. */
 void session_answered(struct session *session, uint64_t first, uint64_t count, bool is_refused);

@@ -147,9 +147,9 @@ struct subscription {
     struct list peers;                 /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
-    uint64_t next_offset; /* It follows the last delivery of a stream on another node, or is 0. */
-    uint64_t reply_token; /* with is_reply: the secret in its address */
-    struct holding *holding;        /* remote/holdings.h; NULL: it has none */
+    uint64_t next_offset;    /* A remote stream is resumed at this offset; 0 before a delivery. */
+    uint64_t reply_token;    /* with is_reply: the secret in its address */
+    struct holding *holding; /* remote/holdings.h; NULL: it has none */
     struct offset_tracker *tracker; /* ops/offset_tracking.h; or NULL */
     _Atomic uint64_t *overhead;     /* its vhost's sum (limits/share_overhead.h), or NULL */
     uint64_t overhead_bytes;        /* what it has added to that sum */

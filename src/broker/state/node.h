@@ -147,7 +147,8 @@ struct node {
     _Atomic uint64_t homes_behind;
     _Atomic uint32_t alarms; /* enum alarm bits */
     _Atomic bool has_failed; /* the log: nothing is promised any more */
-    /* The definitions of the start may raise a limit or declare a dead-letter exchange, so retention, the end of histories and dead letters wait. */
+    /* load_definitions has not been imported yet. It may raise a limit or declare a dead-letter exchange, so stream
+     * retention, the trimming of histories and dead-lettering wait. */
     _Atomic bool awaits_definitions;
     _Atomic bool is_drained;       /* under maintenance: no clients */
     _Atomic bool is_about_to_stop; /* Requests that wait for others are to give up. */

@@ -103,7 +103,7 @@ bool peer_is_awaited(const struct node *node, uint32_t home);
 bool peer_named_is_heard(const struct node *node, struct str name);
 /* This node and those that it hears. Thread: any. */
 uint32_t peers_count_running(const struct node *node);
-/* Those that are down count too. Thread: any. */
+/* Returns the number of nodes in the cluster, including this one and those that are down. Thread: any. */
 uint32_t peers_count_members(const struct node *node);
 /* Thread: any. */
 bool peer_has_disk_alarm(const struct node *node, uint32_t home);

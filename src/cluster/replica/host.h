@@ -29,7 +29,7 @@ struct replica_peer {
     uint64_t answered_ms;      /* when this shard last answered a BEAT of it */
     uint64_t in_flight;        /* bytes that it was sent and has not acknowledged */
     uint64_t progress_ms;      /* when it last acknowledged some, or owed none */
-    uint32_t unanswered_beats; /* They were sent since its last ECHO came. */
+    uint32_t unanswered_beats; /* This many BEATs were sent since its last ECHO. */
     uint32_t better_echoes;    /* how many of its last answers said that it reaches more nodes */
     struct list waiting;       /* feeds that wait until `in_flight` falls */
     struct replica_window {

@@ -414,7 +414,8 @@ static void watch_auto_delete(struct leader *leader)
     }
 }
 
-/* The length limit applies again when the consumers' time to catch up is over, even if nothing else happens then. */
+/* A queue's length limit is suspended while its consumers catch up after a slow commit (consumer_wait.h). This dispatches the
+ * queue when that period ends, so that an idle queue is trimmed too. */
 static void watch_catch_up(struct replica *replica)
 {
     struct consumer_wait *wait = &replica->copy.wait;

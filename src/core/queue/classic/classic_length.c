@@ -211,8 +211,8 @@ bool classic_fits(struct queue *queue, const struct message *message)
     return !is_over(queue, 1, message->body_bytes);
 }
 
-/* Nothing trims such a queue, so it exceeds its limit only from a length that was within it. Otherwise each wait for
- * replication would add to the excess of the last one. */
+/* Returns whether a reject-publish queue accepts a message. A wait for replication lets it exceed its limit, but not after it
+ * has refused one. Nothing trims such a queue, so the excess of each wait would otherwise add to that of the last. */
 static bool takes_another(struct queue *queue, bool fits)
 {
     if (!queue->copy)

@@ -18,9 +18,11 @@
 #define EXPIRY_DELAY_MAX_MS 15000U
 /* Only a wait of at least this length is followed by a catch-up. */
 #define LONG_WAIT_MS 250U
-/* A queue takes publishes beyond its limit for so long while it does not serve. A silent replica is out of sync by then. */
+/* While replication stops all deliveries, a reject-publish queue accepts messages beyond its limit for this long. A silent
+ * replica is out of sync by then. This also caps the delay that a catch-up makes up for. */
 #define PAUSE_PATIENCE_MS 5000U
-/* The catch-up is so many times as long as the wait. That is enough for consumers which are busy for two thirds of their time. */
+/* Consumers get this multiple of a replication delay to clear its backlog. Twice the delay is enough for consumers that
+ * normally run at up to two thirds of their capacity. */
 #define CATCH_UP_FACTOR 2U
 
 /* Owner: the queue_copy that embeds it. All zero means that no consumer waits or catches up. */
@@ -36,7 +38,7 @@ struct consumer_wait {
     bool is_full;
 };
 
-/* Call this after each dispatch. */
+/* Records whether a consumer waits for replication, and whether all deliveries have stopped. Call it after each dispatch. */
 static inline void consumer_wait_note(struct consumer_wait *wait, bool is_waiting, bool is_paused,
                                       uint64_t now_ms)
 {
@@ -65,7 +67,7 @@ static inline void consumer_wait_note_commit(struct consumer_wait *wait, uint64_
     wait->next_ms = wait->until_ms + length_ms;
 }
 
-/* Expiry goes by the true time again, until the next wait begins. */
+/* Makes message TTLs follow the real clock again, until the next wait for replication begins. */
 static inline void consumer_wait_drop_delay(struct consumer_wait *wait)
 {
     wait->since_ms = 0;
@@ -77,13 +79,13 @@ static inline bool consumer_wait_is_catching_up(const struct consumer_wait *wait
     return now_ms < wait->until_ms;
 }
 
-/* Returns whether the queue has only just stopped serving, while a consumer has room. */
+/* Returns whether replication has stopped all deliveries for less than PAUSE_PATIENCE_MS, while a consumer has free prefetch. */
 static inline bool consumer_wait_is_short_pause(const struct consumer_wait *wait, uint64_t now_ms)
 {
     return wait->paused_ms != 0 && now_ms < wait->paused_ms + PAUSE_PATIENCE_MS;
 }
 
-/* Returns the time up to which messages have expired. */
+/* Returns the clock reading that message TTLs are compared with: `now_ms` minus the time that consumers have lost to replication. */
 static inline uint64_t consumer_wait_expiry_time(const struct consumer_wait *wait, uint64_t now_ms)
 {
     uint64_t delay_ms = wait->since_ms == 0 ? 0 : now_ms - wait->since_ms + 1;
