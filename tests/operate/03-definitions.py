@@ -231,9 +231,14 @@ def nothing_is_dropped_at_a_start_before_its_definitions_apply():
     def queue(name, **arguments):
         return {"name": name, "vhost": "/", "durable": True, "arguments": arguments}
 
-    def write(age):
+    def policy(name, definition):
+        return {"name": name, "vhost": "/", "pattern": f"^{name}$", "definition": definition}
+
+    def write(age, earlier_policies=0):
+        """The earlier policies delay that of the stream, so that retention would come first."""
+        earlier = [policy(f"other{number}", {"max-length": 1}) for number in range(earlier_policies)]
         return file_of({
-            "policies": [{"name": "age", "vhost": "/", "pattern": "^log$", "definition": {"max-age": age}}],
+            "policies": [*earlier, policy("log", {"max-age": age})],
             "exchanges": [{"name": "x", "vhost": "/", "type": "fanout", "durable": False}],
             "queues": [
                 queue("log", **{"x-queue-type": "stream", "x-stream-max-segment-size-bytes": 1000}),
@@ -257,7 +262,7 @@ def nothing_is_dropped_at_a_start_before_its_definitions_apply():
         eq(broker.halt(), [])
         if time.monotonic() - began > 1:
             skip("the stop took so long that the old policy may have applied")
-        write("7D")
+        write("7D", 3000)
         time.sleep(4)
         broker.start()
         ch = connect(port=broker.port).channel()
