@@ -215,17 +215,16 @@ void streams_set_start(struct subscription *subscription, uint64_t offset)
     subscription->arguments = writer_text(&w);
 }
 
-/* Links and the stream protocol's clients keep their own offsets. Without a delivery nobody knows where "next" was. A leader
- * that has cancelled the reader would do so again. */
+/* Links and the stream protocol's clients keep their own offsets. Without a delivery nobody knows where "next" was on
+ * another node. A leader that has cancelled the reader would do so again. */
 bool streams_can_resume(const struct subscription *subscription)
 {
     const struct session *session = subscription->session;
     struct queue_ref lost = subscription->queue;
     const struct queue_record *stream;
 
-    if (lost.type != QUEUE_STREAM || lost.shard != node_link_shard(session->broker->node) ||
-        subscription->next_offset == 0 || !session->connection || !session->connection->port ||
-        session->events->count_batched)
+    if (lost.type != QUEUE_STREAM || !subscription->has_next_offset || !session->connection ||
+        !session->connection->port || session->events->count_batched)
         return false;
     stream =
         view_find_queue(broker_view(session->broker, session->vhost), subscription->queue_name);

@@ -34,7 +34,7 @@ MUST_CHECK int streams_check_consumer(struct broker_shard *here, struct consume 
                                       struct str arguments);
 /* Changes the subscription's arguments, so that its next consumer begins at this offset. */
 void streams_set_start(struct subscription *subscription, uint64_t offset);
-/* Returns whether a reader that has lost its consumer on another node can go on at the leader, behind its last delivery. */
+/* Returns whether a reader that has lost its consumer at a replica, or at an earlier leader, can go on at the leader, behind its last delivery. */
 bool streams_can_resume(const struct subscription *subscription);
 /* Does a consumer with these arguments read `queue` though it does not lead? `queue` may be NULL. */
 bool streams_read_copy(struct broker_shard *here, struct queue *queue, struct str arguments);

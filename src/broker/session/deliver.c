@@ -13,6 +13,7 @@
 #include "core/queue/model/consumer.h"
 #include "core/queue/replica/copy.h"
 #include "core/stream/reader.h"
+#include "core/stream/requests.h"
 #include "broker/session/byte_window.h"
 
 #include <stdio.h>
@@ -68,14 +69,18 @@ static HOT void deliver_local(struct consumer *consumer, struct message *message
         session_deliver(consumer->owner.context, message, position);
 }
 
-static void tell_lost(struct subscription *subscription)
+static void tell_lost(struct subscription *subscription, uint64_t next_offset)
 {
+    if (subscription->queue.type == QUEUE_STREAM && next_offset != STREAM_NONE) {
+        subscription->next_offset = next_offset;
+        subscription->has_next_offset = true;
+    }
     subscription->session->broker->observer->consumer_lost(subscription);
 }
 
 static void cancelled_local(struct consumer *consumer)
 {
-    tell_lost(consumer->owner.context);
+    tell_lost(consumer->owner.context, consumer->next_offset);
 }
 
 static void ask_local(struct consumer *consumer)
@@ -117,7 +122,7 @@ static void deliver_remote(struct consumer *consumer, struct message *message, u
 
 static void cancelled_remote(struct consumer *consumer)
 {
-    mail_cancelled(broker_of(shard_current), &consumer->owner);
+    mail_cancelled(broker_of(shard_current), &consumer->owner, consumer->next_offset);
 }
 
 static void ask_remote(struct consumer *consumer)
@@ -168,8 +173,10 @@ void receive_delivery(struct subscription *subscription, struct message *message
         return;
     }
     if (UNLIKELY(subscription->queue.type == QUEUE_STREAM) &&
-        subscription->queue.shard == node_link_shard(subscription->session->broker->node))
+        subscription->queue.shard == node_link_shard(subscription->session->broker->node)) {
         (void)stream_read_offsets(message, &subscription->next_offset);
+        subscription->has_next_offset = subscription->next_offset > 0;
+    }
     /* Without acks the queue has forgotten it: until the channel ends the client gets it. */
     if (!is_closing && UNLIKELY(name.epoch != 0))
         deliver_named(subscription, message, position, name);
@@ -178,14 +185,15 @@ void receive_delivery(struct subscription *subscription, struct message *message
     places_refill(subscription);
 }
 
-void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generation, uint32_t id)
+void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generation, uint32_t id,
+                    uint64_t next_offset)
 {
     struct subscription *subscription = find_by_id(here, slot, generation, id);
 
     /* The client has cancelled it at the same time: that operation ends it. */
     if (!subscription || subscription->is_cancelling)
         return;
-    tell_lost(subscription);
+    tell_lost(subscription, next_offset);
 }
 
 void session_offer_confirms(struct session *session)

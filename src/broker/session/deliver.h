@@ -15,7 +15,7 @@ void receive_delivery(struct subscription *subscription, struct message *message
                       struct message_name name);
 /* A queue of another shard ended, and with it this consumer. */
 void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generation,
-                    uint32_t subscription);
+                    uint32_t subscription, uint64_t next_offset);
 /* Its consumer is the single active one now, or waits. The subscription is alive, as for a delivery. */
 void receive_activity(struct subscription *subscription, bool is_active);
 /* A direct reply; takes the message's reference, also when nobody waits for it. */

@@ -131,6 +131,7 @@ struct cancelled_mail {
     uint32_t session_slot;
     uint32_t session_generation;
     uint32_t subscription;
+    uint64_t next_offset;
 };
 
 struct reply_mail {
@@ -622,12 +623,14 @@ static void on_recall(struct broker_shard *broker, const struct credit_mail *mai
     mail_return(broker, &consumer->owner, window);
 }
 
-void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owner)
+void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owner,
+                    uint64_t next_offset)
 {
     struct cancelled_mail *mail = put(from, owner->shard, MAIL_CANCELLED);
     mail->session_slot = owner->session_slot;
     mail->session_generation = owner->session_generation;
     mail->subscription = owner->subscription_id;
+    mail->next_offset = next_offset;
 }
 
 void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_address *to,
@@ -757,7 +760,8 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
     }
     case MAIL_CANCELLED: {
         const struct cancelled_mail *mail = entry;
-        receive_cancel(broker, mail->session_slot, mail->session_generation, mail->subscription);
+        receive_cancel(broker, mail->session_slot, mail->session_generation, mail->subscription,
+                       mail->next_offset);
         return;
     }
     case MAIL_REPLY:

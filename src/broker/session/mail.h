@@ -46,7 +46,9 @@ void mail_ping_answer(struct broker_shard *from, uint16_t to, struct consumer_re
 void mail_ask(struct broker_shard *from, const struct consumer_owner *owner, bool is_awaited);
 void mail_return(struct broker_shard *from, const struct consumer_owner *owner, uint32_t places);
 void mail_activity(struct broker_shard *from, const struct consumer_owner *owner, bool is_active);
-void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owner);
+/* `next_offset` is that of a stream's reader, or STREAM_NONE. */
+void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owner,
+                    uint64_t next_offset);
 /* A direct reply to a session of another shard, or by the link shard of another node; takes the message's reference. */
 void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_address *to,
                 struct message *message);

@@ -133,6 +133,7 @@ struct subscription {
     bool is_moving;            /* it has no consumer, and looks for its queue's next leader ... */
     struct operation *cancel;  /* ... and this waits for the outcome; or NULL */
     bool is_reply;             /* direct reply-to: no queue behind it */
+    bool has_next_offset;      /* `next_offset` is known. */
     bool is_recalled;          /* what was lent is asked back */
     uint32_t lent;             /* deliveries that its queue, on another shard, may still send ... */
     uint32_t window;           /* ... and how many these may be */
@@ -147,7 +148,7 @@ struct subscription {
     struct list peers;                 /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
-    uint64_t next_offset;    /* A remote stream is resumed at this offset; 0 before a delivery. */
+    uint64_t next_offset;    /* A stream is resumed at this offset if its consumer is lost. */
     uint64_t reply_token;    /* with is_reply: the secret in its address */
     struct holding *holding; /* remote/holdings.h; NULL: it has none */
     struct offset_tracker *tracker; /* ops/offset_tracking.h; or NULL */

@@ -258,6 +258,8 @@ void replica_look(struct replica *replica)
         watch_proposal(replica);
     if (UNLIKELY(rescue_is_under_way(replica)))
         rescue_look(replica);
+    if (stream_of(replica->queue))
+        stream_copy_watch_readers(replica);
     if (replica->leader && replica->group.is_ending)
         ending_look(replica->leader);
     else if (replica->leader)

@@ -67,6 +67,10 @@ struct replica {
         bool is_noted;     /* this copy may have quarantined messages */
         uint64_t pause_ms; /* so long it leads before it hands over for them */
     } unreadable;
+    struct {
+        uint64_t position; /* A stream's copy that is out of sync has been committed this far ... */
+        uint64_t since_ms; /* ... since this time, which is 0 while no reader depends on it. */
+    } standstill;
     struct rescue *rescue; /* rescue.c; NULL: there is none */
     struct {
         uint64_t due_ms; /* when it asks to lead; 0: there is a leader */

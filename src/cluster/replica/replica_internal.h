@@ -498,6 +498,8 @@ void stream_copy_describe(struct replica *replica);
 /* False: the note does not fit this copy. */
 bool stream_copy_obey(struct stream_queue *stream, const struct replica_note *note,
                       const struct message *message);
+/* Sends the readers of a copy that does not catch up to the leader. Each look at a stream's replica calls this. */
+void stream_copy_watch_readers(struct replica *replica);
 void stream_copy_discard(struct stream_queue *stream);
 void stream_copy_claim(const struct stream_queue *stream, struct group_claim *claim);
 

@@ -17,6 +17,9 @@
 #define TRACKING_LANE 1U
 /* A feed waits this long before it retries a chunk that cannot be read. */
 #define UNREADABLE_MS 10000U
+/* Readers leave a copy that is out of sync and has got nothing for this long. A node that has only paused is faster. */
+#define STANDSTILL_MS 5000U
+#define STANDSTILL_LOOK_MS 1000U
 
 /* ---- the leader compares ---- */
 
@@ -220,6 +223,29 @@ bool stream_copy_obey(struct stream_queue *stream, const struct replica_note *no
     default:
         return false;
     }
+}
+
+/* The cause may be a disk alarm, a disk that hangs, or a chunk that the leader cannot read. Without a leader in reach the
+ * readers stay, because they would be cancelled elsewhere. */
+void stream_copy_watch_readers(struct replica *replica)
+{
+    struct stream_queue *stream = stream_of(replica->queue);
+    struct replica_host *host = replica->host;
+    uint64_t position = stream->tape.committed.position;
+
+    if (stream->queue.consumer_count == 0 || replica->group.leader == host->node ||
+        group_copy_of(&replica->group, host->node) != 0) {
+        replica->standstill.since_ms = 0;
+        return;
+    }
+    if (replica->standstill.since_ms == 0 || replica->standstill.position != position ||
+        replica_host_misses(host, replica->group.leader)) {
+        replica->standstill.position = position;
+        replica->standstill.since_ms = host_now(host);
+    } else if (host_now(host) >= replica->standstill.since_ms + STANDSTILL_MS) {
+        stream_evict_idle_readers(stream);
+    }
+    replica_look_in(replica, STANDSTILL_LOOK_MS);
 }
 
 void stream_copy_discard(struct stream_queue *stream)

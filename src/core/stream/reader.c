@@ -144,19 +144,37 @@ void stream_reader_begin(struct consumer *consumer, struct str arguments,
         consumer_ignore_max_prefetch(consumer);
 }
 
+static bool has_read_all(const struct stream_reader *reader)
+{
+    return reader->cursor.position >= reader->cursor.stream->tape.committed.position;
+}
+
 uint64_t stream_reader_available(const struct consumer *consumer)
 {
     const struct stream_reader *reader = consumer->reader;
     const struct tape_point *committed = &reader->cursor.stream->tape.committed;
     uint64_t next = MAX(reader->within.offset, reader->from_offset);
 
-    if (reader->group || reader->cursor.position >= committed->position)
+    if (reader->group || has_read_all(reader))
         return 0;
     return committed->offset > next ? committed->offset - next : 1;
 }
 
+/* The offset at a cursor is known only at the commit point, or once the reader has taken a record. */
+static uint64_t next_offset_of(const struct stream_reader *reader)
+{
+    if (reader->group)
+        return STREAM_NONE;
+    if (has_read_all(reader))
+        return MAX(reader->cursor.stream->tape.committed.offset, reader->from_offset);
+    if (reader->within.position == STREAM_NONE)
+        return STREAM_NONE;
+    return MAX(reader->within.offset, reader->from_offset);
+}
+
 void stream_reader_end(struct consumer *consumer)
 {
+    consumer->next_offset = next_offset_of(consumer->reader);
     if (consumer->reader->group)
         stream_group_leave(consumer->reader);
     consumer->reader->cursor.stream->unlisted_readers -= consumer->reader->is_unlisted;
@@ -166,4 +184,20 @@ void stream_reader_end(struct consumer *consumer)
     list_remove(&consumer->reader->paused);
     mem_free(consumer->reader);
     consumer->reader = NULL;
+}
+
+/* The readers are gathered first, because a session that is told may cancel its other consumers. */
+void stream_evict_idle_readers(struct stream_queue *stream)
+{
+    struct list idle;
+
+    list_init(&idle);
+    LIST_FOR_EACH_SAFE (link, &stream->queue.consumers) {
+        if (!has_read_all(CONTAINER_OF(link, struct consumer, link)->reader))
+            continue;
+        list_remove(link);
+        list_push_back(&idle, link);
+    }
+    while (!list_is_empty(&idle))
+        consumer_evict(CONTAINER_OF(idle.next, struct consumer, link));
 }

@@ -26,7 +26,7 @@ uint64_t stream_reader_available(const struct consumer *consumer);
 /* Returns the offset of a delivered message, and sets `*end` behind it. The position of a delivery from another node is not its
  * offset, so the headers are read. */
 uint64_t stream_read_offsets(const struct message *message, uint64_t *end);
-/* The consumer leaves its stream. */
+/* The consumer leaves its stream. This sets its `next_offset`, to STREAM_NONE if that is not known. */
 void stream_reader_end(struct consumer *consumer);
 
 #endif

@@ -81,4 +81,7 @@ void stream_commit_to(struct stream_queue *stream, uint64_t position);
 void stream_cut(struct stream_queue *stream, uint64_t position);
 /* Drop all chunks and files, and cancel all consumers. The next chunk has `position`. */
 void stream_reset(struct stream_queue *stream, uint64_t position);
+/* Cancels the consumers that have read all that is committed here. */
+void stream_evict_idle_readers(struct stream_queue *stream);
+
 #endif

@@ -11,6 +11,7 @@
 #include "broker/session/overflow.h"
 #include "broker/state/peer_versions.h"
 #include "broker/state/usage.h"
+#include "core/stream/requests.h"
 #include "io/tls.h"
 #include "io/dial.h"
 #include "proto/peer/transactions.h"
@@ -51,7 +52,7 @@ static void cancel_consumers(struct peer_client *client)
         struct far_consumer *consumer = slot_table_get(&links->consumers, i);
         if (!consumer || consumer->client != client)
             continue;
-        mail_cancelled(links->here, &consumer->owner);
+        mail_cancelled(links->here, &consumer->owner, STREAM_NONE);
         far_consumer_free(links, i);
     }
 }
@@ -187,7 +188,7 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
     } else if (type == PEER_ACTIVITY) {
         mail_activity(links->here, &consumer->owner, note.count != 0);
     } else if (type == PEER_CANCELLED) {
-        mail_cancelled(links->here, &consumer->owner);
+        mail_cancelled(links->here, &consumer->owner, STREAM_NONE);
         far_consumer_free(links, note.consumer);
     } else {
         return LINK_BROKEN;

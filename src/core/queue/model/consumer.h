@@ -90,8 +90,9 @@ struct consumer {
     uint32_t unanswered_steps;
     struct window_member *window_member;
     struct stream_reader *reader; /* of a stream (core/stream/reader.h); else NULL */
-    struct queue *left;           /* where it is `leaving` */
-    uint64_t since_ms;            /* when it came, or last became or ceased to be the active one */
+    uint64_t next_offset; /* stream_reader_end leaves here where that reader would have gone on. */
+    struct queue *left;   /* where it is `leaving` */
+    uint64_t since_ms;    /* when it came, or last became or ceased to be the active one */
     /* consumed.h: */
     uint64_t finished; /* deliveries that are settled, or needed no acknowledgement */
     uint64_t acked;
