@@ -63,6 +63,7 @@ sources += files(
   'model/capacity.c',
   'model/consumed.c',
   'model/consumer.c',
+  'model/output_wait.c',
   'model/host.c',
   'model/queue.c',
   'model/shared_numbers.c',

@@ -289,11 +289,13 @@ HOT void classic_dispatch(struct queue *queue)
         return;
     if (LIKELY(queue->is_plain)) {
         (void)dispatch_lane(&classic->first_lane);
-        return;
+    } else {
+        dispatch_by_rules(classic);
+        if (queue->copy)
+            note_consumer_wait(queue, classic_waits_for_copies(queue));
     }
-    dispatch_by_rules(classic);
-    if (queue->copy)
-        note_consumer_wait(queue, classic_waits_for_copies(queue));
+    if (UNLIKELY(queue->output_wait.expiry_ms != 0))
+        output_wait_note_dispatch(queue);
 }
 
 /* A message with TTL 0 is delivered at once or not at all (RabbitMQ, TTL guide). */
@@ -424,7 +426,7 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
     set_expiry(lane, &message);
     if (is_expired(lane, &message) && deliver_at_once(lane, &message, &lsn))
         return lsn;
-    /* That attempt may have found that a consumer waits for replication, and then the message waits with it. */
+    /* That attempt may have found that a consumer waits for replication or its output, and then the message waits with it. */
     if (!is_expired(lane, &message)) {
         if (lane->queue->copy && message.expires_ms != 0)
             note_consumer_wait(lane->queue, true);

@@ -182,7 +182,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         queue_serves(queue))
         measure_excess(classic);
     if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
-        !queue_serves(queue) || is_held_up(queue))
+        !queue_serves(queue) || is_held_up(queue) || output_wait_spares(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);

@@ -78,13 +78,18 @@ static inline void take_first(struct lane *lane, uint64_t position, const struct
 }
 
 /* Returns the time up to which messages have expired. That time stands still while a consumer waits only for replication,
- * because without replicas it would have its messages already. RabbitMQ's quorum queues do not count that wait either. */
+ * because without replicas it would have its messages already. RabbitMQ's quorum queues do not count that wait either.
+ * It also stands still during an output_wait. */
 static inline uint64_t lane_expiry_time(const struct lane *lane)
 {
     const struct queue_copy *copy = lane->queue->copy;
+    uint64_t stopped_ms = lane->queue->output_wait.expiry_ms;
     uint64_t now_ms = lane->host->shard->now_ms;
+    uint64_t time_ms = LIKELY(!copy) ? now_ms : consumer_wait_expiry_time(&copy->wait, now_ms);
 
-    return LIKELY(!copy) ? now_ms : consumer_wait_expiry_time(&copy->wait, now_ms);
+    if (UNLIKELY(stopped_ms != 0) && output_wait_spares(lane->queue))
+        return MIN(time_ms, stopped_ms);
+    return time_ms;
 }
 
 static inline bool is_expired(const struct lane *lane, const struct message *message)

@@ -46,11 +46,22 @@ static void insert_in_order(struct list *list, struct consumer *consumer)
     list_insert_before(at->next, &consumer->link);
 }
 
+static bool has_free_prefetch(const struct consumer *consumer)
+{
+    return consumer->prefetch == 0 || consumer->unacked < consumer->prefetch;
+}
+
+static bool waits_for_output(const struct consumer *consumer)
+{
+    const unsigned output = GATE_OUTPUT_FULL | GATE_IN_TRANSIT;
+
+    return *consumer->gate != 0 && (*consumer->gate & ~output) == 0 && has_free_prefetch(consumer);
+}
+
 /* Would it take a message if its session had a place for it? */
 static bool has_room(const struct consumer *consumer)
 {
-    return (*consumer->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0 &&
-           (consumer->prefetch == 0 || consumer->unacked < consumer->prefetch);
+    return (*consumer->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0 && has_free_prefetch(consumer);
 }
 
 static void ask_for_a_place(struct consumer *consumer)
@@ -67,6 +78,8 @@ void consumer_block(struct consumer *consumer)
     list_push_back(&consumer->queue->blocked, &consumer->link);
     consumer->is_blocked = true;
     consumer->is_awaited = false;
+    if (UNLIKELY(waits_for_output(consumer)))
+        output_wait_begin(consumer->queue);
     ask_for_a_place(consumer);
 }
 
@@ -167,10 +180,11 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
     queue_mark_dirty(queue);
 }
 
-/* A consumer that may get messages only from now on has not waited for their replication, so those whose TTL has passed
- * meanwhile must expire (lane_expiry_time). */
-static void end_replication_wait(struct queue *queue)
+/* A consumer that may get messages only from now on has waited neither for their replication nor for its output, so those
+ * whose TTL has passed meanwhile must expire (lane_expiry_time). */
+static void end_waits(struct queue *queue)
 {
+    output_wait_end(queue);
     if (queue->copy)
         consumer_wait_drop_delay(&queue->copy->wait);
 }
@@ -238,7 +252,7 @@ static void activate(struct queue *queue, struct consumer *consumer)
 {
     consumer->is_waiting = false;
     consumer->since_ms = queue->host->shard->now_ms;
-    end_replication_wait(queue);
+    end_waits(queue);
     make_ready(queue, consumer);
     tell_activity(consumer);
 }
@@ -442,7 +456,7 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     if (queue->consumer_count == 0 || consumer->priority < queue->lowest_priority)
         queue->lowest_priority = consumer->priority;
     if (!is_single)
-        end_replication_wait(queue);
+        end_waits(queue);
     change_count(queue, 1);
     queue->abandoned_ms = 0;
     if (queue->scheduler)

@@ -139,6 +139,7 @@ struct queue *queue_new(struct queue_host *host, struct queue_ref ref, struct st
     list_init(&queue->changed);
     list_init(&queue->exclusive);
     timer_init(&queue->idle_timer, on_idle);
+    output_wait_init(queue);
     if (ref.type == QUEUE_STREAM)
         queue_commit_alone(queue); /* its chunks are staged only at the next dispatch */
     return queue;
@@ -234,6 +235,7 @@ void queue_free(struct queue *queue)
     free_commits(queue);
     free_effective(&queue->settings.effective);
     timer_stop(timers, &queue->idle_timer);
+    output_wait_end(queue);
     list_remove(&queue->dirty);
     list_remove(&queue->changed);
     history_free(queue->history);

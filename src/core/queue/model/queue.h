@@ -9,6 +9,7 @@
 #include "core/queue/index/entries.h"
 #include "core/queue/model/capacity.h"
 #include "core/queue/model/host.h"
+#include "core/queue/model/output_wait.h"
 #include "core/stage.h"
 #include "io/timer.h"
 
@@ -270,6 +271,7 @@ struct queue {
     uint64_t abandoned_ms;    /* when its last consumer went; 0: it has some, or never had */
     uint64_t spared_until_ms; /* see queue_await_lost_consumer */
     struct capacity capacity;
+    struct output_wait output_wait;
     uint64_t
         copy_id; /* random: tells this copy from an earlier one on the same node; 0: none yet */
     struct queue_scheduler
