@@ -9,7 +9,7 @@ import threading
 from types import SimpleNamespace
 from urllib.parse import quote
 
-from harness import TARGET, TOKKI, check, eq, main, until
+from harness import TARGET, TOKKI, check, eq, main, only, until
 from links import Site, ctl, numbers
 from moving import Move, named, start_remote, start_with_plugins
 
@@ -451,6 +451,30 @@ def a_full_import_names_whom_it_replaces_and_undoes_no_revocation():
         assert "policies were deleted at the new broker, and are imported again" in ctl(own, *words)
         definitions["policies"] = []
         assert "policies were deleted at the old broker" in ctl(own, *words, "--no-definitions")
+
+
+@only("tokkimq")
+def what_was_revoked_since_the_move_in_is_named_on_the_way_back():
+    def warned(command, part, words):
+        report = json.loads(ctl(own, command, *address, "--dry-run", "--formatter", "json", code=1))
+        return named(report, part, words)
+
+    with start_with_plugins() as own, start_with_plugins() as other:
+        here, there = Site(own).api, Site(other).api
+        for user in "mover", "fired", "narrowed", "kept":
+            there.put(f"/users/{user}", {"password": "p", "tags": "administrator,impersonator"})
+            there.put(f"/permissions/%2F/{user}", dict.fromkeys(("configure", "write", "read"), ".*"))
+        address = f"amqp://mover:p@127.0.0.1:{other.port}", "--management", f"http://127.0.0.1:{other.http_port()}"
+        ctl(own, "import-from", *address, "--no-messages")
+        there.put("/users/never-moved", {"password": "p", "tags": ""})
+        for path in "/users/fired", "/permissions/%2F/narrowed":
+            here.delete(path)
+        here.put("/users/mover", {"password": "new", "tags": "administrator"})
+        revoked = ["fired", "fired", "narrowed"]
+        for _ in "the first export", "a later one":
+            eq(warned("export-to", "changes", "the new one still has them"), revoked)
+            ctl(own, "export-to", *address)
+        eq(warned("import-from", "replaced", "are imported again"), revoked)
 
 
 @check

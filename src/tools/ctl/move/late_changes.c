@@ -241,6 +241,15 @@ static json_int_t recorded_fate(const struct comparison *self, const json_t *obj
         self->move, self->kind->list, json_string_in(object, "vhost"), identity_of(self, object)));
 }
 
+/* Returns true if both brokers had this user or permission after the last move in the other direction. */
+static bool was_shared_before_turn(const struct comparison *self, const json_t *object)
+{
+    const json_t *fate = record_get_opposite(
+        self->move, self->kind->list, json_string_in(object, "vhost"), identity_of(self, object));
+
+    return self->kind->grants_access && json_integer_value(fate) == FATE_PRESENT;
+}
+
 static enum fate judge_absent(const struct comparison *self, const json_t *object)
 {
     json_int_t recorded = recorded_fate(self, object);
@@ -399,13 +408,16 @@ static void report_stale_settings(struct move *move, const json_t *target)
     for (self.kind = kinds; self.kind < kinds + REPLACEABLE_KINDS; self.kind++) {
         if (!self.kind->content)
             continue;
-        index_objects(&self, move->survey.definitions);
+        index_objects(&self, move->survey.unfiltered);
         FOR_EACH_OBJECT (object, json_object_get(target, self.kind->list)) {
             json_t *named;
 
             if (json_object_get(self.present, identity_of(&self, object)) ||
-                recorded_fate(&self, object) != FATE_PRESENT)
+                (recorded_fate(&self, object) != FATE_PRESENT &&
+                 !was_shared_before_turn(&self, object)))
                 continue;
+            record_fate(&self, object,
+                        FATE_PRESENT); /* The other command's record ends with this run. */
             named = as_named(&self, object);
             report_warn(&move->report, PART_CHANGES, named,
                         "These %s were deleted at the old broker, but the new one still has them. "
@@ -474,7 +486,8 @@ static bool sort_replacement(void *context, json_t *object)
         report_note(report, PART_REPLACED, named,
                     "These %s of the new broker are replaced by those of the old one",
                     self->kind->list);
-    else if (!twin && recorded_fate(self, object) != FATE_MISSING)
+    else if (!twin &&
+             (recorded_fate(self, object) != FATE_MISSING || was_shared_before_turn(self, object)))
         report_note(report, PART_REPLACED, named,
                     "These %s were deleted at the new broker, and are imported again",
                     self->kind->list);

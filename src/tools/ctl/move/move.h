@@ -34,7 +34,9 @@ struct survey {
         has_amqp10_client; /* False proves nothing, since a client may be away or not listed yet. */
     bool samples_backlogs; /* Shovels search the whole backlog of a classic queue for AMQP 1.0. */
 
-    json_t *target_queues;  /* an index (objects.h) */
+    json_t *target_queues; /* an index (objects.h) */
+    json_t *
+        unfiltered; /* These are the lists of `definitions` before topology_prepare has left anything out. */
     json_t *missing;        /* the definitions that the target lacks (late_changes.h) */
     json_t *deleted_queues; /* an index of those that the target has deleted */
     json_t *target_vhosts;

@@ -69,6 +69,7 @@ int record_load(struct move *move)
     json_t *value;
 
     record->page_of_key = json_object();
+    record->opposite = json_object();
     record->last_page_of_vhost = json_object();
     record->pages = node->overview ? side_call(node, "GET", PARAMETERS "?move_record=true", NULL)
                                    : json_array();
@@ -76,8 +77,10 @@ int record_load(struct move *move)
         return side_complain(node, "read the record of earlier runs from");
     objects_filter(record->pages, is_in_scope, move);
     FOR_EACH_OBJECT (page, record->pages) {
-        if (!is_of_this_command(move, page))
+        if (!is_of_this_command(move, page)) {
+            json_object_update(record->opposite, entries_of(page));
             continue;
+        }
         json_object_foreach(entries_of(page), key, value)
         {
             json_object_set(record->page_of_key, key, page);
@@ -125,6 +128,7 @@ void record_fini(struct move_record *record)
 {
     json_decref(record->pages);
     json_decref(record->page_of_key);
+    json_decref(record->opposite);
     json_decref(record->last_page_of_vhost);
 }
 
@@ -135,6 +139,12 @@ const json_t *record_get(const struct move *move, const char *kind, const char *
 
     return json_object_get(entries_of(json_object_get(move->record.page_of_key, key.text)),
                            key.text);
+}
+
+const json_t *record_get_opposite(const struct move *move, const char *kind, const char *vhost,
+                                  const char *name)
+{
+    return json_object_get(move->record.opposite, key_of(kind, vhost, name).text);
 }
 
 /* A new page is named after its first entry. */

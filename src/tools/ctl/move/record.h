@@ -13,6 +13,7 @@ struct move;
 struct move_record {
     json_t *pages; /* of both commands; each is a global parameter */
     json_t *page_of_key;
+    json_t *opposite; /* These are the other command's entries, by their keys. */
     json_t *last_page_of_vhost;
 };
 
@@ -26,6 +27,9 @@ void record_fini(struct move_record *record);
 /* `vhost` is "" for what belongs to no vhost. The result is borrowed, or NULL. */
 const json_t *record_get(const struct move *move, const char *kind, const char *vhost,
                          const char *name);
+/* This is record_get for what the other command has recorded. */
+const json_t *record_get_opposite(const struct move *move, const char *kind, const char *vhost,
+                                  const char *name);
 /* Takes `value`, which must stay below 70 KB, and about as large as the one that it replaces. */
 void record_set(struct move *move, const char *kind, const char *vhost, const char *name,
                 json_t *value);

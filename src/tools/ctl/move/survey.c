@@ -267,11 +267,11 @@ int survey_take(struct move *move)
 
 void survey_fini(struct survey *survey)
 {
-    json_t *all[] = {survey->definitions,   survey->links,         survey->queues,
-                     survey->bindings,      survey->connections,   survey->consumers,
-                     survey->target_queues, survey->target_vhosts, survey->target_settings,
-                     survey->shovels,       survey->user,          survey->missing,
-                     survey->deleted_queues};
+    json_t *all[] = {survey->definitions,    survey->links,         survey->queues,
+                     survey->bindings,       survey->connections,   survey->consumers,
+                     survey->target_queues,  survey->target_vhosts, survey->target_settings,
+                     survey->shovels,        survey->user,          survey->missing,
+                     survey->deleted_queues, survey->unfiltered};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         json_decref(all[i]);

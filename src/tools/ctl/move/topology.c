@@ -213,11 +213,23 @@ static void spare_own_logins(struct move *move)
     json_decref(identity);
 }
 
+/* The copies share their objects with the originals. */
+static json_t *copy_lists(json_t *definitions)
+{
+    json_t *copy = json_object();
+    const char *name;
+    json_t *list;
+
+    json_object_foreach(definitions, name, list) json_object_set_new(copy, name, json_copy(list));
+    return copy;
+}
+
 void topology_prepare(struct move *move)
 {
     struct queue_choice choice = {move, objects_index(move->survey.queues)};
     struct ends ends;
 
+    move->survey.unfiltered = copy_lists(move->survey.definitions);
     objects_filter(move_defined(move, "queues"), is_lasting_queue, &choice);
     json_decref(choice.listed);
     objects_filter(move_defined(move, "exchanges"), is_of_applications, NULL);
