@@ -281,12 +281,19 @@ static void note_consumer_wait(struct queue *queue, bool is_replicating)
     consumer_wait_note(&queue->copy->wait, is_waiting, is_paused, queue->host->shard->now_ms);
 }
 
+static inline void review_output_wait(struct queue *queue)
+{
+    if (UNLIKELY(queue->output_wait.expiry_ms != 0))
+        output_wait_review(queue);
+}
+
 HOT void classic_dispatch(struct queue *queue)
 {
     struct classic_queue *classic = classic_of(queue);
 
     if (UNLIKELY(queue->state != QUEUE_LIVE))
         return;
+    review_output_wait(queue);
     if (LIKELY(queue->is_plain)) {
         (void)dispatch_lane(&classic->first_lane);
     } else {
@@ -294,8 +301,7 @@ HOT void classic_dispatch(struct queue *queue)
         if (queue->copy)
             note_consumer_wait(queue, classic_waits_for_copies(queue));
     }
-    if (UNLIKELY(queue->output_wait.expiry_ms != 0))
-        output_wait_note_dispatch(queue);
+    review_output_wait(queue);
 }
 
 /* A message with TTL 0 is delivered at once or not at all (RabbitMQ, TTL guide). */
@@ -609,6 +615,13 @@ void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct me
     lane->host->messages--;
 }
 
+/* Returns true if the message has outlived its TTL only for the sake of a consumer whose output is full. */
+static bool is_kept_for_output(const struct lane *lane, const struct message *message)
+{
+    return UNLIKELY(message->expires_ms != 0) && message->expires_ms <= lane->host->shard->now_ms &&
+           output_wait_stops_expiry(lane->queue);
+}
+
 static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct message *out,
                                     uint64_t *position)
 {
@@ -625,6 +638,8 @@ static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct messa
         lane_load_message(lane, first, true);
         return QUEUE_GOT_LATER;
     }
+    if (is_kept_for_output(lane, entry))
+        return QUEUE_GOT_NONE;
     if (classic_of(lane->queue)->has_weights)
         weighted_count(classic_of(lane->queue), lane, first);
     take_first(lane, first, entry);

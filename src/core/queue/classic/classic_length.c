@@ -68,6 +68,8 @@ static bool must_drop(struct queue *queue)
     uint64_t surplus = beyond(beyond(counts.ready_bytes, effective->max_bytes),
                               classic->excess.bytes + classic->replaced.bytes);
 
+    if (output_wait_fits(queue, 0, 0))
+        return false;
     return beyond(counts.ready + counts.delayed, effective->max_length) >
                classic->excess.messages + classic->replaced.messages ||
            (surplus > 0 && !queue_request_sizes(queue));
@@ -182,7 +184,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         queue_serves(queue))
         measure_excess(classic);
     if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
-        !queue_serves(queue) || is_held_up(queue) || output_wait_spares(queue))
+        !queue_serves(queue) || is_held_up(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
@@ -221,6 +223,13 @@ static bool takes_another(struct queue *queue, bool fits)
     return !queue->copy->wait.is_full;
 }
 
+static bool fits_after_output_wait(struct queue *queue, const struct message *message)
+{
+    struct queue_counts counts = queue_count(queue);
+
+    return output_wait_fits(queue, counted_dead(queue, &counts) + 1, message->body_bytes);
+}
+
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
@@ -237,7 +246,8 @@ bool classic_has_room(struct lane *lane, const struct message *message)
     if (classic_fits(queue, message))
         return takes_another(queue, true);
     dispatch_now(queue);
-    return takes_another(queue, classic_fits(queue, message));
+    return takes_another(queue,
+                         classic_fits(queue, message) || fits_after_output_wait(queue, message));
 }
 
 /* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */

@@ -87,7 +87,7 @@ static inline uint64_t lane_expiry_time(const struct lane *lane)
     uint64_t now_ms = lane->host->shard->now_ms;
     uint64_t time_ms = LIKELY(!copy) ? now_ms : consumer_wait_expiry_time(&copy->wait, now_ms);
 
-    if (UNLIKELY(stopped_ms != 0) && output_wait_spares(lane->queue))
+    if (UNLIKELY(stopped_ms != 0) && output_wait_stops_expiry(lane->queue))
         return MIN(time_ms, stopped_ms);
     return time_ms;
 }

@@ -10,6 +10,8 @@
 
 /* A longer queue does not wait for a consumer's turn: it still has messages when that consumer has got its place. */
 #define STRICT_TURNS_READY_MAX 64U
+/* Each dispatch of an output_wait looks at the free prefetch of at most this many blocked and ready consumers. */
+#define ROOM_SEARCH_MAX 64U
 
 /* ---- handles ---- */
 
@@ -51,11 +53,32 @@ static bool has_free_prefetch(const struct consumer *consumer)
     return consumer->prefetch == 0 || consumer->unacked < consumer->prefetch;
 }
 
-static bool waits_for_output(const struct consumer *consumer)
+/* Returns how many messages it would take if its output were empty. */
+static uint32_t room_behind_output(const struct consumer *consumer)
 {
     const unsigned output = GATE_OUTPUT_FULL | GATE_IN_TRANSIT;
 
-    return *consumer->gate != 0 && (*consumer->gate & ~output) == 0 && has_free_prefetch(consumer);
+    if ((*consumer->gate & ~output) != 0 || !has_free_prefetch(consumer) || consumer->is_yielding)
+        return 0;
+    return consumer->prefetch == 0 ? UINT32_MAX : consumer->prefetch - consumer->unacked;
+}
+
+/* The last consumers of a list have had their turn most recently. */
+static uint64_t sum_room(const struct list *list)
+{
+    const struct list *link = list->prev;
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < ROOM_SEARCH_MAX && link != list; i++, link = link->prev)
+        sum += room_behind_output(CONTAINER_OF(link, struct consumer, link));
+    return sum;
+}
+
+uint32_t consumers_room_behind_output(const struct queue *queue, uint32_t most)
+{
+    uint64_t room = sum_room(&queue->blocked) + sum_room(&queue->consumers);
+
+    return (uint32_t)MIN(room, (uint64_t)most);
 }
 
 /* Would it take a message if its session had a place for it? */
@@ -78,7 +101,7 @@ void consumer_block(struct consumer *consumer)
     list_push_back(&consumer->queue->blocked, &consumer->link);
     consumer->is_blocked = true;
     consumer->is_awaited = false;
-    if (UNLIKELY(waits_for_output(consumer)))
+    if (UNLIKELY(*consumer->gate != 0) && room_behind_output(consumer) > 0)
         output_wait_begin(consumer->queue);
     ask_for_a_place(consumer);
 }
@@ -180,11 +203,10 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
     queue_mark_dirty(queue);
 }
 
-/* A consumer that may get messages only from now on has waited neither for their replication nor for its output, so those
- * whose TTL has passed meanwhile must expire (lane_expiry_time). */
-static void end_waits(struct queue *queue)
+/* A consumer that may get messages only from now on has not waited for their replication, so those whose TTL has passed
+ * meanwhile must expire (lane_expiry_time). */
+static void end_replication_wait(struct queue *queue)
 {
-    output_wait_end(queue);
     if (queue->copy)
         consumer_wait_drop_delay(&queue->copy->wait);
 }
@@ -252,7 +274,7 @@ static void activate(struct queue *queue, struct consumer *consumer)
 {
     consumer->is_waiting = false;
     consumer->since_ms = queue->host->shard->now_ms;
-    end_waits(queue);
+    end_replication_wait(queue);
     make_ready(queue, consumer);
     tell_activity(consumer);
 }
@@ -456,7 +478,7 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     if (queue->consumer_count == 0 || consumer->priority < queue->lowest_priority)
         queue->lowest_priority = consumer->priority;
     if (!is_single)
-        end_waits(queue);
+        end_replication_wait(queue);
     change_count(queue, 1);
     queue->abandoned_ms = 0;
     if (queue->scheduler)

@@ -2,23 +2,32 @@
 /* A queue spares a short backlog while its consumer's output is full. */
 #include "core/queue/model/output_wait.h"
 
+#include "core/queue/model/consumer.h"
 #include "core/queue/model/copy_events.h"
 #include "core/queue/model/queue.h"
 
 #define WAIT_MS 2000U
-/* The backlog may exceed the queue's limits by this much. Where the queue has no limit, it may be this large. */
-#define SPARED_MESSAGES 200U
-#define SPARED_BYTES (64U * 1024U * 1024U)
+#define SPARED_MESSAGES_MAX 200U
+/* Nothing is spared of a backlog that exceeds its limit of bytes by this much, or is this large without one. */
+#define SPARED_BYTES_MAX (64U * 1024U * 1024U)
 
 /* The dispatch trims a queue that gets no further message. */
 static void on_timer(struct timer *timer)
 {
-    queue_mark_dirty(CONTAINER_OF(timer, struct queue, output_wait.timer));
+    struct queue *queue = CONTAINER_OF(timer, struct queue, output_wait.timer);
+
+    queue->output_wait.room = 0;
+    queue_mark_dirty(queue);
 }
 
 void output_wait_init(struct queue *queue)
 {
     timer_init(&queue->output_wait.timer, on_timer);
+}
+
+void output_wait_fini(struct queue *queue)
+{
+    timer_stop(&queue->host->shard->timers, &queue->output_wait.timer);
 }
 
 void output_wait_begin(struct queue *queue)
@@ -33,20 +42,21 @@ void output_wait_begin(struct queue *queue)
     if (queue->copy)
         wait->expiry_ms =
             MIN(wait->expiry_ms, consumer_wait_expiry_time(&queue->copy->wait, shard->now_ms));
+    wait->room = consumers_room_behind_output(queue, SPARED_MESSAGES_MAX);
     timer_start(&shard->timers, &wait->timer, shard->now_ms + WAIT_MS);
 }
 
-void output_wait_end(struct queue *queue)
+void output_wait_review(struct queue *queue)
 {
-    timer_stop(&queue->host->shard->timers, &queue->output_wait.timer);
-}
+    struct output_wait *wait = &queue->output_wait;
 
-void output_wait_note_dispatch(struct queue *queue)
-{
-    if (queue_count(queue).ready > 0)
-        return;
-    output_wait_end(queue);
-    queue->output_wait.expiry_ms = 0;
+    if (queue_count(queue).ready == 0) {
+        timer_stop(&queue->host->shard->timers, &wait->timer);
+        wait->expiry_ms = 0;
+        wait->room = 0;
+    } else if (timer_is_running(&wait->timer)) {
+        wait->room = consumers_room_behind_output(queue, SPARED_MESSAGES_MAX);
+    }
 }
 
 static bool is_within(uint64_t amount, uint64_t limit, uint64_t more)
@@ -54,14 +64,29 @@ static bool is_within(uint64_t amount, uint64_t limit, uint64_t more)
     return amount <= more || (limit != QUEUE_NO_LIMIT && amount - more <= limit);
 }
 
-bool output_wait_spares(const struct queue *queue)
+bool output_wait_stops_expiry(const struct queue *queue)
+{
+    struct queue_counts counts;
+
+    if (queue->output_wait.room == 0 || queue->consumer_count == 0)
+        return false;
+    counts = queue_count(queue);
+    return counts.ready <= queue->output_wait.room && counts.ready_bytes <= SPARED_BYTES_MAX;
+}
+
+/* The size of what the consumers will take is not known, so beyond a limit of bytes they must have room for everything. */
+bool output_wait_fits(const struct queue *queue, uint64_t more, uint64_t more_bytes)
 {
     const struct queue_effective *effective = &queue->settings.effective;
     struct queue_counts counts;
+    uint64_t bytes;
 
-    if (!timer_is_running(&queue->output_wait.timer) || queue->consumer_count == 0)
+    if (LIKELY(queue->output_wait.room == 0) || queue->consumer_count == 0)
         return false;
     counts = queue_count(queue);
-    return is_within(counts.ready, effective->max_length, SPARED_MESSAGES) &&
-           is_within(counts.ready_bytes, effective->max_bytes, SPARED_BYTES);
+    bytes = counts.ready_bytes + more_bytes;
+    return is_within(counts.ready + counts.delayed + more,
+                     bytes > effective->max_bytes ? 0 : effective->max_length,
+                     queue->output_wait.room) &&
+           is_within(bytes, effective->max_bytes, SPARED_BYTES_MAX);
 }

@@ -235,7 +235,7 @@ void queue_free(struct queue *queue)
     free_commits(queue);
     free_effective(&queue->settings.effective);
     timer_stop(timers, &queue->idle_timer);
-    output_wait_end(queue);
+    output_wait_fini(queue);
     list_remove(&queue->dirty);
     list_remove(&queue->changed);
     history_free(queue->history);
