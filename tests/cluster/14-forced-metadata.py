@@ -2,6 +2,7 @@
 # timeout: 240
 # Waiting nodes name the node that stopped last.
 # force_boot takes the newest metadata that it reaches, and the messages and definitions that it lacks are saved.
+import http.client
 import json
 from pathlib import Path
 
@@ -76,6 +77,14 @@ def waiting_nodes_name_the_one_that_stopped_last():
     said = a.ctl("status", "--timeout", "1", code=75)
     warning, error = said.split("Error:")
     assert f"waits for {c.name};" in warning and f"waits for {c.name};" in error, said
+
+
+@check
+def a_waiting_node_tells_its_monitoring_that_it_is_not_ready():
+    connection = http.client.HTTPConnection("127.0.0.1", a.http_port(), timeout=30)
+    connection.request("GET", "/api/health/checks/ready-to-serve-clients")
+    answer = connection.getresponse()
+    eq((answer.status, b"still starting" in answer.read()), (503, True))
 
 
 @check

@@ -7,10 +7,12 @@
 
 /* A start reads what the data directory holds, which is a matter of seconds. */
 #define START_WAIT_S 60
+/* A start that takes longer probably waits for other nodes, and its monitoring must learn that it is not ready. */
+#define PROBE_WAIT_S 10
 
 void node_gate_init(struct node_gate *gate)
 {
-    *gate = (struct node_gate){.state = NODE_STARTS};
+    *gate = (struct node_gate){.state = NODE_STARTS, .began_ns = clock_mono_ns()};
     pthread_mutex_init(&gate->mutex, NULL);
     pthread_cond_init(&gate->changed, NULL);
 }
@@ -32,9 +34,9 @@ void node_gate_set(struct node_gate *gate, struct node *node, enum node_state st
     pthread_mutex_unlock(&gate->mutex);
 }
 
-struct node *node_gate_enter(struct node_gate *gate, bool waits, enum node_state *state)
+static struct node *enter(struct node_gate *gate, bool waits, uint64_t until_ns,
+                          enum node_state *state)
 {
-    uint64_t until_ns = clock_mono_ns() + START_WAIT_S * 1000000000ULL;
     struct node *node;
     bool has_time = true;
 
@@ -46,6 +48,16 @@ struct node *node_gate_enter(struct node_gate *gate, bool waits, enum node_state
     gate->users++;
     pthread_mutex_unlock(&gate->mutex);
     return node;
+}
+
+struct node *node_gate_enter(struct node_gate *gate, bool waits, enum node_state *state)
+{
+    return enter(gate, waits, clock_mono_ns() + START_WAIT_S * 1000000000ULL, state);
+}
+
+struct node *node_gate_enter_as_probe(struct node_gate *gate, bool waits, enum node_state *state)
+{
+    return enter(gate, waits, gate->began_ns + PROBE_WAIT_S * 1000000000ULL, state);
 }
 
 void node_gate_leave(struct node_gate *gate)

@@ -15,6 +15,7 @@ struct node_gate {
     struct node *node; /* NULL unless it runs */
     enum node_state state;
     uint32_t users;
+    uint64_t began_ns; /* The program's start began then. */
 };
 
 void node_gate_init(struct node_gate *gate);
@@ -22,8 +23,10 @@ void node_gate_fini(struct node_gate *gate);
 /* `node` NULL: it is to stop; waits until no request uses it. */
 void node_gate_set(struct node_gate *gate, struct node *node, enum node_state state);
 
-/* The node, or NULL and why; with `waits` not before it has started (a minute at most). node_gate_leave, in any case. */
+/* Returns the node, or NULL and why. Call node_gate_leave in any case. */
 struct node *node_gate_enter(struct node_gate *gate, bool waits, enum node_state *state);
+/* This is node_gate_enter for a health check or a scrape, which waits only during the first seconds of a start. */
+struct node *node_gate_enter_as_probe(struct node_gate *gate, bool waits, enum node_state *state);
 void node_gate_leave(struct node_gate *gate);
 
 #endif

@@ -31,6 +31,7 @@
 
 #include <stdio.h>
 
+#define STILL_STARTING "The node is still starting"
 #define CHANGE_WAIT_MS 10000U
 #define CHANGE_LOOK_MS 500U
 #define PERMISSIONS_MAX 8
@@ -113,6 +114,18 @@ static void answer_as_standby(const struct admin_operation *operation, struct re
                        "makes it a broker.");
 }
 
+/* `operation` may be NULL. A tool has a timeout of its own, and says whom the node waits for. */
+static struct node *enter_gate(struct admin_server *server, const struct admin_operation *operation,
+                               const struct request *request, bool waits, enum node_state *state)
+{
+    bool is_probe = operation && !request->caller.is_local &&
+                    (operation->access == FOR_SCRAPERS ||
+                     str_starts_with(str_from_c(operation->path), STR("/api/health")));
+
+    return is_probe ? node_gate_enter_as_probe(&server->gate, waits, state)
+                    : node_gate_enter(&server->gate, waits, state);
+}
+
 /* While it runs, the node stays. */
 static void run(struct admin_server *server, const struct admin_operation *operation,
                 struct request *request)
@@ -121,7 +134,8 @@ static void run(struct admin_server *server, const struct admin_operation *opera
         operation->handler(request);
         return;
     }
-    request->node = node_gate_enter(&server->gate, operation->need == NEEDS_NODE, &request->state);
+    request->node =
+        enter_gate(server, operation, request, operation->need == NEEDS_NODE, &request->state);
     if (request->is_part && request->node && !request->node->agreed) {
         /* It was restored or reset under the name of a member, whose cluster still turns to it. */
         request_refuse(request, REQUEST_UNAVAILABLE, "Node '%.*s' is not in this cluster any more",
@@ -140,7 +154,7 @@ static void run(struct admin_server *server, const struct admin_operation *opera
                        "this command requires the 'rabbit' app to be running on the target node. "
                        "Start it with 'rabbitmqctl start_app'.");
     } else {
-        request_refuse(request, REQUEST_UNAVAILABLE, "The node is still starting");
+        request_refuse(request, REQUEST_UNAVAILABLE, STILL_STARTING);
     }
     node_gate_leave(&server->gate);
 }
@@ -299,9 +313,12 @@ static void admit(void *context, enum http_role role, const struct admin_operati
     enum node_state state;
     bool needs_login =
         role == HTTP_MANAGEMENT || (role == HTTP_METRICS && server->events.metrics.needs_login);
-    struct node *node = node_gate_enter(&server->gate, needs_login, &state);
+    struct node *node = enter_gate(server, operation, request, needs_login, &state);
 
-    admission_check(node, role, operation, methods, request);
+    if (state == NODE_STARTS && needs_login && operation && operation->access != FOR_EVERYBODY)
+        request_refuse(request, REQUEST_UNAVAILABLE, STILL_STARTING);
+    else
+        admission_check(node, role, operation, methods, request);
     if (role == HTTP_METRICS && needs_login && request->status == 0)
         admission_check_monitor(node, request);
     node_gate_leave(&server->gate);
