@@ -24,9 +24,9 @@ class Placed(TokkiMQ):
         variables = [f"{name}={value}" for name, value in self.environment.items()]
         return ["env", *variables, self.binary, "--port", str(self.port)]
 
-    def tool(self, name, *arguments, code=0, **environment):
+    def tool(self, name, *arguments, code=0, cwd="/", **environment):
         command = [os.path.join(os.path.dirname(self.binary), name), *arguments]
-        done = subprocess.run(command, env={**os.environ, **environment}, cwd="/", capture_output=True, text=True, timeout=60)
+        done = subprocess.run(command, env={**os.environ, **environment}, cwd=cwd, capture_output=True, text=True, timeout=60)
         eq(done.returncode, code, f"{arguments}: {done.stdout!r}, {done.stderr!r}")
         return done.stdout + done.stderr
 
@@ -73,6 +73,19 @@ def another_node_of_this_machine_by_its_name():
         renamed = {**own.environment, "RABBITMQ_NODENAME": name}
         assert "there" in own.tool("rabbitmqctl", "list_vhosts", **renamed)
         eq(["there" in own.tool("rabbitmqctl", "list_vhosts", **node.environment) for node in (own, other)], [False, True])
+
+
+@check
+def the_variable_wins_over_another_node_in_the_working_directory():
+    name = f"named-{NODE}"
+    with (Placed(RABBITMQ_NODENAME=NODE, RABBITMQ_MNESIA_DIR="{}/data") as near,
+          Placed(RABBITMQ_NODENAME=name, RABBITMQ_MNESIA_DIR="{}/data") as named):
+        for node in near, named:
+            node.start()
+            node.tool("rabbitmqctl", "await_startup", **node.environment)
+        named.tool("rabbitmqctl", "add_vhost", "there", **named.environment)
+        for variables, has_it in ({}, False), ({"RABBITMQ_NODENAME": NODE}, False), ({"RABBITMQ_NODENAME": name}, True):
+            eq("there" in near.tool("rabbitmqctl", "list_vhosts", cwd=near.directory, **variables), has_it, variables)
 
 
 @check

@@ -101,7 +101,9 @@ void client_find_place(const struct invocation *invocation, struct client_place 
     if (!has_local && node_place_of_system(name, out->data_dir, sizeof out->data_dir))
         return;
     snprintf(out->data_dir, sizeof out->data_dir, "data");
-    out->is_trusted = false;
+    if (wants_local && getenv("RABBITMQ_NODENAME"))
+        prefer_named_node(name, out);
+    out->is_trusted = strcmp(out->data_dir, "data") != 0;
 }
 
 bool client_become_owner(struct invocation *invocation)
