@@ -162,4 +162,19 @@ def a_reload_changes_what_can_change():
         eq((done.returncode, done.stderr), (69, f"Error:\n{reason}\n"))
 
 
+@check
+def a_reload_without_the_file_of_a_variable_changes_nothing():
+    with Configured({"rabbitmq.conf": "", "more.config": "[{rabbit, [{heartbeat, 30}]}]."}, starts=False) as broker:
+        broker.options = ["--port", str(broker.port)]
+        broker.environment["RABBITMQ_ADVANCED_CONFIG_FILE"] = path = os.path.join(broker.etc, "more.config")
+        broker.start()
+        os.remove(path)
+        tool = [os.path.join(os.path.dirname(broker.binary), "rabbitmqctl"), "--data-dir", broker.data, "reload"]
+        done = subprocess.run(tool, capture_output=True, text=True, timeout=60)
+        eq((done.returncode, "is gone" in done.stderr, tune(broker.port).heartbeat), (69, True, 30))
+        eq(broker.halt(), [])
+        broker.start()
+        eq(subprocess.run(tool, capture_output=True, timeout=60).returncode, 0)
+
+
 main()

@@ -25,8 +25,9 @@ struct config_items {
     struct config_item *all;
     size_t count;
     size_t capacity;
-    struct str warnings; /* Each of its lines is about a file or a line that has no effect. */
-    struct arena arena;  /* holds all texts */
+    struct str warnings;    /* Each of its lines is about a file or a line that has no effect. */
+    uint32_t missing_files; /* This many files that variables name do not exist. */
+    struct arena arena;     /* holds all texts */
 };
 
 struct config_error {

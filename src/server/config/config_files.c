@@ -70,6 +70,7 @@ static const char *named_file(struct search *search, const char *variable)
 
     if (!is_absent(path))
         return path;
+    search->items->missing_files++;
     config_warn(search->items, "$RABBITMQ_%s names '%s', which %s, so it has no effect", variable,
                 environment_value(variable),
                 is_directory(environment_value(variable)) ? "is a directory" : "does not exist");

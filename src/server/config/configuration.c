@@ -282,6 +282,16 @@ static void name_fixed_changes(const struct settings *before, const struct setti
     arena_fini(&arena);
 }
 
+/* A start accepts a missing file, as RabbitMQ's does. But one that goes away would put a running node's limits back to their
+ * defaults. */
+static bool has_lost_file(const struct configuration *configuration, const struct settings *now)
+{
+    const struct settings *before =
+        configuration->reloaded.data_dir ? &configuration->reloaded : &configuration->settings;
+
+    return now->items.missing_files > before->items.missing_files;
+}
+
 int configuration_reload(struct configuration *configuration, struct lines *reasons)
 {
     struct settings settings;
@@ -290,6 +300,14 @@ int configuration_reload(struct configuration *configuration, struct lines *reas
         return 0;
     if (load(configuration, false, &settings, reasons) != 0)
         return ERR_USAGE;
+    if (has_lost_file(configuration, &settings)) {
+        lines_add(
+            reasons, "%s",
+            "the file that $RABBITMQ_CONFIG_FILE or $RABBITMQ_ADVANCED_CONFIG_FILE names is gone; "
+            "restore it, or create an empty one to get the defaults");
+        settings_fini(&settings);
+        return ERR_USAGE;
+    }
     pthread_mutex_lock(&configuration->mutex);
     config_items_fini(&configuration->overrides);
     pthread_mutex_unlock(&configuration->mutex);
