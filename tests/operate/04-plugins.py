@@ -58,7 +58,8 @@ def enabled_and_disabled():
     eq([(row["name"], row["enabled"], row["running"]) for row in rows], [(name, row["enabled"], row["running"]) for name, row in over_http.items()])
     eq((over_http["rabbitmq_top"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("the view of Erlang processes", None))
     eq([over_http["rabbitmq_" + name]["always_available"] for name in ("shovel", "mqtt", "top")], [True, False, False])
-    output, _ = plugins("disable", "rabbitmq_shovel")
+    output, warning = plugins("disable", "rabbitmq_shovel")
+    assert "go on without their plugins" in warning, warning
     Api(broker.http_port()).get("/overview")
     assert "disabled:\n  rabbitmq_shovel\n  rabbitmq_shovel_management\n\nstopped 2 plugins.\n" in output, output
     eq(enabled(), "[rabbitmq_management].\n")

@@ -151,7 +151,7 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 /* Joins the job's own warning, if any, and that of a target which may drop messages. */
 static json_t *describe_warning(const struct job *job)
 {
-    char text[JOB_WARNING_MAX + sizeof job->risk.queue + 100];
+    char text[JOB_WARNING_MAX + sizeof job->risk.queue + 128];
 
     if (job->risk.kind == DROPS_NOTHING)
         return json_of_text(str_from_c(job->warning));
@@ -309,7 +309,7 @@ static void note_results(struct job *job, const struct message_change *change)
         job->left += change->list[i].result == CHOSEN_STAYS;
         warn_of_claim(job, &change->list[i]);
     }
-    if (job->risk.kind == DROPS_NOTHING && job->done > 0)
+    if (!drop_risk_is_final(&job->risk) && change->risk.kind != DROPS_NOTHING && job->done > 0)
         job->risk = change->risk;
     if (job->left > left_before)
         snprintf(job->reason, sizeof job->reason, "%s",
@@ -549,7 +549,7 @@ static void note_end(struct job *job, int rc, const struct refusal *refusal)
              (unsigned long long)job->left, job->reason);
     if (job->risk.kind != DROPS_NOTHING)
         log_warn("the destination of a message job may have dropped messages; check its length "
-                 "limit and deduplication",
+                 "limit, TTL and deduplication",
                  "id=%llu queue=\"%s\"", (unsigned long long)job->id, job->risk.queue);
 }
 

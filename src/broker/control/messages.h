@@ -109,9 +109,15 @@ struct drop_risk {
         DROPS_OLDEST, /* it has a length limit, and the overflow drop-head */
         DROPS_DUPLICATES,
         DROPS_UNCONSUMED, /* it has a message TTL of 0 */
+        DROPS_LATER, /* It has a longer TTL, and no dead-letter exchange. Any other risk replaces this one. */
     } kind;
     char queue[UINT8_MAX + 1]; /* the first such queue that got a copy */
 };
+
+static inline bool drop_risk_is_final(const struct drop_risk *risk)
+{
+    return risk->kind != DROPS_NOTHING && risk->kind != DROPS_LATER;
+}
 
 /* Returns what a warning says after the queue's name. It is empty for DROPS_NOTHING. */
 const char *drop_risk_text(const struct drop_risk *risk);

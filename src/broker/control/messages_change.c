@@ -208,7 +208,9 @@ const char *drop_risk_text(const struct drop_risk *risk)
             "has a length limit, and may have dropped its oldest messages to make room",
         [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
         [DROPS_UNCONSUMED] =
-            "has a message TTL of 0, so messages that no consumer took at once have expired"};
+            "has a message TTL of 0, so messages that no consumer took at once have expired",
+        [DROPS_LATER] = "has a message TTL and no dead-letter exchange, so it will drop the "
+                        "messages that nobody takes in time"};
 
     return texts[risk->kind];
 }
@@ -222,7 +224,7 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
     struct queue_effective rules;
 
     /* The limit of a stream is its retention, and a message that is requeued makes its own room. */
-    if (!queue || risk->kind != DROPS_NOTHING || queue->ref.type == QUEUE_STREAM ||
+    if (!queue || drop_risk_is_final(risk) || queue->ref.type == QUEUE_STREAM ||
         (picks(ask->change) && queue->ref.incarnation == ask->change->queue.incarnation))
         return;
     rules = policy_queue_effective(&here->policies, view, queue->name, queue->arguments);
@@ -234,6 +236,11 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
         risk->kind = DROPS_DUPLICATES;
     else if (rules.ttl_ms == 0)
         risk->kind = DROPS_UNCONSUMED;
+    else if (ask->change->kind == MESSAGES_MOVE && rules.ttl_ms != QUEUE_NO_TTL &&
+             !rules.dead_letter_exchange.data)
+        risk->kind = DROPS_LATER;
+    else
+        return;
     (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
 }
 

@@ -291,6 +291,12 @@ static int store(const struct invocation *invocation, const struct plugin_file *
         tell_change(invocation, file, now);
     if (file->all & ~now & plugin_of(STR("rabbitmq_amqp1_0")))
         fputs("Warning: AMQP 1.0 stays on. As in RabbitMQ 4, it needs no plugin.\n", stderr);
+    if (file->all & ~now &
+        (plugin_of(STR("rabbitmq_shovel")) | plugin_of(STR("rabbitmq_federation"))))
+        fputs("Warning: shovels and federation links that are defined go on without their plugins. "
+              "To stop one, "
+              "remove its definition, as with 'rabbitmqctl clear_parameter'.\n",
+              stderr);
     return tell_node(invocation, file);
 }
 
