@@ -633,6 +633,12 @@ void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owne
     mail->next_offset = next_offset;
 }
 
+static void on_cancelled(struct broker_shard *broker, const struct cancelled_mail *mail)
+{
+    receive_cancel(broker, mail->session_slot, mail->session_generation, mail->subscription,
+                   mail->next_offset);
+}
+
 void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_address *to,
                 struct message *message)
 {
@@ -758,12 +764,9 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         receive_activity(mail->subscription, mail->count != 0);
         return;
     }
-    case MAIL_CANCELLED: {
-        const struct cancelled_mail *mail = entry;
-        receive_cancel(broker, mail->session_slot, mail->session_generation, mail->subscription,
-                       mail->next_offset);
+    case MAIL_CANCELLED:
+        on_cancelled(broker, entry);
         return;
-    }
     case MAIL_REPLY:
         on_reply(broker, entry);
         return;

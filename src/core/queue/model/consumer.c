@@ -10,8 +10,6 @@
 
 /* A longer queue does not wait for a consumer's turn: it still has messages when that consumer has got its place. */
 #define STRICT_TURNS_READY_MAX 64U
-/* Each dispatch of an output_wait looks at the free prefetch of at most this many blocked and ready consumers. */
-#define ROOM_SEARCH_MAX 64U
 
 /* ---- handles ---- */
 
@@ -48,43 +46,11 @@ static void insert_in_order(struct list *list, struct consumer *consumer)
     list_insert_before(at->next, &consumer->link);
 }
 
-static bool has_free_prefetch(const struct consumer *consumer)
-{
-    return consumer->prefetch == 0 || consumer->unacked < consumer->prefetch;
-}
-
-/* Returns how many messages it would take if its output were empty. */
-static uint32_t room_behind_output(const struct consumer *consumer)
-{
-    const unsigned output = GATE_OUTPUT_FULL | GATE_IN_TRANSIT;
-
-    if ((*consumer->gate & ~output) != 0 || !has_free_prefetch(consumer) || consumer->is_yielding)
-        return 0;
-    return consumer->prefetch == 0 ? UINT32_MAX : consumer->prefetch - consumer->unacked;
-}
-
-/* The last consumers of a list have had their turn most recently. */
-static uint64_t sum_room(const struct list *list)
-{
-    const struct list *link = list->prev;
-    uint64_t sum = 0;
-
-    for (uint32_t i = 0; i < ROOM_SEARCH_MAX && link != list; i++, link = link->prev)
-        sum += room_behind_output(CONTAINER_OF(link, struct consumer, link));
-    return sum;
-}
-
-uint32_t consumers_room_behind_output(const struct queue *queue, uint32_t most)
-{
-    uint64_t room = sum_room(&queue->blocked) + sum_room(&queue->consumers);
-
-    return (uint32_t)MIN(room, (uint64_t)most);
-}
-
 /* Would it take a message if its session had a place for it? */
 static bool has_room(const struct consumer *consumer)
 {
-    return (*consumer->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0 && has_free_prefetch(consumer);
+    return (*consumer->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0 &&
+           (consumer->prefetch == 0 || consumer->unacked < consumer->prefetch);
 }
 
 static void ask_for_a_place(struct consumer *consumer)
@@ -101,8 +67,8 @@ void consumer_block(struct consumer *consumer)
     list_push_back(&consumer->queue->blocked, &consumer->link);
     consumer->is_blocked = true;
     consumer->is_awaited = false;
-    if (UNLIKELY(*consumer->gate != 0) && room_behind_output(consumer) > 0)
-        output_wait_begin(consumer->queue);
+    if (UNLIKELY(*consumer->gate != 0))
+        output_wait_note_block(consumer);
     ask_for_a_place(consumer);
 }
 

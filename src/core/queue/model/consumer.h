@@ -146,8 +146,6 @@ static inline bool consumer_is_ready(const struct consumer *consumer)
 struct consumer *consumer_next(struct queue *queue);
 /* Returns false if holding deliveries back would make the queue drop or refuse a message that a consumer could take. */
 bool consumers_may_wait(const struct queue *queue);
-/* Returns how many messages the consumers would take if their output were empty, but at most `most`. */
-uint32_t consumers_room_behind_output(const struct queue *queue, uint32_t most);
 /* A message is there, and it is not ready. It is looked at again when something changes in its favour. */
 void consumer_block(struct consumer *consumer);
 /* Can it take a message out of turn? If not, its queue is made dirty when it can. */

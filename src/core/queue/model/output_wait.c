@@ -10,6 +10,38 @@
 #define SPARED_MESSAGES_MAX 200U
 /* Nothing is spared of a backlog that exceeds its limit of bytes by this much, or is this large without one. */
 #define SPARED_BYTES_MAX (64U * 1024U * 1024U)
+/* Each dispatch looks at the free prefetch of at most this many blocked consumers, and as many ready ones. */
+#define SEARCHED_CONSUMERS_MAX 64U
+
+/* Returns how many messages the consumer would take if its output were empty. */
+static uint32_t room_of(const struct consumer *consumer)
+{
+    const unsigned output = GATE_OUTPUT_FULL | GATE_IN_TRANSIT;
+
+    if ((*consumer->gate & ~output) != 0 || consumer->is_yielding)
+        return 0;
+    if (consumer->prefetch == 0)
+        return SPARED_MESSAGES_MAX;
+    return consumer->prefetch - MIN(consumer->unacked, consumer->prefetch);
+}
+
+/* The search begins at the end, where the consumers are that have had their turn most recently. */
+static uint64_t room_in_list(const struct list *list)
+{
+    const struct list *link = list->prev;
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < SEARCHED_CONSUMERS_MAX && link != list; i++, link = link->prev)
+        sum += room_of(CONTAINER_OF(link, struct consumer, link));
+    return sum;
+}
+
+static uint32_t measure_room(const struct queue *queue)
+{
+    uint64_t room = room_in_list(&queue->blocked) + room_in_list(&queue->consumers);
+
+    return (uint32_t)MIN(room, (uint64_t)SPARED_MESSAGES_MAX);
+}
 
 /* The dispatch trims a queue that gets no further message. */
 static void on_timer(struct timer *timer)
@@ -30,19 +62,20 @@ void output_wait_fini(struct queue *queue)
     timer_stop(&queue->host->shard->timers, &queue->output_wait.timer);
 }
 
-void output_wait_begin(struct queue *queue)
+void output_wait_note_block(const struct consumer *consumer)
 {
+    struct queue *queue = consumer->queue;
     struct output_wait *wait = &queue->output_wait;
     struct shard *shard = queue->host->shard;
 
-    if (wait->expiry_ms != 0 || queue->ref.type == QUEUE_STREAM)
+    if (wait->expiry_ms != 0 || queue->ref.type == QUEUE_STREAM || room_of(consumer) == 0)
         return;
     /* A message with a TTL of 0 that comes just now is spared, and so is one that has only waited for its replicas. */
     wait->expiry_ms = shard->now_ms - 1;
     if (queue->copy)
         wait->expiry_ms =
             MIN(wait->expiry_ms, consumer_wait_expiry_time(&queue->copy->wait, shard->now_ms));
-    wait->room = consumers_room_behind_output(queue, SPARED_MESSAGES_MAX);
+    wait->room = measure_room(queue);
     timer_start(&shard->timers, &wait->timer, shard->now_ms + WAIT_MS);
 }
 
@@ -55,7 +88,7 @@ void output_wait_review(struct queue *queue)
         wait->expiry_ms = 0;
         wait->room = 0;
     } else if (timer_is_running(&wait->timer)) {
-        wait->room = consumers_room_behind_output(queue, SPARED_MESSAGES_MAX);
+        wait->room = measure_room(queue);
     }
 }
 

@@ -10,6 +10,7 @@
 
 #include "io/timer.h"
 
+struct consumer;
 struct queue;
 
 /* Owner: the queue that embeds it. */
@@ -22,8 +23,8 @@ struct output_wait {
 
 void output_wait_init(struct queue *queue);
 void output_wait_fini(struct queue *queue);
-/* Call this when only its output keeps a consumer from taking a ready message. */
-void output_wait_begin(struct queue *queue);
+/* A closed gate keeps this consumer from taking a ready message. The wait begins if only its output is the cause. */
+void output_wait_note_block(const struct consumer *consumer);
 /* Follows the consumers' free prefetch, and makes the next wait possible if the queue is empty. Call this before and after a
  * dispatch, unless `expiry_ms` is 0. */
 void output_wait_review(struct queue *queue);
