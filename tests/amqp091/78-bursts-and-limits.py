@@ -119,6 +119,13 @@ def only_as_many_as_the_prefetch_takes_are_spared(ch):
         eq(len(read_in_time(consumer, BURST, began, acks=True)), room + left)
 
 
+@only("tokkimq")
+def a_queue_with_a_rate_limit_spares_nothing(ch):
+    arguments = {"x-max-length": 2, "x-overflow": "reject-publish", "x-rate-limit": 1000, "x-rate-burst": 1000}
+    queue, _consumer = burst_to_idle_consumer(ch, arguments)
+    assert ch.count(queue) <= 2
+
+
 @check
 def a_second_consumer_ends_nothing(ch):
     began = time.monotonic()

@@ -70,6 +70,8 @@ void output_wait_note_block(const struct consumer *consumer)
 
     if (wait->expiry_ms != 0 || queue->ref.type == QUEUE_STREAM || room_of(consumer) == 0)
         return;
+    if (queue->settings.effective.rate_limit != 0)
+        return; /* Its consumers would not get the burst with an empty output either. */
     /* A message with a TTL of 0 that comes just now is spared, and so is one that has only waited for its replicas. */
     wait->expiry_ms = shard->now_ms - 1;
     if (queue->copy)
