@@ -209,8 +209,8 @@ const char *drop_risk_text(const struct drop_risk *risk)
         [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
         [DROPS_UNCONSUMED] =
             "has a message TTL of 0, so messages that no consumer took at once have expired",
-        [DROPS_LATER] = "has a message TTL and no dead-letter exchange, so it will drop the "
-                        "messages that nobody takes in time"};
+        [DROPS_LATER] =
+            "has a message TTL and no dead-letter exchange, so it drops unconsumed messages"};
 
     return texts[risk->kind];
 }
