@@ -23,7 +23,8 @@ void node_gate_fini(struct node_gate *gate);
 /* `node` NULL: it is to stop; waits until no request uses it. */
 void node_gate_set(struct node_gate *gate, struct node *node, enum node_state state);
 
-/* Returns the node, or NULL and why. Call node_gate_leave in any case. */
+/* Returns the node, or NULL with the reason in `state`. With `waits`, it first waits up to a minute for a start to finish. Call
+ * node_gate_leave in any case. */
 struct node *node_gate_enter(struct node_gate *gate, bool waits, enum node_state *state);
 /* This is node_gate_enter for a health check or a scrape, which waits only during the first seconds of a start. */
 struct node *node_gate_enter_as_probe(struct node_gate *gate, bool waits, enum node_state *state);

@@ -17,7 +17,8 @@
 #define TRACKING_LANE 1U
 /* A feed waits this long before it retries a chunk that cannot be read. */
 #define UNREADABLE_MS 10000U
-/* Readers leave a copy that is out of sync and has got nothing for this long. A node that has only paused is faster. */
+/* Consumers leave a replica that is out of sync and has received nothing for this long. After a mere pause of its node,
+ * replication resumes sooner. */
 #define STANDSTILL_MS 5000U
 #define STANDSTILL_LOOK_MS 1000U
 

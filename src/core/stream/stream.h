@@ -81,7 +81,8 @@ void stream_commit_to(struct stream_queue *stream, uint64_t position);
 void stream_cut(struct stream_queue *stream, uint64_t position);
 /* Drop all chunks and files, and cancel all consumers. The next chunk has `position`. */
 void stream_reset(struct stream_queue *stream, uint64_t position);
-/* Cancels the consumers that have read all that is committed here. */
+/* Detaches the consumers that have reached the end of this replica, so that they can resume at the leader
+ * (streams_can_resume). Those with unread messages stay. */
 void stream_evict_idle_readers(struct stream_queue *stream);
 
 #endif

@@ -432,7 +432,8 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
     set_expiry(lane, &message);
     if (is_expired(lane, &message) && deliver_at_once(lane, &message, &lsn))
         return lsn;
-    /* That attempt may have found that a consumer waits for replication or its output, and then the message waits with it. */
+    /* deliver_at_once may have found a consumer that only replication or a full socket holds up. That freezes the expiry
+     * clock (lane_expiry_time), so the message is queued for that consumer. */
     if (!is_expired(lane, &message)) {
         if (lane->queue->copy && message.expires_ms != 0)
             note_consumer_wait(lane->queue, true);

@@ -57,7 +57,7 @@ static void expire_in_chunk(struct lane *lane, struct entry_chunk *chunk, uint64
         struct message *message = chunk_message(chunk, (uint32_t)(p - base));
         if (message->state != MESSAGE_READY || message->expires_ms == 0)
             continue;
-        /* The backlog may have become short enough for an output_wait. */
+        /* Expiry stops once the rest of the backlog fits the prefetch of a consumer whose socket is full (output_wait.h). */
         if (message->expires_ms <= until_ms && is_expired(lane, message))
             goes_on = expire_entry(lane, &gone, chunk, p, message);
         else

@@ -79,7 +79,8 @@ static inline bool consumer_wait_is_catching_up(const struct consumer_wait *wait
     return now_ms < wait->until_ms;
 }
 
-/* Returns whether replication has stopped all deliveries for less than PAUSE_PATIENCE_MS, while a consumer has free prefetch. */
+/* Returns true during the first PAUSE_PATIENCE_MS of a pause in which the queue delivers nothing because it waits for its
+ * replicas, although a consumer has free prefetch. */
 static inline bool consumer_wait_is_short_pause(const struct consumer_wait *wait, uint64_t now_ms)
 {
     return wait->paused_ms != 0 && now_ms < wait->paused_ms + PAUSE_PATIENCE_MS;

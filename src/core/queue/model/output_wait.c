@@ -25,7 +25,8 @@ static uint32_t room_of(const struct consumer *consumer)
     return consumer->prefetch - MIN(consumer->unacked, consumer->prefetch);
 }
 
-/* The search begins at the end, where the consumers are that have had their turn most recently. */
+/* Sums room_of over the last consumers of a list. Consumers are appended when they block or get a delivery, so those that a
+ * burst has just stalled are among them. */
 static uint64_t room_in_list(const struct list *list)
 {
     const struct list *link = list->prev;
@@ -43,7 +44,7 @@ static uint32_t measure_room(const struct queue *queue)
     return (uint32_t)MIN(room, (uint64_t)SPARED_MESSAGES_MAX);
 }
 
-/* The dispatch trims a queue that gets no further message. */
+/* Ends the wait, and schedules a dispatch so that the length limit is enforced even if no further message arrives. */
 static void on_timer(struct timer *timer)
 {
     struct queue *queue = CONTAINER_OF(timer, struct queue, output_wait.timer);

@@ -15,7 +15,8 @@ struct queue;
 
 /* Owner: the queue that embeds it. */
 struct output_wait {
-    /* The time for expiry stands at this. It is 0 if the present backlog has had no wait. */
+    /* During the wait, message deadlines are compared with this frozen clock reading. It stays set afterwards, to prevent a
+     * second wait, and returns to 0 when the queue is empty. */
     uint64_t expiry_ms;
     uint32_t room;      /* This many messages are spared. It is 0 unless the wait lasts. */
     struct timer timer; /* It runs for as long as the wait lasts. */
@@ -23,7 +24,8 @@ struct output_wait {
 
 void output_wait_init(struct queue *queue);
 void output_wait_fini(struct queue *queue);
-/* A closed gate keeps this consumer from taking a ready message. The wait begins if only its output is the cause. */
+/* Call this when flow control (enum consumer_gate) keeps a consumer from taking a ready message. It starts the wait if the only
+ * cause is unsent output, and the consumer has free prefetch. */
 void output_wait_note_block(const struct consumer *consumer);
 /* Follows the consumers' free prefetch, and makes the next wait possible if the queue is empty. Call this before and after a
  * dispatch, unless `expiry_ms` is 0. */

@@ -293,9 +293,8 @@ static int store(const struct invocation *invocation, const struct plugin_file *
         fputs("Warning: AMQP 1.0 stays on. As in RabbitMQ 4, it needs no plugin.\n", stderr);
     if (file->all & ~now &
         (plugin_of(STR("rabbitmq_shovel")) | plugin_of(STR("rabbitmq_federation"))))
-        fputs("Warning: shovels and federation links that are defined go on without their plugins. "
-              "To stop one, "
-              "remove its definition, as with 'rabbitmqctl clear_parameter'.\n",
+        fputs("Warning: shovels and federation links that are defined go on without their "
+              "plugins. To stop one, remove it with 'rabbitmqctl clear_parameter'.\n",
               stderr);
     return tell_node(invocation, file);
 }
