@@ -3,6 +3,7 @@
 # timeout: 180
 import base64
 import hashlib
+import json
 import os
 
 from configured import Configured, assert_refused, run_tool
@@ -132,6 +133,37 @@ def the_check_of_the_configuration_foresees_the_start():
         broker.environment |= {"HOME": broker.directory, "RABBITMQ_ERLANG_COOKIE": None}
         code, said = broker.check()
         assert code == 0 and "can be read by others" in said, said
+
+
+def with_limits(queues, limits, name="q"):
+    return {
+        "queues": [{"name": f"{name}{number}", "vhost": "/"} for number in range(queues)],
+        "parameters": [{"component": "vhost-limits", "vhost": "/", "name": "limits", "value": limits}],
+    }
+
+
+@check
+def a_file_may_use_the_room_that_it_grants():
+    with Configured(starts=False) as broker:
+        broker.write("rabbitmq.conf", f"load_definitions = {broker.directory}/d.json\n")
+        broker.write("d.json", json.dumps(with_limits(1, {"max-queues": 1})))
+        broker.start()
+        eq(broker.halt(), [])
+        broker.write("d.json", json.dumps(with_limits(2, {"max-queues": 2})))
+        broker.start()
+        api = Api(broker.http_port())
+
+        def state():
+            return len(api.get("/definitions")["queues"]), api.get("/vhost-limits/%2F")[0]["value"]
+
+        eq(state(), (2, {"max-queues": 2}))
+        assert "limit of 3 queue" in api.post("/definitions", with_limits(4, {"max-queues": 3}), 400)["reason"]
+        eq(state(), (2, {"max-queues": 2}))
+        for queues, limits in (3, {"max-queues": -1}), (4, {"max-queues": 1}), (5, {"max-bytes": 1 << 20}):
+            api.post("/definitions/%2F", with_limits(queues, limits), 204)
+            eq(state(), (queues, limits))
+        api.post("/definitions", with_limits(2000, {"max-bytes": 1 << 30}, "q" * 200), 204)
+        eq(state(), (2005, {"max-bytes": 1 << 30}))
 
 
 @check

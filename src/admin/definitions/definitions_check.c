@@ -18,7 +18,8 @@ struct check {
     struct lines *errors;
     json_t *vhosts; /* made so far by the import, or told to be missing */
     json_t *users;
-    json_t *queues; /* new ones, counted for each vhost that has a limit */
+    json_t *queues;       /* new ones, counted for each vhost that has a limit */
+    json_t *queue_limits; /* It has each max-queues that changes before the new queues come. */
     uint64_t new_vhosts;
     uint64_t new_queues;
     bool has_time_guard;
@@ -75,11 +76,14 @@ static void count_queue(struct check *check, struct str vhost_name, struct str n
                          json_integer(json_integer_value(count) + 1));
 }
 
-static void check_vhost_limits(struct check *check, struct str limits)
+static void check_vhost_limits(struct check *check, struct str vhost, struct str limits)
 {
     struct refusal refusal;
+    int64_t queues;
     int64_t bytes;
 
+    if (check->new_queues == 0 && table_find_integer(limits, STR("max-queues"), &queues))
+        json_object_setn_new(check->queue_limits, vhost.data, vhost.len, json_integer(queues));
     if (check->node && table_find_integer(limits, STR(LIMIT_BYTES), &bytes) &&
         share_check_limit(check->node, bytes, &refusal) != 0)
         lines_add(check->errors, "%s", refusal.text);
@@ -103,7 +107,7 @@ static void check_command(struct check *check, const struct catalog_command *com
     }
     check_vhost(check, command->vhost);
     if (command->kind == CATALOG_SETTING_PUT && command->setting.kind == SETTING_VHOST_LIMITS)
-        check_vhost_limits(check, command->setting.value);
+        check_vhost_limits(check, command->vhost, command->setting.value);
     if (command->kind == CATALOG_SETTING_PUT) {
         check->has_time_guard |= setting_has_time_guard(&command->setting);
         check_policy(check, &command->setting);
@@ -122,7 +126,9 @@ static void check_queue_counts(const struct check *check)
     {
         const struct vhost_view *view =
             catalog_view(catalog_find_vhost(check->catalog, str_from_c(name)));
-        uint64_t limit = vhost_limit(view, STR("max-queues"));
+        const json_t *raised = json_object_get(check->queue_limits, name);
+        uint64_t limit =
+            raised ? (uint64_t)json_integer_value(raised) : vhost_limit(view, STR("max-queues"));
         uint64_t added = (uint64_t)json_integer_value(count);
         if (view_queue_count(view) + added > limit)
             lines_add(check->errors,
@@ -156,7 +162,8 @@ static struct check new_check(struct definitions *definitions, const struct node
                           .errors = &definitions->errors,
                           .vhosts = json_object(),
                           .users = json_object(),
-                          .queues = json_object()};
+                          .queues = json_object(),
+                          .queue_limits = json_object()};
 }
 
 static void check_commands(struct check *check, const struct import *import)
@@ -176,6 +183,7 @@ static void free_check(struct check *check)
     json_decref(check->vhosts);
     json_decref(check->users);
     json_decref(check->queues);
+    json_decref(check->queue_limits);
 }
 
 void definitions_check(struct definitions *definitions, const struct node *node)

@@ -480,6 +480,46 @@ static void read_parameter(struct reader *reader)
     }
 }
 
+/* A missing or negative limit is none. */
+static uint64_t limit_in(const json_t *limits, const char *name)
+{
+    const json_t *limit = json_object_get(limits, name);
+
+    return json_is_integer(limit) && json_integer_value(limit) >= 0
+               ? (uint64_t)json_integer_value(limit)
+               : NO_LIMIT;
+}
+
+/* A file may need the room that it grants, so the limits that it raises or lifts change before its queues are declared.
+ * read_vhost_limits reports the mistakes of the entry. */
+static void read_raised_limits(struct reader *reader)
+{
+    static const char *const names[] = {"max-queues", LIMIT_BYTES};
+    struct str vhost = reader->vhost ? *reader->vhost : reader_text(reader, "vhost");
+    bool is_raised = false;
+    json_t *wanted;
+    json_t *limits;
+
+    if (!is_vhost_limits(reader))
+        return;
+    wanted = json_object_of(json_object_get(reader->entry, "value"));
+    limits = definitions_stored_setting(reader->node, vhost, SETTING_VHOST_LIMITS, STR(""));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        uint64_t limit = limit_in(wanted, names[i]);
+
+        if (limit <= limit_in(limits, names[i]))
+            continue;
+        json_object_set_new(limits, names[i],
+                            json_integer(limit == NO_LIMIT ? -1 : (json_int_t)limit));
+        is_raised = true;
+    }
+    json_decref(wanted);
+    if (is_raised)
+        reader_put_object(reader, vhost, SETTING_VHOST_LIMITS, STR(""), STR(""), limits);
+    else
+        json_decref(limits);
+}
+
 /* They come last: they may be lower than the number of queues that the same file has. */
 static void read_vhost_limits(struct reader *reader)
 {
@@ -651,6 +691,7 @@ static const struct section sections[] = {
     {"global_parameters", "global parameter", "name", true, .read = read_global_parameter},
     {"parameters", "parameter", "name", false, read_shovel_offset, .is_again = true},
     {"parameters", "parameter", "name", false, .read = read_parameter},
+    {"parameters", "parameter", "name", false, read_raised_limits, .is_again = true},
     {"policies", "policy", "name", false, .read = read_policy},
     {"exchanges", "exchange", "name", false, read_exchange, .is_declared = true},
     {"queues", "queue", "name", false, read_queue, .is_declared = true},
