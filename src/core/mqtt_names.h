@@ -32,10 +32,6 @@ static inline bool mqtt_names_private_header(struct str name)
 }
 
 /* This quick search is false only if the encoded table or properties have no such header. */
-static inline bool mqtt_names_may_be_private(struct str encoded)
-{
-    return encoded.len > 0 &&
-           memmem(encoded.data, encoded.len, MQTT_HEADER_PREFIX.data, MQTT_HEADER_PREFIX.len);
-}
+bool mqtt_names_may_be_private(struct str encoded);
 
 #endif
