@@ -119,6 +119,7 @@ sources += files(
   'ops/divided_census.c',
   'ops/divided_consume.c',
   'ops/divided_follow.c',
+  'ops/import_barrier.c',
   'ops/internal_queues.c',
   'ops/operation_alter.c',
   'ops/offset_tracking.c',

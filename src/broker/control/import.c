@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/exchange/divided.h"
+#include "broker/ops/import_barrier.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/operation_setting.h"
@@ -33,7 +34,8 @@ struct import_call {
     bool waits;            /* the next piece is applied when all requests have ended */
     bool drops;            /* pieces are only deleted */
     uint32_t under_way;    /* requests that have not ended, and 1 while there are pieces */
-    int status;            /* the first failure */
+    uint32_t held; /* So many of them end only after the last piece (ops/import_barrier.h). */
+    int status;    /* the first failure */
 };
 
 static void free_call(struct import_call *self)
@@ -57,10 +59,11 @@ static void end_one(struct import_call *self)
 
 static void apply_step(struct call *call, struct shard *shard);
 
-/* A piece builds on what came before. In a cluster that is in the catalog only when its requests have ended. */
+/* A piece builds on what came before. In a cluster that is in the catalog only when its requests have ended.
+ * Those that are held come before the piece's deletion, which is waited for. */
 static void apply_next(struct import_call *self, struct broker_shard *here)
 {
-    self->waits = here->node->agreed && self->under_way > 1;
+    self->waits = here->node->agreed && self->under_way > 1 + self->held;
     if (!self->waits)
         call_go_on(&self->call, here->shard, apply_step);
 }
@@ -92,6 +95,7 @@ static void on_setting_changed(struct operation *operation, struct broker_shard 
     const struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
     struct import_call *self = operation->context;
 
+    self->held -= import_barrier_holds(change->setting.kind);
     if (change->status == CATALOG_NO_USER)
         lines_add(&self->left_out, "user '%.*s' was deleted meanwhile",
                   STR_ARG(change->setting.name));
@@ -109,6 +113,8 @@ static void change_setting(struct import_call *self, struct broker_shard *here,
         .setting = command->setting,
         .is_deletion = command->kind == CATALOG_SETTING_DELETE,
     };
+
+    self->held += import_barrier_holds(command->setting.kind);
     setting_change_start(here, &change);
 }
 

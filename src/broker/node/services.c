@@ -31,6 +31,7 @@
 #include "broker/node/connections.h"
 #include "broker/node/spill.h"
 #include "broker/ops/divided_balance.h"
+#include "broker/ops/import_barrier.h"
 #include "broker/ops/internal_queues.h"
 #include "broker/ops/offset_tracking.h"
 #include "broker/ops/operation_consume.h"
@@ -236,6 +237,7 @@ static const struct service services[] = {
     {.init = clock_watch_init, .free = clock_watch_free},
     {.init = message_sizes_init},
     {.init = setting_changes_init},
+    {.init = import_barrier_init, .stop = import_barrier_open},
     {.node_init = disk_budget_node_init},
     {.node_init = in_transit_node_init},
     {.node_init = link_memory_node_init},

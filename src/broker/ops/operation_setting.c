@@ -5,6 +5,7 @@
 #include "broker/limits/share.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/limits/entry.h"
+#include "broker/ops/import_barrier.h"
 #include "broker/ops/policy_walk.h"
 
 #include <stdio.h>
@@ -42,6 +43,16 @@ static void follow_all(struct operation *operation, struct broker_shard *here)
         policy_walk_join(change, here, follow_on_next_shard);
     else
         operation_return(operation, here);
+}
+
+/* On the catalog shard. */
+static void begin_following(struct operation *operation, struct broker_shard *here)
+{
+    if (import_barrier_holds(
+            CONTAINER_OF(operation, struct setting_change, operation)->setting.kind))
+        import_barrier_pass(operation, here, follow_all);
+    else
+        follow_all(operation, here);
 }
 
 /* ---- sessions ---- */
@@ -82,7 +93,7 @@ static void follow_sessions(struct operation *operation, struct broker_shard *he
     if (here->shard->id + 1U < here->shard->count)
         operation_next_shard(operation, here, follow_sessions);
     else
-        operation_send(operation, here, 0, follow_all);
+        operation_send(operation, here, CATALOG_SHARD, begin_following);
 }
 
 static void follow_limits(struct operation *operation, struct broker_shard *here)
@@ -119,7 +130,9 @@ static void change_applied(struct operation *operation, struct broker_shard *her
         result->status == CATALOG_DONE)
         operation_after_commit(operation, here, end_user);
     else if (is_policy && result->status == CATALOG_DONE)
-        operation_after_commit(operation, here, follow_all);
+        operation_after_commit(operation, here, begin_following);
+    else if (change->setting.kind == SETTING_IMPORT && result->status == CATALOG_DONE)
+        import_barrier_note_piece(operation, here);
     else if (change->setting.kind == SETTING_VHOST_LIMITS && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, follow_limits);
     else if (concerns_sessions(change->setting.kind) && result->status == CATALOG_DONE)

@@ -105,6 +105,12 @@ static inline uint64_t settings_generation(const struct setting_set *settings,
     return settings->kinds[kind].generation;
 }
 
+/* Returns whether an import has pieces that are not applied yet. `settings` are those of the node. */
+static inline bool settings_have_import(const struct setting_set *settings)
+{
+    return settings->kinds[SETTING_IMPORT].entries.count > 0;
+}
+
 /* A walk over all of a kind, in hash order: settings_iter_init(), then setting_next() until NULL. */
 static inline void settings_iter_init(struct hamt_iter *iter, const struct setting_set *settings,
                                       enum setting_kind kind)

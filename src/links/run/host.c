@@ -82,7 +82,7 @@ static void stop_unwanted(struct bridge_host *host, enum bridge_stop why)
 /* A shovel must not declare a queue that the import is about to bring with its own arguments. */
 static bool is_importing(const struct node *node)
 {
-    return catalog_settings(node->catalog)->kinds[SETTING_IMPORT].entries.count > 0;
+    return settings_have_import(catalog_settings(node->catalog));
 }
 
 static void on_scan(struct timer *timer)

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+# Queues with a backlog obey what an import leaves, and no state in between.
+from cluster import Node
+from harness import TOKKI, check, eq, main, skip, unique, until
+from management import Api
+from replicated import QUORUM, fill, numbers
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+BACKLOG = 20
+SHORT, LONG = {"max-length": 5}, {"max-length": 1000}
+a, b, single = (Node(name, options=["--management-port=0", "--shards=2"]) for name in ("a", "b", "single"))
+b.join(a)
+
+
+def policy(name, pattern, priority, definition):
+    return {"vhost": "/", "name": name, "pattern": pattern, "priority": priority, "definition": definition}
+
+
+def filler(prefix):
+    """So many policies take several pieces of the import."""
+    return [policy(f"filler-{number}", f"^{prefix}-none-{number}" + "x" * 200, 1, SHORT) for number in range(100)]
+
+
+def backlogs(nodes, prefix):
+    names = []
+    for node in nodes:
+        for arguments in {}, QUORUM:
+            names.append(f"{prefix}-{len(names)}")
+            node.declare(names[-1], arguments)
+            fill(node, names[-1], numbers(0, BACKLOG))
+    return names
+
+
+def count(node, name):
+    with node.visit() as channel:
+        return channel.count(name)
+
+
+@check
+def an_exception_may_follow_its_default():
+    for nodes in [single], [a, b]:
+        api, prefix = Api(nodes[0].http_port()), unique("orders")
+        names = backlogs(nodes, prefix)
+        rules = [policy("default", f"^{prefix}", 0, SHORT), *filler(prefix), policy("special", f"^{prefix}", 9, LONG)]
+        api.post("/definitions", {"policies": rules}, 204)
+        for name in names:
+            fill(nodes[0], name, [b"one more"])
+        eq([count(nodes[0], name) for name in names], [BACKLOG + 1] * len(names))
+
+
+@check
+def a_limit_finds_the_dead_letter_queue_of_its_file():
+    for nodes in [single], [a, b]:
+        api, prefix, parked = Api(nodes[0].http_port()), unique("jobs"), unique("parked")
+        names = backlogs(nodes, prefix)
+        document = {
+            "policies": [policy("limit", f"^{prefix}", 0, {**SHORT, "dead-letter-exchange": parked})],
+            "exchanges": [{"vhost": "/", "name": parked, "type": "fanout"}],
+            "queues": [{"vhost": "/", "name": parked}],
+            "bindings": [{"vhost": "/", "source": parked, "destination": parked, "destination_type": "queue"}],
+        }
+        api.post("/definitions", document, 204)
+        await_counts(nodes[0], {parked: len(names) * (BACKLOG - 5)} | dict.fromkeys(names, 5))
+
+
+def await_counts(node, wanted):
+    until(lambda: {name: count(node, name) for name in wanted} == wanted, wanted)
+
+
+main()
