@@ -56,6 +56,7 @@ struct manifest {
      *     cluster_name           what the node called its cluster; it is missing before 0.12.0
      *     time_ms end            when the state was pinned, and the log's sequence then
      *     lengths                queues with messages: by incarnation, what people call them and how many they have
+     *     has_damage             true if the node's own disk had damaged some messages
      *     lineage                in a repository: a text that stays the same while each log continues the one before
      * and in the part of a cluster's backup:
      *     duties                 by incarnation, the deleted queues whose dead letters this node has to keep

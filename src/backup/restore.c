@@ -10,6 +10,7 @@
 #include "backup/lineage.h"
 #include "backup/owner.h"
 #include "backup/plan.h"
+#include "backup/reading.h"
 #include "backup/view.h"
 #include "base/err.h"
 #include "base/file_replace.h"
@@ -339,6 +340,24 @@ static bool opens_without_recovery(void)
     return opens;
 }
 
+/* A backup's checksums vouch only for its copy: the node's own disk may have damaged messages before. They are read from the new
+ * directory, because a repository would have to deliver them again. */
+static int check_messages(struct restoring *restoring)
+{
+    struct contents *contents = NULL;
+    struct disk *work = NULL;
+    int rc = disk_open_directory(WORK, &work);
+
+    if (rc != 0)
+        return complain(restoring, rc);
+    rc = contents_open(work, &contents, restoring->failure);
+    for (size_t i = 0; rc == 0 && i < contents->count; i++)
+        if (backup_holds(restoring->backup, restoring->part, contents->queues[i].incarnation))
+            rc = read_queue(contents, &contents->queues[i], restoring->failure);
+    contents_free(contents);
+    return rc;
+}
+
 static int fill(struct restoring *restoring, const struct contents *contents, bool *needs_recovery)
 {
     bool mends = restoring->damage && restoring->damage->is_beyond_repair && !*needs_recovery;
@@ -350,6 +369,8 @@ static int fill(struct restoring *restoring, const struct contents *contents, bo
     if (rc != 0)
         return complain(restoring, rc);
     rc = copy_pieces(restoring, contents, work);
+    if (rc == 0 && !restoring->damage && !*needs_recovery)
+        rc = check_messages(restoring);
     if (rc == 0 && (mends || needs_renewal(restoring, contents)))
         rc = start_log_once(restoring, contents, work);
     else

@@ -6,7 +6,8 @@
 #include "backup/backup.h"
 
 /* `path` is missing or empty, and is so again after an error. The node that starts there is in no cluster, and has the
- * queues that `part` holds. `contents` are those of the part. Without `damage` every file must be whole.
+ * queues that `part` holds. `contents` are those of the part. Without `damage` every file must be whole, and without
+ * `*needs_recovery` too, every message.
  * `*needs_recovery`: messages are lost. If that is false, the damage is mended, and it becomes true only if that is not enough
  * for a start without --recover.
  * It changes the working directory while it runs, so it is for a process with one thread. */

@@ -209,7 +209,13 @@ static int check_queue(struct snapshot *snapshot, struct contents *contents,
     log_warn("the node's data is damaged, and so is its backup. Check the disk", "reason=\"%s\"",
              snapshot->failure->text);
     snapshot->copier.progress->damaged_queues++;
+    json_object_set_new(snapshot->manifest.about, "has_damage", json_true());
     return 0;
+}
+
+bool snapshot_inherits_damage(const struct manifest *base)
+{
+    return json_is_true(json_object_get(base->about, "has_damage"));
 }
 
 int snapshot_check_messages(struct snapshot *snapshot, struct disk *view)

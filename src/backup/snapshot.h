@@ -28,6 +28,8 @@ MUST_CHECK int snapshot_take(struct snapshot *snapshot, uint64_t generation);
 void snapshot_let_go(struct snapshot *snapshot, const struct backup_piece *piece);
 void snapshot_release(struct snapshot *snapshot);
 
+/* Returns whether damaged messages were found in the previous backup. The next one keeps its bytes, so it must be checked too. */
+bool snapshot_inherits_damage(const struct manifest *base);
 /* Reads all messages with their own checksums. Takes `view`, which shows the manifest. */
 MUST_CHECK int snapshot_check_messages(struct snapshot *snapshot, struct disk *view);
 

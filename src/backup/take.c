@@ -320,7 +320,7 @@ static int add_definitions(struct taking *taking)
 static bool must_check_messages(const struct taking *taking)
 {
     return taking->snapshot.has_found_difference || taking->snapshot.order->verifies ||
-           !taking->base || !is_same_run(taking);
+           !taking->base || !is_same_run(taking) || snapshot_inherits_damage(taking->base);
 }
 
 /* ---- all of it ---- */

@@ -171,10 +171,13 @@ def damage_is_found_and_nothing_is_restored():
         node.up()
         assert "the previous backup is kept" in ctl(node.broker.data, "backup", good, code=69)
         eq(counts(good), {"q": 2001, "log": 300})
-        for words in [], ["--verify"]:
+        for words in [], [], ["--verify"]:
             assert "already damaged" in ctl(node.broker.data, "backup", home / "other", *words, code=65)
         verdict = ctl(new, "verify-backup", home / "other", code=65)
         assert "queue 'q' in vhost '/': 1 of 2001 messages are lost" in verdict
+        assert "1 of 2001 messages are lost" in ctl(new, "restore", home / "other", code=65)
+        assert not new.exists()
+        ctl(new, "restore", home / "other", "--recover")
 
 
 @check

@@ -5,10 +5,12 @@ import os
 import random
 import re
 import time
+from pathlib import Path
 
 import s3
 import streams
 from backups import back_up, counts, ctl
+from damage import flip
 from durable import SEED
 from harness import check, eq, main, until
 from replicated import QUORUM, bodies, empty
@@ -44,6 +46,23 @@ def a_backup_goes_when_it_is_too_old():
         until(lambda: time.time() > moment + 1.1)
         back_up(node, place)
         eq(len(store.objects(place, "part-")), 1)
+
+
+@check
+def damage_on_the_node_is_reported_by_each_backup_and_by_the_restore():
+    with Site() as node:
+        node.declare("q")
+        node.publish("q", b"the one to be damaged")
+        eq(node.halt(), [])
+        for file in Path(node.data).glob("segment-*"):
+            if (at := file.read_bytes().find(b"to be damaged")) >= 0:
+                flip(file, at)
+        node.start()
+        place, new = store.place(), Path(node.directory, "new")
+        for _ in range(2):
+            assert "already damaged" in ctl(node.data, "backup", place, code=65)
+        assert "1 of 1 messages are lost" in ctl(new, "restore", place, code=65)
+        assert not new.exists()
 
 
 class Trickle(streams.Appender):

@@ -387,7 +387,8 @@ static int send_snapshot(struct upload *upload)
         complete_plan(snapshot);
         rc = share(upload);
     }
-    if (rc == 0 && (!upload->is_same_run || snapshot->order->verifies))
+    if (rc == 0 && (!upload->is_same_run || snapshot->order->verifies ||
+                    snapshot_inherits_damage(&upload->base)))
         rc = check_messages(snapshot);
     if (rc == 0)
         rc = send_kind(upload, true);
