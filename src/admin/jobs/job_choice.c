@@ -49,17 +49,13 @@ struct queue_scope job_scope(const struct job_choice *choice)
     };
 }
 
-static bool is_meant(const struct job_choice *choice, const struct browsed_message *message)
+static bool has_position(const struct job_choice *choice, const struct browsed_message *message)
 {
-    struct message_filter filter = message_filter_read(text_of(choice, "filter"));
     const json_t *positions = json_object_get(choice->order, "positions");
     const json_t *position;
     char place[PLACE_TEXT_MAX];
     size_t i;
 
-    if ((message->is_unacked && message->due_ms == 0 && choice->action != JOB_FORK) ||
-        !message->copy || !message_filter_takes(&filter, message->copy))
-        return false;
     if (!positions)
         return true;
     place_text(message->place, place);
@@ -69,6 +65,20 @@ static bool is_meant(const struct job_choice *choice, const struct browsed_messa
             return true;
     }
     return false;
+}
+
+static bool is_meant(const struct job_choice *choice, const struct browsed_message *message)
+{
+    struct message_filter filter = message_filter_read(text_of(choice, "filter"));
+
+    return (!message->is_unacked || message->due_ms != 0 || choice->action == JOB_FORK) &&
+           message->copy && message_filter_takes(&filter, message->copy) &&
+           has_position(choice, message);
+}
+
+bool job_misses(const struct job_choice *choice, const struct browsed_message *message)
+{
+    return browsed_is_unreadable(message) && has_position(choice, message);
 }
 
 /* ---- dead letters ---- */
@@ -160,6 +170,7 @@ bool job_chooses(const struct job_choice *choice, const struct browsed_message *
     *out = (struct chosen_message){
         .place = message->place,
         .draft = {copy->exchange, copy->routing_key, copy->properties, copy->body},
+        .is_stored = message->is_stored,
     };
     if (choice->action == JOB_RETURN_DEAD_LETTERS)
         return send_back(copy, out);

@@ -420,6 +420,9 @@ static int change_batch(struct job *job, struct browsing *browsing)
     int rc = 0;
 
     for (uint32_t i = 0; i < browsing->count && rc == 0 && job->refusal.code == 0; i++) {
+        if (job_misses(&job->choice, &browsing->batch[i]))
+            leave_message(job,
+                          "some messages cannot be read from disk; the node's log names the file");
         count += job_chooses(&job->choice, &browsing->batch[i], &list[count]) &&
                  may_take(job, &browsing->batch[i]) && may_send(job, &list[count]);
         if (job->rate == 0 || count < most)
@@ -549,7 +552,7 @@ static void note_end(struct job *job, int rc, const struct refusal *refusal)
              (unsigned long long)job->left, job->reason);
     if (job->risk.kind != DROPS_NOTHING)
         log_warn("the destination of a message job may have dropped messages; check its length "
-                 "limit, TTL and deduplication",
+                 "limit, TTL, deduplication and durability",
                  "id=%llu queue=\"%s\"", (unsigned long long)job->id, job->risk.queue);
 }
 

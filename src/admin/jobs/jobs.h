@@ -101,6 +101,8 @@ MUST_CHECK int job_begin_browsing(struct browsing *browsing, struct node *node,
 /* Fill `out` for one that is meant. False: it is not. */
 bool job_chooses(const struct job_choice *choice, const struct browsed_message *message,
                  struct chosen_message *out);
+/* Returns whether the message cannot be read, although the job may mean it. */
+bool job_misses(const struct job_choice *choice, const struct browsed_message *message);
 /* May the job go on? Returns 0 or ERR_REFUSED, like the next one. Both may wait for the user's backend. */
 MUST_CHECK int job_check_rights(const struct job_choice *choice, const struct mandate *mandate,
                                 struct refusal *refusal);

@@ -62,20 +62,21 @@ static void on_given_up(struct call *call)
 
 /* ---- on the queue's shard ---- */
 
-static void add_entry(struct browse_call *ask, struct broker_shard *here,
+static void add_entry(struct browse_call *ask, struct broker_shard *here, const struct queue *queue,
                       const struct queue_sight *sight)
 {
     struct message *entry = sight->entry;
     struct browsed_message *to = &ask->batch[ask->count++];
 
-    *to = (struct browsed_message){.place = ask->place,
-                                   .is_unacked =
-                                       entry->state == MESSAGE_UNACKED && !ask->scope.is_past,
-                                   .is_redelivered = entry->flags & MESSAGE_REDELIVERED,
-                                   .body = sight->body,
-                                   .body_bytes = entry->body_bytes};
+    *to = (struct browsed_message){
+        .place = ask->place,
+        .is_unacked = entry->state == MESSAGE_UNACKED && !ask->scope.is_past,
+        .is_redelivered = entry->flags & MESSAGE_REDELIVERED,
+        .is_stored = queue->settings.durable && (entry->flags & MESSAGE_PERSISTENT),
+        .body = sight->body,
+        .body_bytes = entry->body_bytes};
     if (ask->skips_logged)
-        to->logged = queue_logged_at(queue_find(&here->queues, ask->queue), ask->place);
+        to->logged = queue_logged_at(queue, ask->place);
     if ((entry->flags & MESSAGE_OUT) || to->logged.entry.body != 0)
         return;
     to->copy = message_copy_new(message_whole_image(entry), entry->names_len, ask->body_max);
@@ -137,7 +138,7 @@ static bool add_next(struct browse_call *ask, struct broker_shard *here, const s
         return false;
     }
     if (sight.entry) {
-        add_entry(ask, here, &sight);
+        add_entry(ask, here, queue, &sight);
         ask->batch[ask->count - 1].due_ms = queue_due_at(queue, ask->place);
         note_attachment(ask, queue, ask->place);
         ask->place.position++;

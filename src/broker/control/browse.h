@@ -32,12 +32,18 @@ struct browsed_message {
     struct queue_place place;
     bool is_unacked;
     bool is_redelivered;
+    bool is_stored;               /* It would survive a restart. */
     uint64_t due_ms;              /* queue_due_at */
     struct message_copy *copy;    /* NULL: it cannot be read */
     uint64_t body;                /* browse_read.c: the record with the body; 0: it is copied */
     uint32_t body_bytes;          /* about; of one that is not copied */
     struct logged_message logged; /* with `skips_logged`: instead of a copy */
 };
+
+static inline bool browsed_is_unreadable(const struct browsed_message *message)
+{
+    return !message->copy && message->logged.entry.body == 0;
+}
 
 /* Owner: who browses, on its stack. Freed by: browse_end. */
 struct browsing {

@@ -4,6 +4,7 @@
 #include "broker/control/browse.h"
 
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/record.h"
 
@@ -23,6 +24,16 @@ static void fetch(const struct browsing *browsing, struct log_fetch *request,
     log_fetch_wait(log, request);
 }
 
+static void report_unreadable(const struct browsing *browsing, uint64_t id, int rc)
+{
+    struct log_error at;
+
+    log_locate(id & SPILLED ? browsing->spill : browsing->log, id & ~SPILLED, &at);
+    log_warn_rarely("a job or a listing cannot read messages from disk. Check the disk",
+                    "file=%s%s offset=%llu error='%s'", id & SPILLED ? "transient/" : "", at.file,
+                    (unsigned long long)at.offset, err_text(rc));
+}
+
 /* ---- pages ---- */
 
 static void add_entries(struct browsing *browsing, const struct browsed_page *page, uint64_t from,
@@ -34,6 +45,7 @@ static void add_entries(struct browsing *browsing, const struct browsed_page *pa
             .place = {page->lane, page->first + i},
             .is_unacked = bits_has(&page->unacked, i),
             .is_redelivered = bits_has(&page->redelivered, i),
+            .is_stored = !(entries[i].body & SPILLED),
             .due_ms = page->due_ms[i],
             .body = entries[i].body,
             .body_bytes = entries[i].body_bytes,
@@ -58,8 +70,11 @@ void browse_read_page(struct browsing *browsing, const struct browsed_page *page
         rc = record_page_read(record.payload, record.header.bytes, incarnation, page->first,
                               entries, ENTRIES_PER_CHUNK);
     log_fetch_release(&request);
-    if (rc != ERR_NOT_FOUND) /* else all of it was settled meanwhile */
-        add_entries(browsing, page, from, entries);
+    if (rc == ERR_NOT_FOUND) /* All of it was settled meanwhile. */
+        return;
+    if (rc != 0)
+        report_unreadable(browsing, page->id, rc);
+    add_entries(browsing, page, from, entries);
 }
 
 /* ---- bodies ---- */
@@ -115,7 +130,7 @@ static int copy_record(const struct browsing *browsing, const struct log_fetched
 
 static bool is_missing(const struct browsed_message *message)
 {
-    return !message->copy && message->body != 0 && message->logged.entry.body == 0;
+    return message->body != 0 && browsed_is_unreadable(message);
 }
 
 /* Read neighbours in the batch that are in the same log. Returns the index behind them. */
@@ -134,9 +149,14 @@ static uint32_t read_run(struct browsing *browsing, uint32_t first, uint64_t *by
     } while (first + count < browsing->count && is_missing(&batch[first + count]) &&
              (batch[first + count].body & SPILLED) == home && *bytes < BROWSE_BYTES);
     fetch(browsing, &request, records, count);
-    for (uint32_t i = 0; i < count; i++)
-        if (copy_record(browsing, &records[i], &batch[first + i]) == ERR_NOT_FOUND)
+    for (uint32_t i = 0; i < count; i++) {
+        int rc = copy_record(browsing, &records[i], &batch[first + i]);
+
+        if (rc == ERR_NOT_FOUND)
             batch[first + i].place.lane = PLACE_FIRST_LANE; /* it was settled meanwhile */
+        else if (rc != 0)
+            report_unreadable(browsing, batch[first + i].body, rc);
+    }
     log_fetch_release(&request);
     return first + count;
 }

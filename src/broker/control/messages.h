@@ -80,6 +80,8 @@ struct chosen_message {
     struct str queue;  /* it goes to this queue; without data: wherever draft.exchange sends it */
     uint32_t delay_ms; /* not 0: `queue` names a delayed exchange, which keeps it so long */
     bool is_named_by_publisher; /* `queue` comes from an entry of x-death that a client has sent. */
+    /* The original would survive a restart, so the copy must too. A quorum queue stores messages of any delivery mode. */
+    bool is_stored;
     enum {
         CHOSEN_IS_GONE, /* somebody else had it first */
         CHOSEN_STAYS,   /* no queue took it */
@@ -109,6 +111,7 @@ struct drop_risk {
         DROPS_OLDEST, /* it has a length limit, and the overflow drop-head */
         DROPS_DUPLICATES,
         DROPS_UNCONSUMED, /* it has a message TTL of 0 */
+        DROPS_AT_RESTART, /* It is not durable, and a stored message was moved there. */
         DROPS_LATER, /* It has a longer TTL, and no dead-letter exchange. Any other risk replaces this one. */
     } kind;
     char queue[UINT8_MAX + 1]; /* the first such queue that got a copy */

@@ -209,13 +209,15 @@ const char *drop_risk_text(const struct drop_risk *risk)
         [DROPS_DUPLICATES] = "deduplicates, and may have dropped messages that it had already",
         [DROPS_UNCONSUMED] =
             "has a message TTL of 0, so messages that no consumer took at once have expired",
+        [DROPS_AT_RESTART] = "is not durable, so a restart of its node loses the messages",
         [DROPS_LATER] =
             "has a message TTL and no dead-letter exchange, so it drops unconsumed messages"};
 
     return texts[risk->kind];
 }
 
-static void note_risk_of(struct change_call *ask, const struct vhost *vhost, struct str name)
+static void note_risk_of(struct change_call *ask, const struct chosen_message *chosen,
+                         const struct vhost *vhost, struct str name)
 {
     struct broker_shard *here = ask->session.broker;
     const struct vhost_view *view = broker_route_view(here, vhost);
@@ -236,6 +238,8 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
         risk->kind = DROPS_DUPLICATES;
     else if (rules.ttl_ms == 0)
         risk->kind = DROPS_UNCONSUMED;
+    else if (ask->change->kind != MESSAGES_COPY && chosen->is_stored && !queue->ref.is_durable)
+        risk->kind = DROPS_AT_RESTART;
     else if (ask->change->kind == MESSAGES_MOVE && rules.ttl_ms != QUEUE_NO_TTL &&
              !rules.dead_letter_exchange.data)
         risk->kind = DROPS_LATER;
@@ -244,9 +248,10 @@ static void note_risk_of(struct change_call *ask, const struct vhost *vhost, str
     (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
 }
 
-static void note_target(struct change_call *ask, const struct vhost *vhost, struct str name)
+static void note_target(struct change_call *ask, const struct chosen_message *chosen,
+                        const struct vhost *vhost, struct str name)
 {
-    note_risk_of(ask, vhost, name);
+    note_risk_of(ask, chosen, vhost, name);
     if (ask->change->on_target)
         ask->change->on_target(ask->change->context, name);
 }
@@ -259,12 +264,12 @@ static void note_targets(struct change_call *ask, const struct chosen_message *c
     struct str name;
 
     if (chosen->queue.data) {
-        note_target(ask, vhost, chosen->queue);
+        note_target(ask, chosen, vhost, chosen->queue);
         return;
     }
     for (uint32_t i = 0; i < route->count; i++)
         if (queue_names_find(ask->session.broker, vhost, route->targets[i], &name))
-            note_target(ask, vhost, name);
+            note_target(ask, chosen, vhost, name);
 }
 
 static bool is_unroutable(struct session *session, const struct intake *intake)
@@ -289,6 +294,8 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     struct intake intake;
 
     image_mark_moved(&message);
+    if (chosen->is_stored || ask->change->kind == MESSAGES_ADD)
+        message.flags |= MESSAGE_PERSISTENT;
     session->vhost = vhost;
     session->identity = ask->change->by;
     if (chosen->delay_ms != 0)
