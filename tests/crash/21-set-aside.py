@@ -2,10 +2,12 @@
 # Messages that are damaged on the disk are set aside: the rest comes, the node runs on, a repair brings them back. timeout: 90
 import re
 
+import links
 import metrics
 from crash import *
 from durable import Node, Publisher, status
 from harness import *
+from management import Api
 
 if not TOKKI:
     skip("damages TokkiMQ's own files")
@@ -104,6 +106,42 @@ def a_purge_is_the_end_of_them():
         for text in DAMAGED:
             flip(node, text)
         eq(node.up().count("q"), 0)
+
+
+@check
+def they_are_reported_and_keep_their_queue():
+    """The messages are found damaged on their way to a consumer, or to the dead-letter exchange."""
+    for dies in False, True:
+        with Node(OPTIONS) as node:
+            filled(node)
+            ch = node.up()
+            ch.queue("dead", exclusive=False, durable=True)
+            if dies:
+                rules = '{"max-length": 0, "dead-letter-exchange": "", "dead-letter-routing-key": "dead"}'
+                links.ctl(node.broker, "set_policy", "die", "^q$", rules)
+                until(lambda: ch.count("dead") == len(WHOLE), "the dead letters")
+            eq(ch.drain("dead" if dies else "q"), WHOLE)
+            until(lambda: named(node) == len(DAMAGED), "the log names them")
+            assert f"q\t{len(DAMAGED)}\n" in links.ctl(node.broker, "list_queues", "name", "messages")
+            assert "not empty" in links.ctl(node.broker, "delete_queue", "q", "--if-empty", code=64)
+    with Node(OPTIONS) as node:
+        filled(node)
+        eq(node.up().drain("q"), WHOLE)
+        [finding] = until(lambda: Api(node.broker.http_port()).get("/findings"), "a finding", 30)
+        eq((finding["cause"], finding["evidence"]), ("unreadable", {"messages": len(DAMAGED)}))
+
+
+@check
+def a_job_counts_them_as_left():
+    with Node(OPTIONS) as node:
+        filled(node)
+        ch = node.up()
+        ch.queue("target", exclusive=False, durable=True)
+        for command in "copy_messages", "move_messages":
+            said = links.ctl(node.broker, command, "q", "target", code=69)
+            assert f"{len(WHOLE)} messages done, {len(DAMAGED)} left" in said and "cannot be read" in said, said
+            eq(ch.drain("target"), WHOLE)
+        until(lambda: re.search(rb"cannot read messages from disk.* file=segment-", node.broker.log()), "the file")
 
 
 main()

@@ -43,6 +43,14 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues are unavailable",
         .detail = "Replicas online: {online_replicas} of {replicas}.",
         .advice = "Publishing and consuming resume when the nodes that are down are back."},
+    [FINDING_STUCK_UNREADABLE] = {
+        .kind = "queue_stuck", .cause = "unreadable", .object = ABOUT_QUEUE,
+        .begin_s = 5, .end_s = 15, .is_critical = true,
+        .figures = {"messages"},
+        .title = "{name} has messages that cannot be read from the disk",
+        .title_of_many = "{count} queues have messages that cannot be read from the disk",
+        .detail = "Quarantined messages: {messages}. They count as unacknowledged.",
+        .advice = "Repair the file that the log names, and restart the node. A purge discards these messages."},
     [FINDING_CERTIFICATE_EXPIRED] = {
         .kind = "certificate", .cause = "expired", .object = ABOUT_CERTIFICATE, .is_critical = true,
         .end_s = 5,

@@ -12,6 +12,7 @@
 #include "core/queue/lane/dead.h"
 #include "core/queue/model/queue.h"
 #include "core/queue/model/total.h"
+#include "core/queue/paging/set_aside.h"
 
 #define SHARDS_MS 4000U
 /* A queue that has not changed for so long has no trend, which would be costly to read. */
@@ -184,6 +185,7 @@ static void add_flow(struct listing *symptoms, const struct queue *queue,
 static void look_at_queue(struct listing *symptoms, const struct queue *queue)
 {
     struct queue_counts counts;
+    uint64_t unreadable;
 
     if (queue->is_hidden || queue->ref.type == QUEUE_STREAM)
         return;
@@ -201,6 +203,10 @@ static void look_at_queue(struct listing *symptoms, const struct queue *queue)
     if (queue->consumer_count == 0 && !queue->settings.exclusive &&
         str_starts_with(queue->name, STR("amq.gen-")))
         symptom_add(symptoms, FINDING_SERVER_NAMED_LEAK, queue->vhost, queue->vhost)->amount = 1;
+    unreadable = counts.unacked > 0 ? queue_count_set_aside(queue) : 0;
+    if (unreadable > 0)
+        symptom_set_figures(add(symptoms, FINDING_STUCK_UNREADABLE, queue), unreadable, 0);
+    counts.unacked -= MIN(unreadable, counts.unacked); /* No consumer holds those. */
     if (counts.ready + counts.unacked > 0 &&
         (queue->consumer_count > 0 || !needs_no_consumer(queue)))
         add_flow(symptoms, queue, &counts);

@@ -40,6 +40,7 @@
 #include "broker/ops/deleter.h"
 #include "broker/ops/undo.h"
 #include "broker/stats/sampler.h"
+#include "core/queue/paging/set_aside.h"
 
 /* So many queues end in one turn, which takes about a millisecond. */
 #define BATCH_QUEUES 256U
@@ -210,7 +211,8 @@ static const char *find_objection(const struct queue_delete *delete, const struc
 {
     struct queue_counts counts = queue_count(queue);
 
-    if (delete->if_empty && (counts.ready + counts.delayed > 0 || dead_letters_are_stuck(queue)))
+    if (delete->if_empty && (counts.ready + counts.delayed + queue_count_set_aside(queue) > 0 ||
+                             dead_letters_are_stuck(queue)))
         return "not empty";
     if (delete->if_unused && queue->consumer_count > 0)
         return "in use";

@@ -17,6 +17,7 @@
  * If the successor falls out of sync meanwhile, or an auto-delete queue loses its last consumer, the leader goes on as before. */
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/paging/set_aside.h"
 
 /* When no publish has come for so long, none is on its way any more. */
 #define SILENCE_MS 50U
@@ -294,16 +295,6 @@ void replica_note_unreadable(struct replica *replica)
     replica_mark_dirty(replica);
 }
 
-static bool has_quarantined(struct queue *queue)
-{
-    const struct lane *lane;
-
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
-        if (lane->set_aside.count > 0)
-            return true;
-    return false;
-}
-
 /* The lead goes round the members in their order, so it reaches each one that may have the messages. It moves more and more
  * rarely while they come back undelivered. */
 void handover_for_unreadable(struct leader *leader)
@@ -314,7 +305,7 @@ void handover_for_unreadable(struct leader *leader)
     uint64_t now_ms = host_now(replica->host);
     const struct group_member *successor;
 
-    if (!stream_of(replica->queue) && !has_quarantined(replica->queue)) {
+    if (!stream_of(replica->queue) && queue_count_set_aside(replica->queue) == 0) {
         replica->unreadable = (struct unreadable){0};
         return;
     }

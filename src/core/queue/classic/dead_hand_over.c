@@ -115,12 +115,17 @@ static bool request(struct dead_queue *dead, struct lane *lane, const struct dea
 
 /* ---- handing over ---- */
 
-/* It stays unacknowledged: the next start tries it again. */
+/* The message stays unacknowledged, and the next start tries it again. It is set aside like a ready one, so that it is counted
+ * and another replica takes over. In a deleted queue it goes on counting as a dead letter that is still to be sent. */
 static void leave_unreadable(struct queue *queue, struct lane *lane, uint64_t position)
 {
     struct entry_page *page = entries_page(&lane->entries, position);
     uint64_t id = page ? page->id : entries_body(&lane->entries, position);
 
+    if (queue->state == QUEUE_LIVE) {
+        lane->dead--;
+        positions_add(&lane->set_aside, position, 1);
+    }
     queue->host->events->set_aside(queue, 1, id, ERR_CORRUPT);
 }
 

@@ -51,3 +51,13 @@ void lane_set_aside(struct lane *lane, uint64_t number, const struct entry_bits 
     lane->has_gaps = true;
     lane->host->events->set_aside(lane->queue, count, id, rc);
 }
+
+uint64_t queue_count_set_aside(const struct queue *queue)
+{
+    const struct lane *lane;
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        count += lane->set_aside.count;
+    return count;
+}

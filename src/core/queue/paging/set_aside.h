@@ -15,5 +15,7 @@
  * read (SPILLED: in the spill), `rc` the reason. */
 void lane_set_aside(struct lane *lane, uint64_t number, const struct entry_bits *entries,
                     uint64_t id, int rc);
+/* Returns how many messages of the queue are set aside. */
+uint64_t queue_count_set_aside(const struct queue *queue);
 
 #endif
