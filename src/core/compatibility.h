@@ -36,7 +36,9 @@ struct quorum_rules {
     bool counts_releases;       /* a message that AMQP 1.0 releases has come back once more */
     bool limits_failures;       /* x-delivery-count and the limit leave other returns out */
     bool letters_tell_failures; /* A dead letter keeps the delivery-count of AMQP 1.0. */
-    bool purges_dead_letters;   /* also those that wait for at-least-once delivery */
+    /* The first delivery of such a letter is a redelivery, and has that number as x-delivery-count. */
+    bool shows_earlier_failures;
+    bool purges_dead_letters; /* also those that wait for at-least-once delivery */
 };
 
 /* This is everything that differs between the levels. No code compares levels: it reads a field.

@@ -47,6 +47,23 @@ def the_version_is_4_2():
 
 
 @check
+def a_retry_through_a_ttl_queue_counts_its_rounds():
+    ch, work, wait = channel(), unique(), unique()
+    for name, more, target in (work, {"x-queue-type": "quorum"}, wait), (wait, {"x-message-ttl": 0}, work):
+        arguments = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target, **more}
+        ch.queue(name, exclusive=False, durable=True, arguments=arguments)
+    fill(work, "job")
+    ch.consume(work)
+    seen = []
+    for requeue in False, False, True, False, False:
+        delivery = ch.delivery()
+        seen.append((delivery.redelivered, delivery.props.get("headers", {}).get("x-delivery-count")))
+        ch.send("basic.reject", delivery_tag=delivery.delivery_tag, requeue=requeue)
+    eq(seen, [(False, None), (True, 1), (True, 2), (True, 1), (True, 3)])
+    ch.c.end()
+
+
+@check
 def two_of_high_priority_go_for_each_normal_one():
     ch = channel()
     for bodies, order in (

@@ -6,17 +6,18 @@ from steps import Call, OneWrite
 
 
 class Quorum(QueueProfile):
-    """q0 and q1 are quorum queues, and q2 gets the dead letters of q0."""
+    """q0 and q1 are quorum queues, and q2 gets the dead letters of q0. At level 4.2 it may be one too."""
 
     weights = {"publish": 34, "consume": 6, "get": 14, "ack": 10, "reject": 12, "close_channel": 2, "purge": 0.5}
     connections = 1
 
     def setup(self):
         to_last = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q2~"}
+        last = {"x-queue-type": "quorum"} if is_level_4_2() and self.maybe(0.5) else {}
         return [
             Call("queue.declare", queue="q0~", durable=True, arguments=self.rules() | to_last),
             Call("queue.declare", queue="q1~", durable=True, arguments=self.rules()),
-            Call("queue.declare", queue="q2~"),
+            Call("queue.declare", queue="q2~", durable=bool(last), arguments=last),
         ]
 
     def rules(self):

@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 #define TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 
+#include "core/image.h"
 #include "core/queue/classic/classic.h"
 #include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/ready.h"
@@ -21,7 +22,7 @@ struct entry_bits count_page_returns(struct lane *lane, struct returned_run *run
 
 /* Give `message`, a reference to the one at `position`, a header that says how often it came back. */
 void tell_returns(struct lane *lane, uint64_t position, struct message *message);
-/* The same for its dead letter, which tells only AMQP 1.0 how many deliveries have failed. */
+/* The same for its dead letter, whose hidden header says how many deliveries have failed. */
 void tell_failures(struct lane *lane, uint64_t position, struct message *message);
 /* Deliver a message with this header. */
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
@@ -33,12 +34,21 @@ static inline bool hides_returns(const struct queue *queue)
     return !tells_returns(queue) && queue->settings.effective.retry_type != RETRY_AT_ONCE;
 }
 
+/* A dead letter carries the number of its failed deliveries in a hidden header, which a quorum queue shows. */
+static inline bool may_show_earlier_failures(const struct lane *lane, const struct message *message)
+{
+    return UNLIKELY(lane->queue->ref.type == QUEUE_QUORUM) && image_own_deaths(message) > 0 &&
+           queue_quorum_rules(&lane->queue->settings)->shows_earlier_failures;
+}
+
 /* The message may have come back before, and have a count or annotations. An early release annotates a new message. */
 static inline bool has_returns(const struct lane *lane, uint64_t position,
                                const struct message *message)
 {
     const struct return_counts *counts = lane->entries.returns;
 
+    if (may_show_earlier_failures(lane, message))
+        return true;
     if (LIKELY(!counts))
         return false;
     if (message->flags & MESSAGE_REDELIVERED)

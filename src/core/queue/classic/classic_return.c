@@ -77,18 +77,46 @@ static struct str with_counts(struct writer w, struct str headers, const struct 
     return writer_text(&w);
 }
 
-static struct str with_failures(struct writer w, struct str hidden, const struct lane *lane,
-                                uint32_t failures, bool is_visible)
+/* Returns how many deliveries of a dead letter have failed in earlier queues. */
+static uint32_t earlier_failures(const struct content_props *props)
+{
+    return (uint32_t)MIN(table_number(props->hidden, STR(AMQP10_FAILURES_HEADER)),
+                         (uint64_t)RETURNS_MAX);
+}
+
+/* The hidden header has the failures in all queues. It is left out if x-delivery-count says the same. */
+static struct str with_failures(struct writer w, const struct content_props *props,
+                                const struct lane *lane, uint32_t failures, bool is_visible)
 {
     const struct queue_host_events *events = lane->host->events;
     const struct str name = STR(AMQP10_FAILURES_HEADER);
+    int64_t earlier = earlier_failures(props);
 
-    if (failures == 0 && table_number(hidden, name) > 0)
-        return hidden; /* A dead letter keeps its number until it fails again. */
-    table_copy_without(&w, hidden, &name, 1);
-    if (!is_visible && events->allow_hidden_headers && events->allow_hidden_headers(lane->host))
-        table_put_i64(&w, name, failures);
+    table_copy_without(&w, props->hidden, &name, 1);
+    if (earlier > 0 ||
+        (!is_visible && events->allow_hidden_headers && events->allow_hidden_headers(lane->host)))
+        table_put_i64(&w, name, earlier + failures);
     return writer_text(&w);
+}
+
+static void show_earlier_failures(struct lane *lane, struct message *message)
+{
+    struct queue_host *host = lane->host;
+    struct content_props props;
+    struct writer w;
+
+    message_separate(host->shard, &host->descriptors, message);
+    if (content_props_parse(message_properties(message), &props) != 0 ||
+        earlier_failures(&props) == 0)
+        return;
+    w = writer_of(mem_alloc(props.headers.len + COUNT_HEADER_BYTES),
+                  props.headers.len + COUNT_HEADER_BYTES);
+    props.headers =
+        with_counts(w, props.headers, lane, (struct returns){.all = earlier_failures(&props)});
+    props.flags |= CONTENT_HAS_HEADERS;
+    image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
+    message->flags |= MESSAGE_REDELIVERED;
+    mem_free(w.start);
 }
 
 COLD void tell_returns(struct lane *lane, uint64_t position, struct message *message)
@@ -103,9 +131,11 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     size_t room;
 
     lane_apply_annotations(lane, position, message);
-    if (returns.all == 0 || returns.all > RETURNS_MAX || hides_returns(lane->queue))
-        return;
     if (lane->queue->is_outbox) /* It passes on the headers of the publisher. */
+        return;
+    if (returns.all == 0 && may_show_earlier_failures(lane, message))
+        show_earlier_failures(lane, message);
+    if (returns.all == 0 || returns.all > RETURNS_MAX || hides_returns(lane->queue))
         return;
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)
@@ -118,7 +148,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
         props.flags |= CONTENT_HAS_HEADERS;
     }
     props.hidden =
-        with_failures(writer_of(tables + room, room), props.hidden, lane, failures, is_visible);
+        with_failures(writer_of(tables + room, room), &props, lane, failures, is_visible);
     if (tells_returns(lane->queue) || props.hidden.len > 0 || had_hidden)
         image_replace_properties(host->shard, &host->descriptors, message, &props,
                                  COUNT_HEADER_BYTES);
@@ -139,7 +169,7 @@ COLD void tell_failures(struct lane *lane, uint64_t position, struct message *me
         return;
     w = writer_of(mem_alloc(props.hidden.len + COUNT_HEADER_BYTES),
                   props.hidden.len + COUNT_HEADER_BYTES);
-    props.hidden = with_failures(w, props.hidden, lane, failures, false);
+    props.hidden = with_failures(w, &props, lane, failures, false);
     image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
     mem_free(w.start);
 }
