@@ -576,6 +576,7 @@ def no_inodes():
         until(lambda: b"out of inodes" in site.broker.log(), "the cause in the log")
         assert site.has_alarm()
         site.restart()
+        until(lambda: b"check the free inodes" in site.broker.log(), "the advice of the start")
         site.ch.rpc("queue.purge", queue="work")
         site.is_served_again()
 

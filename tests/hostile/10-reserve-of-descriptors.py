@@ -306,6 +306,8 @@ def threads_that_cannot_be_made_are_tried_again():
     with start(as_user, ["--queue-memory", "6MiB"], hand_over) as node:
         p = Publisher(node)
         p.ch.queue("transient", exclusive=False)
+        with few_threads(1, b"a connection of a tool or an HTTP client is closed"):
+            node.broker.ctl("status", code=69)
         # The store for transient messages needs three threads, and has to end the first one again.
         with few_threads(len(os.listdir(f"/proc/{node.broker.pid}/task")) + 1, b"cannot page transient messages"):
             p.put("transient", *6 * BODIES, delivery_mode=1)

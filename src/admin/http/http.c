@@ -712,12 +712,25 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
     }
 }
 
+/* libmicrohttpd tells only its logger that a connection got no thread. Its other messages are about the faults of clients. */
+static void on_library_message(void *context, const char *format, va_list arguments)
+{
+    (void)context;
+    (void)arguments;
+    if (strstr(format, "Failed to create") && strstr(format, "thread"))
+        log_warn_rarely("cannot start a thread, so a connection of a tool or an HTTP client is "
+                        "closed. Raise the limit of processes (TasksMax, pids.max or ulimit -u)",
+                        "%s", "");
+}
+
 /* poll: a broker has more descriptors than select can name. */
 #define DAEMON_FLAGS                                                                               \
-    (MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL)
+    (MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |              \
+     MHD_USE_ERROR_LOG)
 #define DAEMON_OPTIONS(self)                                                                       \
-    MHD_OPTION_CONNECTION_TIMEOUT, longest_silence(self), MHD_OPTION_NOTIFY_COMPLETED, on_end,     \
-        self, MHD_OPTION_URI_LOG_CALLBACK, on_address, self, MHD_OPTION_NOTIFY_CONNECTION,         \
+    MHD_OPTION_EXTERNAL_LOGGER, on_library_message, NULL, MHD_OPTION_CONNECTION_TIMEOUT,           \
+        longest_silence(self), MHD_OPTION_NOTIFY_COMPLETED, on_end, self,                          \
+        MHD_OPTION_URI_LOG_CALLBACK, on_address, self, MHD_OPTION_NOTIFY_CONNECTION,               \
         on_connection, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX,                                \
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, head_bytes_max(self) + ANSWER_HEAD_BYTES
 
@@ -783,10 +796,10 @@ static int start_daemon(struct http_port *self, uint64_t clients_max)
 {
     self->connections.max = (unsigned)MIN(self->connections.max, clients_max);
     errno = 0;
-    self->daemon = MHD_start_daemon(DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
-                                    on_request, self, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-                                    self->connections.max_per_address + REFUSED_CLIENTS_MAX,
-                                    DAEMON_OPTIONS(self), MHD_OPTION_END);
+    self->daemon =
+        MHD_start_daemon(DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL, on_request, self,
+                         DAEMON_OPTIONS(self), MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+                         self->connections.max_per_address + REFUSED_CLIENTS_MAX, MHD_OPTION_END);
     if (self->daemon)
         return 0;
     return errno ? -errno : -EIO;

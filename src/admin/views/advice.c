@@ -56,7 +56,12 @@ static void advise_disk(const struct node *node, struct lines *out)
     uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
     uint64_t limit = node_limits(node)->disk_free_bytes;
 
-    if (node_alarms(node) & ALARMS_OF_DISK)
+    if ((node_alarms(node) & ALARMS_OF_DISK) && free_bytes >= limit)
+        lines_add(out,
+                  "publishers are blocked although %llu MB of disk are free: check the free "
+                  "inodes, and whether the message store can make its next file (see the log)",
+                  (unsigned long long)(free_bytes / MB));
+    else if (node_alarms(node) & ALARMS_OF_DISK)
         lines_add(out,
                   "publishers are blocked because %llu MB of disk are free and disk_free_limit is "
                   "%llu MB: free some disk space",

@@ -123,7 +123,7 @@ static void set_space(struct log *log, int error)
         events->space(events->context, is_low);
     if (is_low)
         log_warn("cannot preallocate the next segment of the message store: publishers are blocked "
-                 "until this succeeds. Check the free disk space",
+                 "until this succeeds. Check the free disk space, the inodes and the permissions",
                  "error='%s'", err_text(error));
     else
         log_warn("the next segment of the message store is preallocated again", "%s", "");
