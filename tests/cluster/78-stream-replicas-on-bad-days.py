@@ -62,6 +62,18 @@ def readers_get_a_damaged_chunk_from_another_replica():
 
 
 @check
+def a_reader_that_meets_damage_goes_on_at_the_leader():
+    """The reader never subscribes again. It meets the damage before its first message, or later."""
+    for name, damaged in ("early", 0), ("late", 6):
+        fill(name)
+        text = f"<{name} {damaged}>".encode()
+        path = file_with(b, text)
+        flip(path, path.read_bytes().index(text) + 100, 255)
+        with b.visit() as channel:
+            assert streams.read(channel, name, "first", 12) == entries(name), name
+
+
+@check
 def a_new_replica_gets_no_gap_while_a_whole_one_is_left():
     fill("skipping")
     a.ctl("set_policy", "skipping", "^skipping$", '{"stream-skip-damaged": true}')

@@ -160,14 +160,14 @@ uint64_t stream_reader_available(const struct consumer *consumer)
     return committed->offset > next ? committed->offset - next : 1;
 }
 
-/* The offset at a cursor is known only at the commit point, or once the reader has taken a record. */
+/* A reader that began at a time knows its offset only at the commit point, or once it has taken a record. */
 static uint64_t next_offset_of(const struct stream_reader *reader)
 {
     if (reader->group)
         return STREAM_NONE;
     if (has_read_all(reader))
         return MAX(reader->cursor.stream->tape.committed.offset, reader->from_offset);
-    if (reader->within.position == STREAM_NONE)
+    if (reader->within.position == STREAM_NONE && reader->from_ms != 0)
         return STREAM_NONE;
     return MAX(reader->within.offset, reader->from_offset);
 }
