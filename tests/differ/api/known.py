@@ -99,8 +99,8 @@ KNOWN = [
     # for a publish over HTTP. The programs with a client compare the counters.
     r"^GET /(vhosts|queues|exchanges)\S* \S*\.message_stats(: missing|\.confirm: other value) \|",
     # If such an old counter is that of empty gets, RabbitMQ shows the other counters of deliveries beside it.
-    r"^GET /(vhosts|overview)\S* \S*\.message_stats\.get_empty(_details)?: missing \|",
-    r"^GET /(vhosts|overview)\S* \S*\.message_stats\.(ack|(re)?deliver|get)\w*: missing"
+    r"^GET /(vhosts|overview|queues)\S* \S*\.message_stats\.get_empty(_details)?: missing \|",
+    r"^GET /(vhosts|overview|queues)\S* \S*\.message_stats\.(ack|(re)?deliver|get)\w*: missing"
     r" \| (in \[.*\] )?(0|\{'rate': 0\.0\})$",
     # The overview of a user who is no monitor sums the counters of that user's vhosts, including such old ones.
     r"^GET /overview \.message_stats\.\w+: missing in a sum of vhosts \|",
