@@ -73,6 +73,7 @@ sources += files(
   'definitions/definitions_describe.c',
   'definitions/definitions_difference.c',
   'definitions/definitions_import.c',
+  'definitions/definitions_late_policies.c',
   'definitions/definitions_offsets.c',
   'definitions/definitions_read.c',
   'definitions/definitions_reader.c',

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Queues with a backlog obey what an import leaves, and no state in between.
+import json
+from pathlib import Path
+
+from backups import begin
 from cluster import Node
 from harness import TOKKI, check, eq, main, skip, unique, until
 from management import Api
@@ -63,6 +67,45 @@ def a_limit_finds_the_dead_letter_queue_of_its_file():
         }
         api.post("/definitions", document, 204)
         await_counts(nodes[0], {parked: len(names) * (BACKLOG - 5)} | dict.fromkeys(names, 5))
+
+
+@check
+def a_target_grows_before_its_source_shrinks():
+    api, prefix = Api(single.http_port()), unique("pair")
+    sources = [f"{prefix}-source-{number}" for number in range(8)]
+    api.put("/policies/%2F/targets", policy("targets", f"^{prefix}-target", 0, SHORT))
+    for name in sources:
+        route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name.replace("source", "target")}
+        single.declare(name, route)
+        fill(single, name, numbers(0, BACKLOG))
+    for name in sources:
+        single.declare(name.replace("source", "target"))
+    rules = [policy("targets", f"^{prefix}-target", 0, LONG), policy("sources", f"^{prefix}-source", 0, SHORT)]
+    api.post("/definitions", {"policies": rules}, 204)
+    await_counts(single, {name.replace("source", "target"): BACKLOG - 5 for name in sources})
+
+
+@check
+def a_crash_leaves_no_limit_without_its_route():
+    names, parked = backlogs([single], "crashing"), "parked-after-a-crash"
+    others = [{"vhost": "/", "name": f"other-{number}"} for number in range(10_000)]
+    document = {
+        "policies": [policy("crashing", "^crashing", 0, {**SHORT, "dead-letter-exchange": parked})],
+        "exchanges": [{"vhost": "/", "name": parked, "type": "fanout"}],
+        "queues": [{"vhost": "/", "name": parked}, *others],
+        "bindings": [{"vhost": "/", "source": parked, "destination": parked, "destination_type": "queue"}],
+    }
+    path = Path(single.directory, "large.json")
+    path.write_text(json.dumps(document))
+    importing = begin(single.data, "import_definitions", path)
+    until(lambda: Api(single.http_port()).send("GET", "/queues/%2F/other-0")[0] == 200, "the first queue")
+    single.declare(unique())  # This is answered only when the log has all that came before.
+    single.kill()
+    importing.communicate()
+    single.start()
+    await_counts(single, {parked: len(names) * (BACKLOG - 5)} | dict.fromkeys(names, 5))
+    if b"found an interrupted definitions import" not in single.log():
+        skip("the import was over before the crash")
 
 
 def await_counts(node, wanted):

@@ -4,6 +4,7 @@
  * {"max-length": 10}. */
 #include "admin/definitions/definitions_reader.h"
 
+#include "admin/definitions/definitions_late_policies.h"
 #include "admin/definitions/definitions_retained.h"
 #include "admin/json/json.h"
 #include "admin/json/source_ranges.h"
@@ -346,7 +347,7 @@ static void put_checked_policy(struct reader *reader, struct str vhost, enum set
         reader_complain(reader, refusal.text);
         return;
     }
-    reader_put(reader, vhost, kind, name, STR(""), value);
+    reader_put_policy(reader, vhost, kind, name, value);
 }
 
 /* `json` has pattern, definition, priority and apply-to. */
@@ -760,6 +761,7 @@ void definitions_read(const json_t *const *documents, size_t count, const struct
             read_section(&reader, documents[j]);
         import_end_turn(&out->import);
     }
+    reader_put_late_policies(&reader);
     mem_free(reader.table.start);
     json_decref(reader.default_types);
 }

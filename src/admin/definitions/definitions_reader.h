@@ -8,6 +8,13 @@
 /* Room for the tables of one entry. */
 #define READER_TABLE_BYTES IMPORT_ARGUMENTS_MAX
 
+/* definitions_late_policies.h fills and frees it. */
+struct late_policies {
+    struct late_policy *all;
+    uint32_t count;
+    uint32_t capacity;
+};
+
 /* The texts and tables that it hands out last until the next entry. Owner: definitions_read. */
 struct reader {
     struct definitions *out;
@@ -20,6 +27,7 @@ struct reader {
     const json_t *entry;
     size_t number;       /* of it, from 1 */
     struct writer table; /* heap: its tables */
+    struct late_policies late_policies;
 };
 
 struct section {

@@ -31,7 +31,14 @@ static void follow_all(struct operation *operation, struct broker_shard *here);
 
 static void follow_on_next_shard(struct operation *operation, struct broker_shard *here)
 {
-    operation_next_shard(operation, here, follow_all);
+    struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
+
+    if (change->only_loosens && here->shard->id + 1U == here->shard->count) {
+        change->only_loosens = false;
+        operation_send(operation, here, 0, follow_all);
+    } else {
+        operation_next_shard(operation, here, follow_all);
+    }
 }
 
 /* On each shard, one after the other. Settings of the node concern no queue. */
@@ -122,6 +129,8 @@ static void change_applied(struct operation *operation, struct broker_shard *her
         change->setting.kind == SETTING_POLICY || change->setting.kind == SETTING_OPERATOR_POLICY;
 
     change->status = result->status;
+    change->only_loosens =
+        import_barrier_holds(change->setting.kind) && import_barrier_is_closed(here);
     if (change->skips_disk)
         operation_wait_for(operation, here, 0);
     if (change->status == CATALOG_DONE && watcher)

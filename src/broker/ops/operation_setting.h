@@ -12,7 +12,8 @@ struct setting_change {
     struct str vhost; /* "" for the settings of the node */
     struct catalog_setting setting;
     bool is_deletion;
-    bool skips_disk; /* it ends when readers see the change, which may not be durable yet */
+    bool skips_disk;   /* it ends when readers see the change, which may not be durable yet */
+    bool only_loosens; /* Its first walk is still under way (policy_walk.h). */
 
     /* Results. */
     enum catalog_status status; /* CATALOG_EXISTED is a refusal with SETTING_MUST_BE_NEW only */

@@ -26,10 +26,12 @@ struct waiter {
     operation_step step;
     uint64_t vhost; /* vhost_key */
     struct place end;
+    bool only_loosens;
 };
 
 struct changed_vhost {
     uint32_t waiters;
+    uint32_t loosening;                  /* So many of them only loosen. */
     const struct setting_change *latest; /* It is the last of them to be released. */
 };
 
@@ -95,6 +97,27 @@ static void visit(struct broker_shard *here, struct queue *queue,
         replicas_update(here, queue);
 }
 
+static void loosen(struct broker_shard *here, struct queue *queue)
+{
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+    const struct vhost_view *view = vhost ? broker_view(here, vhost) : NULL;
+    const struct queue_record *record = view ? view_find_queue(view, queue->name) : NULL;
+    struct queue_effective looser = queue->settings.effective;
+    struct queue_effective next;
+
+    if (!record || record->ref.incarnation != queue->ref.incarnation ||
+        queue->state == QUEUE_DELETING)
+        return;
+    next = policy_queue_effective(&here->policies, view, queue->name, record->arguments);
+    if (next.max_length <= looser.max_length && next.max_bytes <= looser.max_bytes &&
+        next.ttl_ms <= looser.ttl_ms)
+        return;
+    looser.max_length = MAX(looser.max_length, next.max_length);
+    looser.max_bytes = MAX(looser.max_bytes, next.max_bytes);
+    looser.ttl_ms = MAX(looser.ttl_ms, next.ttl_ms);
+    queue_set_effective(queue, &looser);
+}
+
 static void advance(struct policy_walk *walk, struct broker_shard *here)
 {
     const struct changed_vhost *vhost;
@@ -106,7 +129,9 @@ static void advance(struct policy_walk *walk, struct broker_shard *here)
     }
     queue = queue_table_get(here->queues.table, walk->at.slot++);
     vhost = queue ? id_map_find(&walk->vhosts, vhost_key(here, queue->vhost)) : NULL;
-    if (vhost)
+    if (vhost && vhost->loosening == vhost->waiters)
+        loosen(here, queue);
+    else if (vhost)
         visit(here, queue, vhost->latest);
 }
 
@@ -121,6 +146,7 @@ static bool release_first(struct policy_walk *walk, struct broker_shard *here)
         return false;
     ring_pop(&walk->waiters);
     vhost = id_map_find(&walk->vhosts, first.vhost);
+    vhost->loosening -= first.only_loosens;
     if (--vhost->waiters == 0)
         mem_free(id_map_remove(&walk->vhosts, first.vhost));
     first.step(first.operation, here);
@@ -164,7 +190,8 @@ void policy_walk_join(struct setting_change *change, struct broker_shard *here, 
         id_map_add(&walk->vhosts, key, vhost);
     }
     vhost->waiters++;
+    vhost->loosening += change->only_loosens;
     vhost->latest = change;
-    *RING_PUSH(&walk->waiters, struct waiter) =
-        (struct waiter){&change->operation, step, key, {walk->at.round + 1, walk->at.slot}};
+    *RING_PUSH(&walk->waiters, struct waiter) = (struct waiter){
+        &change->operation, step, key, {walk->at.round + 1, walk->at.slot}, change->only_loosens};
 }
