@@ -74,6 +74,18 @@ def delayed_exchange():
 
 
 @check
+def due_messages_that_no_queue_takes():
+    tenant = tenant_under({"max-delayed-bytes": 100 * KIB}, {"max-delayed-bytes": 100 * MIB})
+    exchange, channel = tenant.exchange("x-delayed-message", {"x-delayed-type": "fanout"}), tenant.channel()
+    channel.bind(tenant.queue({"x-max-length": 0, "x-overflow": "reject-publish"}), exchange)
+    answers = []
+    for _ in range(5):
+        answers.append(offer(channel, exchange, "", bytes(32 * KIB), {"x-delay": 1}))
+        time.sleep(0.05)  # The message becomes due, and nothing shows that.
+    eq(answers, ["ack"] * 3 + ["nack"] * 2)
+
+
+@check
 def delivery_times():
     tenant = tenant_under({"max-delayed-bytes": 100 * KIB}, {"max-delayed-bytes": 100 * MIB})
     later = {"x-opt-delivery-time": int(time.time() + 3600) * 1000}

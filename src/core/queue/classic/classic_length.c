@@ -250,7 +250,8 @@ bool classic_has_room(struct lane *lane, const struct message *message)
                          classic_fits(queue, message) || fits_after_output_wait(queue, message));
 }
 
-/* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */
+/* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits.
+ * The due messages of a delayed exchange wait as dead ones until their queues take them. */
 bool classic_has_room_to_delay(const struct queue *queue, const struct message *message)
 {
     uint64_t bytes = entry_bytes(message);
@@ -262,7 +263,7 @@ bool classic_has_room_to_delay(const struct queue *queue, const struct message *
         uint64_t other_bytes = lane->ready_bytes;
         for (uint32_t reason = 0; lane->past && reason < PAST_REASONS; reason++)
             other_bytes += lane->past->of[reason].bytes;
-        if (lane->held > 0)
+        if (lane->held > 0 || (queue->is_hidden && lane->dead > 0))
             bytes += lane->entries.bytes - MIN(other_bytes, lane->entries.bytes);
     }
     return bytes <= queue->settings.effective.max_delayed_bytes;
