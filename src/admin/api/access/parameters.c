@@ -234,7 +234,8 @@ static int put_of_component(struct request *request, const struct component *com
         return ERR_REFUSED;
     if (!component_uris_pass(setting, may_use_uri, request))
         return refuse(refusal, REFUSAL_ACCESS_REFUSED,
-                      "user '%s' may not connect to this vhost or URL; with limited permissions, a "
+                      "user '%s' may not connect to this vhost or URL; webhooks are for "
+                      "administrators, and with limited permissions, a "
                       "URI without a host must name the user: amqp://USER@/VHOST",
                       identity_text(&request->caller.identity));
     if (str_equals(names[0], STR(COMPONENT_SHOVEL)) &&
