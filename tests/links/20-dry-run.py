@@ -4,6 +4,7 @@
 import http.server
 import json
 import os
+import re
 import subprocess
 import threading
 from types import SimpleNamespace
@@ -99,6 +100,71 @@ def a_broker_without_statistics_is_asked_for_its_lengths():
     overview = {"rabbitmq_version": "4.2.5", "disable_stats": True}
     report = report_of(no_node, *import_from_mock({"overview": overview, "queues": queues}))
     eq((report["totals"]["messages"], named(report, "unseen", "stored offsets")), (7, []))
+
+
+def policy_of(name, pattern, definition, priority=0):
+    return {"vhost": "/", "name": name, "pattern": pattern, "priority": priority, "definition": definition}
+
+
+@check
+def a_queue_that_would_get_another_policy_is_named():
+    policies = [
+        policy_of("zz", "", {"dead-letter-exchange": "dead"}),
+        policy_of("aa", "", {"max-length": 5}),
+        policy_of("higher", "^ranked", {"max-length": 7}, 1),
+    ]
+    in_effect = {"changes": "zz", "stays": "aa", "ranked": "higher", "unknown": None}
+    queues = [{"vhost": "/", "name": name, "policy": policy} for name, policy in in_effect.items()]
+    queues[0] |= {"messages": 6, "effective_policy_definition": policies[0]["definition"]}
+    words = import_from_mock({"definitions": {"policies": policies}, "policies": policies, "queues": queues})
+    report = report_of(no_node, *words)
+    eq(named(report, "changes", "'aa' and 'zz' have the same priority, so these queues get"), ["changes"])
+    eq(named(report, "changes", "may get another policy"), ["unknown"])
+    eq(named(report, "limits", "With max-length 5, the new broker could drop"), ["changes"])
+
+
+@check
+def a_backlog_beyond_its_own_limits_is_named():
+    rules = {
+        "older": {"message-ttl": 3000},
+        "busy": {"message-ttl": 3000},
+        "long-lived": {"message-ttl": 60_000},
+        "overfull": {"max-length": 10, "overflow": "reject-publish"},
+        "full": {"max-length": 11, "overflow": "reject-publish"},
+    }
+    policies = [policy_of(name, f"^{name}", definition) for name, definition in rules.items()]
+    queues = [
+        {"vhost": "/", "name": name, "messages": 11, "effective_policy_definition": definition}
+        | {"message_stats": {"publish_details": {"rate": 2.0 if name == "busy" else 0.0}}}
+        for name, definition in rules.items()
+    ]
+    words = import_from_mock({"definitions": {"policies": policies}, "policies": policies, "queues": queues})
+    report = report_of(no_node, *words)
+    eq(named(report, "limits", "With message-ttl 3000, the new broker could drop"), ["older"])
+    eq(named(report, "changes", "before their TTL policy"), ["busy", "long-lived", "older"])
+    eq(named(report, "limits", "would exceed their length limit"), ["overfull"])
+
+
+@check
+def what_the_configuration_adds_to_a_new_vhost_is_named():
+    broker = start_with_plugins(
+        "default_policies.operator.short.max_length = 10", "default_users.service.password = secret"
+    )
+    permission = {"vhost": "kept", "user": "service", "configure": "", "write": "", "read": ""}
+    definitions = {
+        "vhosts": [{"name": "kept"}, {"name": "cleared"}],
+        "users": [{"name": "service", "password_hash": "", "tags": []}],
+        "permissions": [permission],
+        "parameters": [
+            {"vhost": "kept", "component": "operator_policy", "name": "short",
+             "value": {"pattern": "", "definition": {"max-length": 10}}}
+        ],
+    }
+    words = import_from_mock({"definitions": definitions})
+    eq(named(report_of(broker, *words), "changes", "get the default users"), ["cleared", "kept"])
+    said = ctl(broker, *words, "--no-messages").split("has added these", 1)[1]
+    eq(re.findall(r"'(\w+)' in vhost '(\w+)'", said), [("service", "cleared"), ("short", "cleared")])
+    eq(broker.stop(), [])
 
 
 @check

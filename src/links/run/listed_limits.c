@@ -13,11 +13,19 @@ const struct listed_rule_names listed_rules[LISTED_RULES] = {
     [LISTED_EXPIRY] = {"expires", "x-expires", NULL},
 };
 
+/* Between equal priorities the name decides, as it does in TokkiMQ. */
+static bool outranks(const json_t *policy, const json_t *other)
+{
+    if (listed_policy_priority(policy) != listed_policy_priority(other))
+        return listed_policy_priority(policy) > listed_policy_priority(other);
+    return str_compare(listed_text(policy, "name"), listed_text(other, "name")) < 0;
+}
+
 const json_t *listed_policy_prefer(const json_t *best, const json_t *policy, const json_t *queue)
 {
     struct str type = listed_text(queue, "type");
 
-    if (best && listed_policy_priority(policy) <= listed_policy_priority(best))
+    if (best && !outranks(policy, best))
         return best;
     return listed_policy_covers(policy, listed_text(queue, "name"),
                                 type.len > 0 ? type : STR("classic"))

@@ -113,6 +113,25 @@ static bool exceeds(const json_t *queue, const json_t *present, const char *coun
     return backlog > 0 && backlog > after - object_number(present, count);
 }
 
+static long long count_ready(const json_t *queue)
+{
+    return object_number(queue, "messages") - object_number(queue, "messages_unacknowledged");
+}
+
+/* RabbitMQ gives a message its TTL when it arrives, so a later policy spares the backlog. That shows if the backlog has
+ * outlived a TTL that is shorter than the interval of the rates, in which nothing was published. */
+static bool is_older_than_ttl(const struct move *move, const json_t *queue,
+                              const struct listed_limits *after)
+{
+    const json_t *publishes =
+        json_object_get(json_object_get(queue, "message_stats"), "publish_details");
+
+    return !side_is_tokkimq(&move->source) && count_ready(queue) > 0 &&
+           after->most[LISTED_TTL] < RABBITMQ_RATE_INTERVAL_MS && !after->dead_letter_exchange &&
+           !object_argument(queue, "x-message-ttl") &&
+           json_number_value(json_object_get(publishes, "rate")) == 0;
+}
+
 /* No length at the time of the check makes a stricter limit safe, because clients may still publish. Under equal
  * limits, a followed queue drops no more than one broker would. */
 static enum backlog_risk judge_rule(const struct move *move, const json_t *queue,
@@ -128,6 +147,12 @@ static enum backlog_risk judge_rule(const struct move *move, const json_t *queue
     if (listed_limits_drop_above(after, rule) < listed_limits_drop_above(before, rule))
         return will_follow || exceeds(queue, NULL, "messages", LISTED_UNLIMITED, 0) ? RISK_DROPPED
                                                                                     : RISK_STRICTER;
+    if (rule == LISTED_TTL && is_older_than_ttl(move, queue, after))
+        return RISK_DROPPED;
+    /* A queue that refuses keeps a backlog above a lowered limit, and RabbitMQ's quorum queues take one message too many. */
+    if (has_length_limit && rule == LISTED_LENGTH && listed_limits_refuse(after, rule) &&
+        count_ready(queue) > after->most[rule])
+        return RISK_REFUSED;
     if (has_length_limit &&
         exceeds(queue, present, listed_rules[rule].count, before->most[rule], after->most[rule]))
         return listed_limits_refuse(after, rule) ? RISK_REFUSED : RISK_DROPPED;

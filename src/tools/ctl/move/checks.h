@@ -24,6 +24,8 @@ void move_check_limits(struct move *move, const struct move_totals *totals);
 /* checks_own_policies.c: the policies that --follow needs, and may not set. The index (objects.h) has the operator
  * policies that the remote broker will have. */
 void move_check_own_policies(struct move *move, json_t *operator_policies);
+/* checks_policy_ties.c: the queues that may get another policy */
+void move_check_policy_ties(struct move *move);
 /* checks_dropped.c: fills `protected_queues`. The list has the queues with a delivery limit at the remote broker, with
  * the two members below. The index has the policies that the remote broker will have. */
 #define REMOTE_DEAD_LETTER_EXCHANGE "remote_dead_letter_exchange"

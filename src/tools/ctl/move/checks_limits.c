@@ -6,6 +6,7 @@
 #include "core/compatibility.h"
 #include "tools/ctl/move/backlogs.h"
 #include "tools/ctl/move/survey.h"
+#include "tools/ctl/move/vhost_defaults.h"
 
 /* A move takes about this much in each vhost of the remote broker. */
 #define MOVE_CONNECTIONS 6
@@ -209,4 +210,6 @@ void move_check_limits(struct move *move, const struct move_totals *totals)
     check_setting(move, "connection_max", move->survey.connections);
     check_queues(move);
     backlogs_check(move);
+    move_check_policy_ties(move);
+    vhost_defaults_announce(move);
 }

@@ -16,6 +16,7 @@
 #include "tools/ctl/move/survey.h"
 #include "tools/ctl/move/topology.h"
 #include "tools/ctl/move/transfer.h"
+#include "tools/ctl/move/vhost_defaults.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -216,6 +217,8 @@ static int move_definitions(struct move *move, const json_t *topics)
         code = topology_import_all(move);
     if (code == EXIT_SUCCESS && move->options.with_definitions)
         code = default_type_import(move);
+    if (code == EXIT_SUCCESS && move->options.with_definitions)
+        vhost_defaults_name_added(move);
     if (code == EXIT_SUCCESS)
         code = move->options.with_definitions ? late_changes_note_full_import(move)
                                               : late_changes_import(move);

@@ -19,7 +19,8 @@
     "vhost,name,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,"   \
     "consumers,messages,messages_unacknowledged,message_bytes,delivery_paused,publishing_paused,"  \
     "max_publish_rate,former_arguments,message_stats.get,message_stats.get_no_ack,"                \
-    "message_stats.get_empty,messages_delayed"
+    "message_stats.get_empty,message_stats.publish_details,messages_delayed,policy,operator_"      \
+    "policy"
 
 /* ---- what belongs to the move itself ---- */
 

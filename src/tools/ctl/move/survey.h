@@ -11,6 +11,8 @@
 /* By default, the counts in a listing are at most this old. */
 #define RABBITMQ_STATISTICS_MS 6000U
 #define TOKKIMQ_STATISTICS_MS 1000U
+/* By default, a rate in RabbitMQ's listings covers this time. */
+#define RABBITMQ_RATE_INTERVAL_MS 5000
 
 /* Fills move->survey, or renews it, and reports what could not be read. Returns the exit code; errors are printed. */
 MUST_CHECK int survey_take(struct move *move);

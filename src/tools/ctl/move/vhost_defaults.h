@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A new vhost gets the users, operator policies and limits of the target's configuration, even if the operator has removed
+ * them from that vhost at the source. They are named and not deleted, because the new configuration may want them. */
+#ifndef TOKKI_TOOLS_CTL_MOVE_VHOST_DEFAULTS_H
+#define TOKKI_TOOLS_CTL_MOVE_VHOST_DEFAULTS_H
+
+#include "tools/ctl/move/move.h"
+
+/* This is one of the checks before a move (checks.h). */
+void vhost_defaults_announce(struct move *move);
+/* After a full import, this prints a warning for each such setting that the source lacks. */
+void vhost_defaults_name_added(struct move *move);
+
+#endif
