@@ -85,27 +85,38 @@ def a_target_grows_before_its_source_shrinks():
     await_counts(single, {name.replace("source", "target"): BACKLOG - 5 for name in sources})
 
 
-@check
-def a_crash_leaves_no_limit_without_its_route():
-    names, parked = backlogs([single], "crashing"), "parked-after-a-crash"
-    others = [{"vhost": "/", "name": f"other-{number}"} for number in range(10_000)]
+def crash_during_import(importer, owner, more_queues):
+    """`owner` has the backlog. The dead-letter queue comes last, when the importing node starts again."""
+    names, parked = backlogs([owner], "crashing"), "parked-after-a-crash"
+    others = [{"vhost": "/", "name": f"other-{number}"} for number in range(more_queues)]
     document = {
         "policies": [policy("crashing", "^crashing", 0, {**SHORT, "dead-letter-exchange": parked})],
         "exchanges": [{"vhost": "/", "name": parked, "type": "fanout"}],
-        "queues": [{"vhost": "/", "name": parked}, *others],
+        "queues": [*others, {"vhost": "/", "name": parked}],
         "bindings": [{"vhost": "/", "source": parked, "destination": parked, "destination_type": "queue"}],
     }
-    path = Path(single.directory, "large.json")
+    path = Path(importer.directory, "large.json")
     path.write_text(json.dumps(document))
-    importing = begin(single.data, "import_definitions", path)
-    until(lambda: Api(single.http_port()).send("GET", "/queues/%2F/other-0")[0] == 200, "the first queue")
-    single.declare(unique())  # This is answered only when the log has all that came before.
-    single.kill()
+    importing = begin(importer.data, "import_definitions", path)
+    until(lambda: Api(importer.http_port()).send("GET", "/queues/%2F/other-0")[0] == 200, "the first queue")
+    importer.declare(unique())  # This is answered only when the log has all that came before.
+    importer.kill()
     importing.communicate()
-    single.start()
-    await_counts(single, {parked: len(names) * (BACKLOG - 5)} | dict.fromkeys(names, 5))
-    if b"found an interrupted definitions import" not in single.log():
+    importer.start()
+    await_counts(importer, {parked: len(names) * (BACKLOG - 5)})
+    await_counts(owner, dict.fromkeys(names, 5))
+    if b"found an interrupted definitions import" not in importer.log():
         skip("the import was over before the crash")
+
+
+@check
+def a_crash_leaves_no_limit_without_its_route():
+    crash_during_import(single, single, 10_000)
+
+
+@check
+def nor_does_the_crash_of_another_node():
+    crash_during_import(b, a, 2000)
 
 
 def await_counts(node, wanted):

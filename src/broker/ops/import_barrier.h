@@ -22,8 +22,9 @@ bool import_barrier_is_closed(const struct broker_shard *here);
 /* Goes on with `step` at once, or when the imports have ended or stalled. The operation's change must be committed. */
 void import_barrier_pass(struct operation *operation, struct broker_shard *here,
                          operation_step step);
-/* `operation` has just written down or deleted a piece of an import. It returns after the commit. */
-void import_barrier_note_piece(struct operation *operation, struct broker_shard *here);
+/* `operation` has just written down or deleted the piece of an import with this name. It returns after the commit. */
+void import_barrier_note_piece(struct operation *operation, struct broker_shard *here,
+                               struct str name);
 
 void import_barrier_init(struct broker_shard *here);
 /* Lets all operations go on. */

@@ -141,7 +141,7 @@ static void change_applied(struct operation *operation, struct broker_shard *her
     else if (is_policy && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, begin_following);
     else if (change->setting.kind == SETTING_IMPORT && result->status == CATALOG_DONE)
-        import_barrier_note_piece(operation, here);
+        import_barrier_note_piece(operation, here, change->setting.name);
     else if (change->setting.kind == SETTING_VHOST_LIMITS && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, follow_limits);
     else if (concerns_sessions(change->setting.kind) && result->status == CATALOG_DONE)
