@@ -597,16 +597,8 @@ static const struct queue_record *find_existing(const struct queue_declare *decl
     return queue ? queue : view_find_queue(view, declare->name);
 }
 
-/* An import of definitions does not renew x-expires. Otherwise regular imports would keep every unused queue alive. */
-static bool must_leave_alone(const struct queue_declare *declare, struct broker_shard *here,
-                             const struct queue_record *queue)
-{
-    return declare->is_of_import &&
-           policy_queue_effective(&here->policies, broker_view(here, declare->vhost), queue->name,
-                                  queue->arguments)
-                   .expires_ms != QUEUE_NO_TTL;
-}
-
+/* An import does not visit an existing queue. That would renew x-expires, so regular imports would keep every unused queue
+ * alive. And a cluster that imports at its start would wait for leaders that are only elected afterwards. */
 static void declare_look_up(struct operation *operation, struct broker_shard *here)
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
@@ -615,7 +607,7 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
                    : declare_check_new(declare, here->node);
 
     declare->own_name_len = 0;
-    if (rc != 0 || (queue && must_leave_alone(declare, here, queue))) {
+    if (rc != 0 || (queue && declare->is_of_import)) {
         operation_return(operation, here);
     } else if (queue) {
         if (!str_equals(queue->name, declare->name)) {
