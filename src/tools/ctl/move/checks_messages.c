@@ -150,9 +150,10 @@ static void check_changes(struct move *move, const json_t *queue)
         report_note(report, PART_CHANGES, queue, "The TTL of each message starts again");
     if (!side_is_tokkimq(&move->source) && object_number(queue, "messages") > 0 &&
         survey_queue_rule(queue, "message-ttl") && !object_argument(queue, "x-message-ttl"))
-        MOVE_ANNOUNCE(move, PART_CHANGES, queue,
-                      "Messages that were in these queues before their TTL policy do not expire at "
-                      "RabbitMQ, but will at the new broker");
+        MOVE_ANNOUNCE(
+            move, PART_CHANGES, queue,
+            "If these queues have messages from before their TTL policy, those do not expire at "
+            "RabbitMQ, but will at the new broker");
     if (side_is_tokkimq(&move->source) && survey_queue_rule(queue, "deduplication-window"))
         report_warn(
             report, PART_STAYS, queue,
