@@ -7,7 +7,7 @@ from backups import begin
 from cluster import Node
 from harness import TOKKI, check, eq, main, skip, unique, until
 from management import Api
-from replicated import QUORUM, fill, numbers
+from replicated import QUORUM, fill, in_sync, numbers
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -85,6 +85,20 @@ def a_target_grows_before_its_source_shrinks():
     await_counts(single, {name.replace("source", "target"): BACKLOG - 5 for name in sources})
 
 
+@check
+def a_new_queue_does_not_obey_a_limit_that_its_file_raises():
+    api, prefix = Api(a.http_port()), unique("lasting")
+    a.declare(unique())
+    api.put("/policies/%2F/lasting", policy("lasting", f"^{prefix}", 0, {"expires": 1}))
+    document = {
+        "policies": [policy("lasting", f"^{prefix}", 0, {"expires": 600_000})],
+        "queues": [{"vhost": "/", "name": prefix}],
+        "bindings": [{"vhost": "/", "source": "amq.fanout", "destination": prefix, "destination_type": "queue"}],
+    }
+    api.post("/definitions", document, 204)
+    eq(count(a, prefix), 0)
+
+
 def crash_during_import(importer, owner, more_queues):
     """`owner` has the backlog. The dead-letter queue comes last, when the importing node starts again."""
     names, parked = backlogs([owner], "crashing"), "parked-after-a-crash"
@@ -107,6 +121,26 @@ def crash_during_import(importer, owner, more_queues):
     await_counts(owner, dict.fromkeys(names, 5))
     if b"found an interrupted definitions import" not in importer.log():
         skip("the import was over before the crash")
+
+
+@check
+def a_cluster_that_imports_at_its_start_waits_for_no_leader():
+    name = unique()
+    a.declare(name, QUORUM)
+    until(lambda: in_sync(a, name) == "ab", "both replicas")
+    for node in a, b:
+        path = Path(node.directory, "start.json")
+        path.write_text(json.dumps({"queues": [{"vhost": "/", "name": name, "arguments": QUORUM}]}))
+        node.configure(f"load_definitions = {path}")
+    for node in a, b:
+        node.kill()
+    for node in a, b:
+        node.start(wait=False)
+    for node in a, b:
+        node.wait_ready()
+        node.configure("")
+    fill(b, name, [b"served"])
+    assert b"down or inaccessible" not in a.log() + b.log()
 
 
 @check

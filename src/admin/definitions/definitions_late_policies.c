@@ -4,8 +4,8 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "broker/policy/argument_rules.h"
 #include "broker/policy/policy.h"
-#include "core/table.h"
 
 #include <stdlib.h>
 
@@ -19,34 +19,92 @@ struct late_policy {
     bool is_replaced;
 };
 
-static bool can_drop_messages(struct str definition)
+static bool has_same_text(struct str one, struct str other)
 {
-    const struct str keys = STR("max-length max-length-bytes max-age message-ttl expires "
-                                "delivery-limit dead-letter-exchange dead-letter-routing-key");
-    struct table_value value;
-    struct table_iter iter;
-    struct str key;
-
-    table_iter_init(&iter, definition);
-    while (table_next(&iter, &key, &value))
-        if (str_has_word(keys, key))
-            return true;
-    return false;
+    return !one.data == !other.data && str_equals(one, other);
 }
 
-static bool has_queues(const struct node *node, struct str name)
+static bool may_drop_more(const struct queue_effective *now, const struct queue_effective *after)
+{
+    return after->max_length < now->max_length || after->max_bytes < now->max_bytes ||
+           after->ttl_ms < now->ttl_ms || after->expires_ms < now->expires_ms ||
+           after->delivery_limit < now->delivery_limit ||
+           after->stream.max_age_ms < now->stream.max_age_ms ||
+           !has_same_text(after->dead_letter_exchange, now->dead_letter_exchange) ||
+           !has_same_text(after->dead_letter_key, now->dead_letter_key);
+}
+
+/* Owner: the stack of endangers_queues. */
+struct trial {
+    struct policy_cache now;
+    struct policy_cache after;
+    struct policy_cache
+        only_new; /* These two have no other policy of the kind, and so answer fast. */
+    struct policy_cache only_stored;
+};
+
+static bool is_matched(struct policy_cache *only, const struct vhost_view *view,
+                       const struct queue_record *queue)
+{
+    struct policy_match match;
+
+    if (!only->draft->setting)
+        return false;
+    (void)policy_find(only, view, type_bit_of(queue->ref.type), queue->name, &match);
+    return (only->draft->kind == SETTING_POLICY ? match.name : match.operator_name).len > 0;
+}
+
+static bool endangers_queue(struct trial *trial, const struct vhost_view *view,
+                            const struct queue_record *queue)
+{
+    struct queue_effective now;
+    struct queue_effective after;
+
+    if (!is_matched(&trial->only_new, view, queue) && !is_matched(&trial->only_stored, view, queue))
+        return false;
+    now = policy_queue_effective(&trial->now, view, queue->name, queue->arguments);
+    after = policy_queue_effective(&trial->after, view, queue->name, queue->arguments);
+    return may_drop_more(&now, &after);
+}
+
+/* Returns whether the policy, if nothing else changed, would give a queue a lower limit or another dead-letter route. */
+static bool endangers_queues(const struct vhost_view *view, enum setting_kind kind,
+                             const struct setting *policy)
+{
+    const struct setting *stored = settings_find(view->settings, kind, policy->name, STR(""));
+    struct trial trial = {.after.draft = &(struct policy_draft){kind, policy, false},
+                          .only_new.draft = &(struct policy_draft){kind, policy, true},
+                          .only_stored.draft = &(struct policy_draft){kind, stored, true}};
+    const struct queue_record *queue;
+    struct hamt_iter iter;
+
+    if (stored && str_equals(stored->value, policy->value))
+        return false;
+    hamt_iter_init(&iter, &view->queues);
+    do
+        queue = view_next_queue(&iter);
+    while (queue && !endangers_queue(&trial, view, queue));
+    policy_cache_fini(&trial.now);
+    policy_cache_fini(&trial.after);
+    policy_cache_fini(&trial.only_new);
+    policy_cache_fini(&trial.only_stored);
+    return queue != NULL;
+}
+
+static bool must_be_late(const struct node *node, struct str vhost_name, enum setting_kind kind,
+                         const struct setting *policy)
 {
     const struct vhost *vhost;
     struct reclaim_pin pin;
-    bool has_any;
+    bool is_late;
 
     if (!node)
         return false;
     reclaim_pin(node->reclaim, &pin);
-    vhost = catalog_find_vhost(node->catalog, name);
-    has_any = vhost && view_queue_count(catalog_view(vhost)) > 0;
+    vhost = catalog_find_vhost(node->catalog, vhost_name);
+    is_late = vhost && endangers_queues(catalog_view(vhost), kind, policy);
     reclaim_unpin(node->reclaim, &pin);
-    return has_any;
+    return is_late;
 }
 
 void reader_put_policy(struct reader *reader, struct str vhost, enum setting_kind kind,
@@ -59,11 +117,11 @@ void reader_put_policy(struct reader *reader, struct str vhost, enum setting_kin
         late->all[i].is_replaced |= late->all[i].kind == kind &&
                                     str_equals(late->all[i].name, name) &&
                                     str_equals(late->all[i].vhost, vhost);
-    policy_read(value, &policy);
-    if (!can_drop_messages(policy.definition) || !has_queues(reader->node, vhost)) {
+    if (!must_be_late(reader->node, vhost, kind, &(struct setting){.name = name, .value = value})) {
         reader_put(reader, vhost, kind, name, STR(""), value);
         return;
     }
+    policy_read(value, &policy);
     ARRAY_RESERVE(late->all, late->capacity, late->count + 1, 16);
     late->all[late->count++] = (struct late_policy){.vhost = str_dup(vhost),
                                                     .name = str_dup(name),

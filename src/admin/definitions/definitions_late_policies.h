@@ -3,7 +3,7 @@
  *
  * So what they rely on is there before them: dead-letter routes, and the exceptions to a default. That matters where
  * broker/ops/import_barrier.h does not help: after a crash, when the import stalls, and on nodes before 0.12.0. Other policies
- * come before the queues, because they may decide where a new queue is placed. */
+ * come before the queues, which must not obey a former limit, or be placed by a former policy. */
 #ifndef TOKKI_ADMIN_DEFINITIONS_LATE_POLICIES_H
 #define TOKKI_ADMIN_DEFINITIONS_LATE_POLICIES_H
 

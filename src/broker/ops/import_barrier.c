@@ -7,7 +7,7 @@
 #include "broker/state/service.h"
 
 /* The pieces of a node that has died in an import stay until it starts again. They hold up changes only for this long. */
-#define STALL_MS 30000U
+#define STALL_MS 10000U
 #define LINK_POLL_MS 50U
 
 /* Owner: the broker_shard. Thread: its shard. */
