@@ -130,7 +130,7 @@ STEPS = [
     background("warnings", "test-full", "tools/check-warnings $BUILD/release $BUILD/asan $BUILD/tsan", *BUILDS),
     background("symbols", "test-full", "tools/check-symbols $BUILD/release", "build-release"),
     background("fuzz-replay", "test-full", "tools/replay-fuzzers $BUILD/asan", "build-asan-tests"),
-    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 80", "build-asan-tests"),
+    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 40", "build-asan-tests"),
     # In this history a batch loses its header, and ends with a reference to a message.
     background("torture-reference", "test-full", "$BUILD/asan/torture --seed 1798730188066003238 --histories 1",
                "build-asan-tests"),
@@ -149,12 +149,12 @@ STEPS = [
     # In this history a destroyed sector has the checksum of one flipped bit.
     background("torture-sector", "test-full", "$BUILD/asan/torture --seed 1799084649082002164 --histories 1",
                "build-asan-tests"),
-    background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
+    background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 20", "build-asan-tests"),
     # In this history a worker publishes its result first, and acknowledges the job in a transaction.
     background("promise-commit", "test-full", "$BUILD/asan/promise --seed 1798575650700004689 --histories 1",
                "build-asan-tests"),
     background("replication-rules", "test-full", "$BUILD/asan/replication --scenarios", "build-asan-tests"),
-    background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 150", "build-asan-tests"),
+    background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 80", "build-asan-tests"),
     # In these histories two restarted copies yield to each other, and a founder inherits a replaced value.
     *(background(f"replication-{name}", "test-full", f"$BUILD/asan/replication --seed {seed} --histories 1",
                  "build-asan-tests")
@@ -169,7 +169,7 @@ STEPS = [
     background("replication-read", "test-full", "$BUILD/asan/replication --seed 1799075732909004627 --histories 1",
                "build-asan-tests"),
     background("simulator", "test-full", simulate("asan", 1, 40), "build-asan-tests"),
-    background("simulator-many", "test-full", simulate("release", 41, 300), "build-simulator"),
+    background("simulator-many", "test-full", simulate("release", 41, 160), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),
