@@ -34,7 +34,7 @@ static bool may_drop_more(const struct queue_effective *now, const struct queue_
            !has_same_text(after->dead_letter_key, now->dead_letter_key);
 }
 
-/* Owner: the stack of endangers_queues. */
+/* A vhost's compiled policies, without and with the imported one. endangers_queues makes and frees them. */
 struct trial {
     struct policy_cache now;
     struct policy_cache after;
@@ -130,7 +130,7 @@ void reader_put_policy(struct reader *reader, struct str vhost, enum setting_kin
                                                     .priority = policy.priority};
 }
 
-/* Between equal priorities, the first by name applies. */
+/* Sorts policies in the order in which queues choose among them (policy.c): by falling priority, then by name. */
 static int compare(const void *left, const void *right)
 {
     const struct late_policy *one = left;

@@ -5,7 +5,7 @@
 
 #include "broker/commit/operation.h"
 
-/* An import brings its policies one by one, and before its queues and bindings. A queue that obeyed a state in between could
+/* An import brings its policies, queues and bindings one by one. A queue that obeyed a state in between could
  * drop messages: by a limit whose exception is still to come, or into a dead-letter exchange that has no queue yet.
  *
  * A node cannot tell which changes belong to another node's import, so all wait while any import makes progress.

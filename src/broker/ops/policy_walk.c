@@ -31,7 +31,7 @@ struct waiter {
 
 struct changed_vhost {
     uint32_t waiters;
-    uint32_t loosening;                  /* So many of them only loosen. */
+    uint32_t loosening;                  /* So many waiters only raise limits. */
     const struct setting_change *latest; /* It is the last of them to be released. */
 };
 

@@ -160,7 +160,8 @@ uint64_t stream_reader_available(const struct consumer *consumer)
     return committed->offset > next ? committed->offset - next : 1;
 }
 
-/* A reader that began at a time knows its offset only at the commit point, or once it has taken a record. */
+/* Returns the offset at which the consumer would resume, or STREAM_NONE. If its x-stream-offset was a timestamp, that is
+ * unknown until it has read an entry or reached the end of the stream. */
 static uint64_t next_offset_of(const struct stream_reader *reader)
 {
     if (reader->group)

@@ -22,7 +22,7 @@ struct entry_bits count_page_returns(struct lane *lane, struct returned_run *run
 
 /* Give `message`, a reference to the one at `position`, a header that says how often it came back. */
 void tell_returns(struct lane *lane, uint64_t position, struct message *message);
-/* The same for its dead letter, whose hidden header says how many deliveries have failed. */
+/* Before `message` is dead-lettered, this adds its failed deliveries in this queue to a header that clients do not see. */
 void tell_failures(struct lane *lane, uint64_t position, struct message *message);
 /* Deliver a message with this header. */
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,

@@ -26,7 +26,8 @@ static json_t *group_policies(const struct move *move, bool of_operators)
     return by_vhost;
 }
 
-/* Returns another policy that fits the queue as well as `first` and says something else, or NULL. */
+/* Returns a policy that matches the queue with the priority of `first`, but has another definition, or NULL. Unless
+ * `in_effect` is empty, only the policy of that name counts. */
 static const json_t *find_rival(const json_t *policies, const json_t *first, const json_t *queue,
                                 const char *in_effect)
 {

@@ -6,7 +6,7 @@
 
 #include "tools/ctl/move/move.h"
 
-/* This is one of the checks before a move (checks.h). */
+/* In a dry run, this lists the vhosts that would be new at a target whose configuration has such defaults. */
 void vhost_defaults_announce(struct move *move);
 /* After a full import, this prints a warning for each such setting that the source lacks. */
 void vhost_defaults_name_added(struct move *move);
