@@ -152,6 +152,7 @@ def a_purge_takes_waiting_dead_letters():
     shows(queue, messages_dlx=1, message_bytes_dlx=1)
     eq(ch.rpc("queue.purge", queue=queue).message_count, 2)
     shows(queue, messages_dlx=0, messages=0)
+    eq([row["messages"] for row in Api(broker.http_port()).get(f"/deleted-queues/%2F/{queue}")], [2])
 
 
 @check

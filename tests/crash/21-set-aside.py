@@ -96,7 +96,7 @@ def with_a_consumer():
 
 
 @check
-def a_purge_is_the_end_of_them():
+def a_purge_removes_them_and_can_be_undone():
     with Node(OPTIONS) as node:
         filled(node)
         ch = node.up()
@@ -106,6 +106,8 @@ def a_purge_is_the_end_of_them():
         for text in DAMAGED:
             flip(node, text)
         eq(node.up().count("q"), 0)
+        links.ctl(node.broker, "undelete_queue", "q")
+        eq(node.channel().drain("q"), DAMAGED)
 
 
 @check

@@ -151,12 +151,13 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 /* Joins the job's own warning, if any, and that of a target which may drop messages. */
 static json_t *describe_warning(const struct job *job)
 {
-    char text[JOB_WARNING_MAX + sizeof job->risk.queue + 128];
+    char text[JOB_WARNING_MAX + sizeof job->risk.queue + 256];
 
     if (job->risk.kind == DROPS_NOTHING)
         return json_of_text(str_from_c(job->warning));
-    (void)snprintf(text, sizeof text, "%s%squeue '%s' %s", job->warning, *job->warning ? "; " : "",
-                   job->risk.queue, drop_risk_text(&job->risk));
+    (void)snprintf(text, sizeof text,
+                   "%s%squeue '%s' %s; list_deleted_queues shows what undo has kept", job->warning,
+                   *job->warning ? "; " : "", job->risk.queue, drop_risk_text(&job->risk));
     return json_of_text(str_from_c(text));
 }
 

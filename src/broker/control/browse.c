@@ -160,7 +160,7 @@ static void look(struct call *call, struct shard *shard)
     if (queue && ask->scope.is_past)
         queue_pin_past(queue);
     if (queue && ask->ends && ask->count == 0)
-        queue_ends(queue, ask->ends);
+        queue_ends(queue, &ask->scope, ask->ends);
     while (goes_on && call_has_time(shard)) {
         if (ask->message.block)
             copy_part(ask, here);

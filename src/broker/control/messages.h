@@ -82,6 +82,8 @@ struct chosen_message {
     bool is_named_by_publisher; /* `queue` comes from an entry of x-death that a client has sent. */
     /* The original would survive a restart, so the copy must too. A quorum queue stores messages of any delivery mode. */
     bool is_stored;
+    bool
+        is_at_risk; /* messages_change sets this if a target may drop the copy for good. Undo then keeps the original. */
     enum {
         CHOSEN_IS_GONE, /* somebody else had it first */
         CHOSEN_STAYS,   /* no queue took it */
@@ -106,7 +108,7 @@ enum message_change_kind {
 
 /* A queue that confirms a copy although it may drop that one, or an older message. */
 struct drop_risk {
-    enum {
+    enum drop_kind {
         DROPS_NOTHING,
         DROPS_OLDEST, /* it has a length limit, and the overflow drop-head */
         DROPS_DUPLICATES,

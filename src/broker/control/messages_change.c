@@ -116,7 +116,10 @@ static void finish_message(struct change_call *ask, struct chosen_message *chose
     if (is_safe) {
         stories_leave(queue_lane(queue, chosen->place.lane), chosen->place.position,
                       ask->change->kind == MESSAGES_MOVE ? "moved" : "deleted");
-        queue_drop_picked(queue, chosen->place);
+        if (chosen->is_at_risk)
+            queue_purge_picked(queue, chosen->place);
+        else
+            queue_drop_picked(queue, chosen->place);
         return;
     }
     queue_return_key(queue, chosen->place, &chosen->key);
@@ -216,39 +219,66 @@ const char *drop_risk_text(const struct drop_risk *risk)
     return texts[risk->kind];
 }
 
-static void note_risk_of(struct change_call *ask, const struct chosen_message *chosen,
+static enum drop_kind find_drop_kind(const struct message_change *change,
+                                     const struct chosen_message *chosen,
+                                     const struct queue_record *target,
+                                     const struct queue_effective *rules)
+{
+    /* Numbered messages are from a backup, and pass any length limit (remote/restored.h). */
+    if (change->first_number == 0 && rules->overflow == OVERFLOW_DROP_HEAD &&
+        effective_limits_length(rules))
+        return DROPS_OLDEST;
+    if (rules->deduplicates)
+        return DROPS_DUPLICATES;
+    if (rules->ttl_ms == 0)
+        return DROPS_UNCONSUMED;
+    if (change->kind != MESSAGES_COPY && chosen->is_stored && !target->ref.is_durable)
+        return DROPS_AT_RESTART;
+    if (change->kind == MESSAGES_MOVE && rules->ttl_ms != QUEUE_NO_TTL &&
+        !rules->dead_letter_exchange.data)
+        return DROPS_LATER;
+    return DROPS_NOTHING;
+}
+
+/* Returns whether the target may drop a moved message for good while its source could still keep the original. A durable
+ * target keeps for undo what its length limit drops (classic_length.c). */
+static bool needs_original(const struct queue *source, const struct chosen_message *chosen,
+                           const struct queue_record *target, const struct queue_effective *rules)
+{
+    bool drops_head = rules->overflow == OVERFLOW_DROP_HEAD && effective_limits_length(rules);
+
+    if (rules->deduplicates || (chosen->is_stored && !target->ref.is_durable))
+        return true;
+    return !rules->dead_letter_exchange.data &&
+           (rules->ttl_ms < queue_undo_window_ms(source) ||
+            (drops_head && (!target->ref.is_durable || rules->undo_window_ms == 0)));
+}
+
+static void note_risk_of(struct change_call *ask, struct chosen_message *chosen,
                          const struct vhost *vhost, struct str name)
 {
     struct broker_shard *here = ask->session.broker;
     const struct vhost_view *view = broker_route_view(here, vhost);
-    const struct queue_record *queue = view_find_queue(view, name);
+    const struct queue_record *target = view_find_queue(view, name);
+    const struct queue *source = picks(ask->change) ? queue_of(ask) : NULL;
     struct drop_risk *risk = &ask->change->risk;
     struct queue_effective rules;
+    enum drop_kind kind;
 
     /* The limit of a stream is its retention, and a message that is requeued makes its own room. */
-    if (!queue || drop_risk_is_final(risk) || queue->ref.type == QUEUE_STREAM ||
-        (picks(ask->change) && queue->ref.incarnation == ask->change->queue.incarnation))
+    if (!target || target->ref.type == QUEUE_STREAM ||
+        (source && target->ref.incarnation == ask->change->queue.incarnation))
         return;
-    rules = policy_queue_effective(&here->policies, view, queue->name, queue->arguments);
-    /* Numbered messages are from a backup, and pass any length limit (remote/restored.h). */
-    if (ask->change->first_number == 0 && rules.overflow == OVERFLOW_DROP_HEAD &&
-        (rules.max_length != QUEUE_NO_LIMIT || rules.max_bytes != QUEUE_NO_LIMIT))
-        risk->kind = DROPS_OLDEST;
-    else if (rules.deduplicates)
-        risk->kind = DROPS_DUPLICATES;
-    else if (rules.ttl_ms == 0)
-        risk->kind = DROPS_UNCONSUMED;
-    else if (ask->change->kind != MESSAGES_COPY && chosen->is_stored && !queue->ref.is_durable)
-        risk->kind = DROPS_AT_RESTART;
-    else if (ask->change->kind == MESSAGES_MOVE && rules.ttl_ms != QUEUE_NO_TTL &&
-             !rules.dead_letter_exchange.data)
-        risk->kind = DROPS_LATER;
-    else
+    rules = policy_queue_effective(&here->policies, view, target->name, target->arguments);
+    kind = find_drop_kind(ask->change, chosen, target, &rules);
+    chosen->is_at_risk |= source && needs_original(source, chosen, target, &rules);
+    if (kind == DROPS_NOTHING || drop_risk_is_final(risk))
         return;
+    risk->kind = kind;
     (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
 }
 
-static void note_target(struct change_call *ask, const struct chosen_message *chosen,
+static void note_target(struct change_call *ask, struct chosen_message *chosen,
                         const struct vhost *vhost, struct str name)
 {
     note_risk_of(ask, chosen, vhost, name);
@@ -257,7 +287,7 @@ static void note_target(struct change_call *ask, const struct chosen_message *ch
 }
 
 /* A confirm does not tell what a queue has dropped, and the queue may be on another node. Its settings are known here. */
-static void note_targets(struct change_call *ask, const struct chosen_message *chosen,
+static void note_targets(struct change_call *ask, struct chosen_message *chosen,
                          const struct vhost *vhost)
 {
     const struct route_cache *route = ask->session.route;

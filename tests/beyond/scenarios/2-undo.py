@@ -67,3 +67,51 @@ def undo_into_another_queue(site):
     site.ctl("undelete_queue", queue, "--destination", other)
     site.expect(queue, [b"newer"])
     site.expect(other, [b"purged"])
+
+
+@scenario
+def undo_keeps_what_moved_messages_push_out(site):
+    source, short, rescued = site.declare(), site.declare({"x-max-length": 2}), site.declare()
+    site.fill(short, [b"dropped by a publish", b"old 1", b"old 2"])
+    site.fill(source, moved := BACKLOG[-300:])
+    eq(kept(site, short), [])
+    site.ctl("move_messages", source, short)
+    until(lambda: kept(site, short) == [("purged", len(moved))], "the messages that were pushed out")
+    site.fill(short, [b"published"])
+    until(lambda: site.api.get(f"/queues/%2F/{short}")["messages"] == 2)
+    yield
+    eq(kept(site, source), [])
+    site.ctl("undelete_queue", short, "--destination", rescued)
+    site.expect(rescued, [b"old 1", b"old 2"] + moved[:-2])
+    site.expect(short, [moved[-1], b"published"])
+
+
+@scenario
+def undo_keeps_what_it_pushes_out_itself(site):
+    queue, rescued = site.declare({"x-max-length": 300}), site.declare()
+    site.fill(queue, numbers(0, 300))
+    site.api.delete(f"/queues/%2F/{queue}/contents")
+    site.fill(queue, numbers(300, 600))
+    site.ctl("undelete_queue", queue)
+    until(lambda: kept(site, queue) == [("purged", 300)], "the messages that were pushed out")
+    site.expect(queue, numbers(0, 300))
+    site.ctl("undelete_queue", queue, "--destination", rescued)
+    site.expect(rescued, numbers(300, 600))
+
+
+@scenario
+def undo_keeps_the_originals_of_a_move_that_may_lose_them(site):
+    source, transient = site.declare(), unique()
+    site.channel().queue(transient, exclusive=False, arguments={"x-max-length": 1})
+    harmless = site.declare({"x-message-ttl": 86_400_000})
+    targets = [transient, site.declare({"x-message-ttl": 0}), site.declare({"x-message-ttl": 1000}),
+               site.declare({"x-message-deduplication": True}), harmless]
+    for i, target in enumerate(targets):
+        site.fill(source, numbers(2 * i, 2 * i + 2), **{"x-deduplication-header": "same"})
+        site.ctl("move_messages", source, target)
+    site.api.delete(f"/queues/%2F/{transient}")
+    site.expect(source, [])
+    yield
+    site.ctl("undelete_queue", source)
+    site.expect(source, numbers(0, 8))
+    site.expect(harmless, numbers(8, 10))

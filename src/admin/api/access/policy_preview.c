@@ -131,8 +131,7 @@ static void count_loss(struct preview *preview, const struct queue_record *recor
         view_find_exchange(preview->view, effective.dead_letter_exchange))
         match->dead_letter_exchange = effective.dead_letter_exchange;
     if (!row) {
-        match->may_drop |=
-            effective.max_length != QUEUE_NO_LIMIT || effective.max_bytes != QUEUE_NO_LIMIT;
+        match->may_drop |= effective_limits_length(&effective);
         return;
     }
     room = effective.max_length - MIN(effective.max_length, row->counts.delayed);

@@ -595,6 +595,7 @@ void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct me
 
     lane->queue->stats.got++;
     lane->queue->stats.got_no_ack += no_ack;
+    lane->queue->stats.redelivered += (entry->flags & MESSAGE_REDELIVERED) != 0;
     if (!no_ack) {
         entry->state = MESSAGE_UNACKED;
         lane->unacked++;
@@ -682,11 +683,11 @@ lsn_t classic_settle(struct queue *queue, uint64_t first, uint64_t count, enum q
     return lane ? lane_settle(lane, first & LANE_REST, count, how) : 0;
 }
 
-/* Drops the dead letters that wait for a target, and returns their number. */
+/* Purges the dead letters that wait for a target, and returns their number. */
 static uint64_t purge_dead_letters(struct queue *queue, lsn_t *lsn)
 {
     uint64_t buried = queue->stats.buried;
-    uint64_t purged;
+    uint64_t purged = 0;
 
     dead_retry_now(queue);
     while (queue->dead && queue->dead->runs.count > 0) {
@@ -696,15 +697,15 @@ static uint64_t purge_dead_letters(struct queue *queue, lsn_t *lsn)
 
         for (uint32_t i = 0; i < run.count; i++)
             dead_drop_first(queue->dead);
-        *lsn = MAX(*lsn, lane_settle(lane, run.first & LANE_REST, run.count, QUEUE_SETTLE_DEAD));
+        purged += lane_purge_unready(lane, (struct position_run){run.first & LANE_REST, run.count},
+                                     QUEUE_SETTLE_DEAD, lsn);
         lane->dead = left;
     }
-    purged = queue->stats.buried - buried;
     queue->stats.buried = buried; /* no target has confirmed them */
     return purged;
 }
 
-uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep)
+uint64_t classic_purge(struct queue *queue, lsn_t *lsn)
 {
     struct lane *lane;
     uint64_t purged = 0;
@@ -714,7 +715,7 @@ uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep)
         queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE)
         purged = purge_dead_letters(queue, lsn);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
-        purged += lane_purge(lane, lsn, keep);
+        purged += lane_purge(lane, lsn);
         lane_forget_restores(lane, lsn);
     }
     return purged;

@@ -24,11 +24,7 @@ void classic_clear(struct queue *queue);
 void classic_configure(struct queue *queue, const struct dispatch_policy *policy,
                        const struct lane_observer *observer);
 
-/* Such a function leaves no message of the lane ready. `position` is the first ready one. It returns the number that the
- * reply waits for. */
-typedef lsn_t (*lane_purge_fn)(struct lane *lane, uint64_t position);
-/* `keep` takes the ready messages. If it is NULL, they are dropped. */
-uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep);
+uint64_t classic_purge(struct queue *queue, lsn_t *lsn);
 
 /* ---- lanes ---- */
 

@@ -119,12 +119,24 @@ void lane_release_all(struct lane *lane);
 /* Drop expired messages at the head of the queue. */
 void expire_head(struct lane *lane);
 
+/* Calls queue_ops.keep_for_undo, if the queue's type has it. */
+static inline bool lane_keep_for_undo(struct lane *lane, struct undo_range range, lsn_t *lsn)
+{
+    const struct queue_ops *ops = lane->queue->type_ops;
+
+    return ops->keep_for_undo && ops->keep_for_undo(lane, &range, lsn);
+}
+
 /* ---- classic_settle.c ---- */
 
 lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how);
 lsn_t lane_settle_around_retired(struct lane *lane, uint64_t first, uint64_t end,
                                  enum queue_settle_how how);
-uint64_t lane_purge(struct lane *lane, lsn_t *lsn, lane_purge_fn keep);
+uint64_t lane_purge(struct lane *lane, lsn_t *lsn);
+/* Removes unacknowledged messages that no consumer has, as a purge does: they are kept for undo if possible, and else settled
+ * with `how`. Returns their number. */
+uint64_t lane_purge_unready(struct lane *lane, struct position_run run, enum queue_settle_how how,
+                            lsn_t *lsn);
 void lane_clear(struct lane *lane);
 
 /* ---- a quorum queue with priorities (classic_weights.c) ---- */

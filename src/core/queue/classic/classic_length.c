@@ -93,6 +93,43 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
     lane_give_up_in_page(lane, entries_page(&lane->entries, position), number, &one, gone, reason);
 }
 
+/* An operator who moves or restores messages may have overlooked the limit, so undo keeps what these push out. A dead-letter
+ * exchange already saves it. */
+static bool keeps_dropped(const struct lane *lane)
+{
+    return UNLIKELY(classic_of(lane->queue)->has_moved_arrivals) && !has_dead_letters(lane);
+}
+
+/* A replica never gets a message that is gone before it was sent. So one that undo is to keep waits for the replicas, as if
+ * it were delivered, and so do the others that are too many. If the queue must wait, this uses up the budget. */
+static bool may_drop_now(struct lane *lane, uint64_t position, uint64_t *budget)
+{
+    const struct queue_effective *effective = &lane->queue->settings.effective;
+    struct queue_counts counts;
+    uint64_t surplus;
+
+    if (!keeps_dropped(lane) || !lane->queue->copy || position < lane->deliver_below)
+        return true;
+    counts = queue_count(lane->queue);
+    surplus = MAX(beyond(counts.ready, effective->max_length),
+                  beyond(counts.ready_bytes, effective->max_bytes) /
+                      (counts.ready_bytes / counts.ready + 1));
+    (void)must_wait_for_copies(lane, MIN(position + beyond(surplus, 1), lane->entries.tail - 1));
+    *budget = 0;
+    return false;
+}
+
+static void drop_for_length(struct lane *lane, uint64_t position, struct gone_run *gone)
+{
+    lsn_t lsn = 0;
+
+    if (!keeps_dropped(lane) ||
+        !lane_keep_for_undo(lane, (struct undo_range){position, position + 1, true}, &lsn))
+        lane_give_up_first(lane, position, gone, DEATH_MAXLEN);
+    else
+        lane_count_death(lane, position, DEATH_MAXLEN);
+}
+
 static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
 {
     struct gone_run gone = {.kind = RECORD_SETTLE};
@@ -100,8 +137,9 @@ static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
 
     if (!has_returns)
         expire_head(lane);
-    while (*budget > 0 && must_drop(lane->queue) && first_ready(lane, &position)) {
-        lane_give_up_first(lane, position, &gone, DEATH_MAXLEN);
+    while (*budget > 0 && must_drop(lane->queue) && first_ready(lane, &position) &&
+           may_drop_now(lane, position, budget)) {
+        drop_for_length(lane, position, &gone);
         --*budget;
     }
     flush_gone(lane, &gone);
@@ -118,9 +156,10 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
     for (size_t i = 0; i < ARRAY_LEN(gone) && !has_returns; i++)
         expire_head(classic->queue.lane_table[i]);
     while (*budget > 0 && must_drop(&classic->queue) &&
-           (lane = weighted_next_to_drop(classic, &position))) {
+           (lane = weighted_next_to_drop(classic, &position)) &&
+           may_drop_now(lane, position, budget)) {
         weighted_count(classic, lane, position);
-        lane_give_up_first(lane, position, &gone[lane->number], DEATH_MAXLEN);
+        drop_for_length(lane, position, &gone[lane->number]);
         --*budget;
     }
     for (size_t i = 0; i < ARRAY_LEN(gone); i++)
@@ -133,10 +172,10 @@ static void trim_returned(struct classic_queue *classic, uint64_t *budget)
     uint64_t position;
 
     while (*budget > 0 && (lane = strict_next_returned(classic, &position)) &&
-           must_drop(&classic->queue)) {
+           must_drop(&classic->queue) && may_drop_now(lane, position, budget)) {
         struct gone_run gone = {.kind = RECORD_SETTLE};
 
-        lane_give_up_first(lane, position, &gone, DEATH_MAXLEN);
+        drop_for_length(lane, position, &gone);
         flush_gone(lane, &gone);
         --*budget;
     }
@@ -168,6 +207,13 @@ static bool is_held_up(struct queue *queue)
     return classic_waits_for_copies(queue) || is_catching_up(queue);
 }
 
+/* A queue that waits for its replicas, for a socket or for the sizes of its messages makes room later. */
+static void forget_moved_arrivals(struct classic_queue *classic)
+{
+    if (UNLIKELY(classic->has_moved_arrivals) && !is_over(&classic->queue, 0, 0))
+        classic->has_moved_arrivals = false;
+}
+
 /* From the head, as RabbitMQ: messages go in the order in which they would be delivered. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns)
 {
@@ -183,8 +229,11 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     if (UNLIKELY(!classic->excess.is_known || (classic->excess.messages | classic->excess.bytes)) &&
         queue_serves(queue))
         measure_excess(classic);
-    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
-        !queue_serves(queue) || is_held_up(queue))
+    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue)) {
+        forget_moved_arrivals(classic);
+        return;
+    }
+    if (!queue_serves(queue) || is_held_up(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
@@ -198,6 +247,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     /* Requeued messages of a higher lane may have waited for those that are dropped now. */
     if (budget == 0 || (budget < whole_budget && must_drop(queue)))
         queue_mark_dirty(queue);
+    forget_moved_arrivals(classic);
 }
 
 /* Consumers may take some of those that wait. */
@@ -233,9 +283,13 @@ static bool fits_after_output_wait(struct queue *queue, const struct message *me
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
-    const struct classic_queue *classic = classic_of(queue);
+    struct classic_queue *classic = classic_of(queue);
 
     if (queue->settings.effective.overflow == OVERFLOW_DROP_HEAD) {
+        /* A migration may forward all of a queue's traffic, and a backup's messages push nothing out. */
+        if (effective_limits_length(&queue->settings.effective) && image_is_moved(message) &&
+            !image_is_migrated(message) && !classic->is_restoring)
+            classic->has_moved_arrivals = true;
         /* Where priorities take turns, a later message would change which of the earlier ones are dropped. */
         if (classic->has_weights && weighted_is_mixed(classic, lane) && is_over(queue, 0, 0))
             dispatch_now(queue);

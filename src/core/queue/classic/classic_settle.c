@@ -374,17 +374,28 @@ static void purge_entry(struct lane *lane, uint64_t position, struct gone_run *g
     drop_entry(lane, position, message);
 }
 
-/* Drop the messages that were set aside. Returns their number. */
+uint64_t lane_purge_unready(struct lane *lane, struct position_run run, enum queue_settle_how how,
+                            lsn_t *lsn)
+{
+    uint64_t before = lane->unacked - lane->retired;
+
+    (void)lane_keep_for_undo(lane, (struct undo_range){run.first, run.first + run.count, false},
+                             lsn);
+    /* A settle passes over the messages that were kept, but a dispatch policy must learn of them too. */
+    *lsn = MAX(*lsn, lane_settle(lane, run.first, run.count, how));
+    return before - (lane->unacked - lane->retired);
+}
+
+/* An undo can restore these messages once their file is repaired. Returns their number. */
 static uint64_t lane_purge_set_aside(struct lane *lane, lsn_t *lsn)
 {
     struct positions *set = &lane->set_aside;
-    uint64_t unacked = lane->unacked;
+    uint64_t purged = 0;
 
     for (uint32_t i = 0; i < set->run_count; i++)
-        *lsn =
-            MAX(*lsn, lane_settle(lane, set->runs[i].first, set->runs[i].count, QUEUE_SETTLE_ACK));
+        purged += lane_purge_unready(lane, set->runs[i], QUEUE_SETTLE_ACK, lsn);
     positions_fini(set);
-    return unacked - lane->unacked;
+    return purged;
 }
 
 /* Drop all ready messages. `position` is the lowest of them. */
@@ -406,7 +417,7 @@ static void purge_from(struct lane *lane, uint64_t position, struct gone_run *go
     }
 }
 
-uint64_t lane_purge(struct lane *lane, lsn_t *lsn, lane_purge_fn keep)
+uint64_t lane_purge(struct lane *lane, lsn_t *lsn)
 {
     struct gone_run gone = {.kind = RECORD_SETTLE};
     uint64_t purged;
@@ -417,12 +428,9 @@ uint64_t lane_purge(struct lane *lane, lsn_t *lsn, lane_purge_fn keep)
     requeued_restore_order(lane);
     expire_head(lane);
     purged = lane->ready + lane_purge_set_aside(lane, lsn);
-    if (first_ready(lane, &position)) {
-        if (keep)
-            gone.lsn = keep(lane, position);
-        else
-            purge_from(lane, position, &gone);
-    }
+    if (first_ready(lane, &position) &&
+        !lane_keep_for_undo(lane, (struct undo_range){position, lane->entries.tail, true}, lsn))
+        purge_from(lane, position, &gone);
     BUG_ON(lane->ready != 0, "%llu messages are left by a purge", (unsigned long long)lane->ready);
     positions_fini(&lane->returned);
     lane->next = lane->entries.tail;

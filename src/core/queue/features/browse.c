@@ -126,8 +126,14 @@ struct str queue_annotations_at(const struct queue *queue, struct queue_place pl
                                      place.position);
 }
 
-void queue_ends(const struct queue *queue, uint64_t ends[QUEUE_LANES_MAX])
+void queue_ends(const struct queue *queue, const struct queue_scope *scope,
+                uint64_t ends[QUEUE_LANES_MAX])
 {
-    for (uint32_t i = 0; i < QUEUE_LANES_MAX && queue_lane(queue, i); i++)
-        ends[i] = queue_lane(queue, i)->entries.tail;
+    const struct lane *lane;
+
+    for (uint32_t i = 0; i < QUEUE_LANES_MAX && (lane = queue_lane(queue, i)); i++)
+        if (scope->is_past && scope->reason == PAST_PURGED && !queue_is_remains(queue))
+            ends[i] = lane->past ? stamps_end(&lane->past->of[PAST_PURGED].stamps) : 0;
+        else
+            ends[i] = lane->entries.tail;
 }

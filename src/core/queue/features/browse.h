@@ -48,8 +48,10 @@ uint64_t queue_due_at(const struct queue *queue, struct queue_place place);
 /* Returns what consumers have attached to the message (classic/annotations.h). It is borrowed, and mostly empty. */
 struct str queue_annotations_at(const struct queue *queue, struct queue_place place);
 
-/* The position behind the last message of each lane. */
+/* Fills the position behind the last message of each lane. For the undo of a purge that is the last purged one, so that it
+ * does not restore the newer messages that it pushes out itself. */
 #define QUEUE_LANES_MAX 256U
-void queue_ends(const struct queue *queue, uint64_t ends[QUEUE_LANES_MAX]);
+void queue_ends(const struct queue *queue, const struct queue_scope *scope,
+                uint64_t ends[QUEUE_LANES_MAX]);
 
 #endif

@@ -59,7 +59,7 @@ static void attach(struct queue *queue)
 static uint64_t purge(struct queue *queue, lsn_t *lsn)
 {
     stories_purge(queue);
-    return classic_purge(queue, lsn, queue_undo_window_ms(queue) > 0 ? lane_retire_purged : NULL);
+    return classic_purge(queue, lsn);
 }
 
 #define CLASSIC_OPS(enqueue_function)                                                              \
@@ -69,6 +69,7 @@ static uint64_t purge(struct queue *queue, lsn_t *lsn)
         .length_of = classic_length_of, .clear = classic_clear, .make = classic_new,               \
         .configure = configure, .attach = attach, .return_tickets = queue_return_tickets,          \
         .available = classic_available, .follow = consumer_cancel_all,                             \
+        .keep_for_undo = lane_retire_for_undo,                                                     \
     }
 
 const struct queue_ops classic_queue_ops = CLASSIC_OPS(classic_enqueue);

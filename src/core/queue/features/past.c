@@ -151,13 +151,18 @@ uint64_t lane_retire(struct lane *lane, uint64_t first, uint64_t end, struct ret
     return lane->retired - before;
 }
 
-lsn_t lane_retire_purged(struct lane *lane, uint64_t position)
+bool lane_retire_for_undo(struct lane *lane, const struct undo_range *range, lsn_t *lsn)
 {
-    struct retirement how = {
-        .which = RETIRE_READY, .reason = PAST_PURGED, .second = past_now_s(lane->host)};
+    struct retirement how = {.which = range->are_ready ? RETIRE_READY : RETIRE_DELIVERED,
+                             .reason = PAST_PURGED,
+                             .second = past_now_s(lane->host)};
 
-    (void)lane_retire(lane, position, lane->entries.tail, &how);
-    return how.lsn;
+    if (queue_undo_window_ms(lane->queue) == 0)
+        return false;
+    lane_write_deferred(lane, range->end);
+    (void)lane_retire(lane, range->first, range->end, &how);
+    *lsn = MAX(*lsn, how.lsn);
+    return true;
 }
 
 /* The leader's clock may differ from this node's, so its second is ignored. Only releases before 0.12.0 use it. */

@@ -33,8 +33,8 @@ uint64_t queue_undo_seconds_left(const struct queue *queue, uint32_t since_s);
 
 /* Retire messages of [first, end), and tell the log and the other copies. Returns their number. */
 uint64_t lane_retire(struct lane *lane, uint64_t first, uint64_t end, struct retirement *how);
-/* The lane_purge_fn of a queue with an undo window. */
-lsn_t lane_retire_purged(struct lane *lane, uint64_t position);
+/* This is queue_ops.keep_for_undo. */
+bool lane_retire_for_undo(struct lane *lane, const struct undo_range *range, lsn_t *lsn);
 /* A follower does what its leader has told. `value` is that of the LANE_DROPPED edit, and not 0. */
 void lane_retire_copied(struct lane *lane, uint64_t first, uint64_t end, uint64_t value);
 /* Retire the current ones of these messages, and tell nobody. */

@@ -43,6 +43,21 @@ void queue_drop_picked(struct queue *queue, struct queue_place place)
     (void)queue_settle(queue, position_with_lane(lane, place.position), 1, QUEUE_SETTLE_DEAD, NULL);
 }
 
+void queue_purge_picked(struct queue *queue, struct queue_place place)
+{
+    struct lane *lane = queue_lane(queue, place.lane);
+    uint64_t dead = lane->dead - 1;
+    lsn_t lsn = 0;
+
+    if (queue->state != QUEUE_LIVE) {
+        queue_drop_picked(queue, place);
+        return;
+    }
+    (void)lane_purge_unready(lane, (struct position_run){place.position, 1}, QUEUE_SETTLE_DEAD,
+                             &lsn);
+    lane->dead = dead;
+}
+
 void queue_return_picked(struct queue *queue, struct queue_place place)
 {
     lane_return_taken(queue_lane(queue, place.lane), place.position);

@@ -14,6 +14,8 @@
  * False: there is no such message, or it is not ready. Thread: the queue's shard. */
 bool queue_pick(struct queue *queue, struct queue_place place);
 void queue_drop_picked(struct queue *queue, struct queue_place place);
+/* Works like queue_drop_picked, but undo keeps the message if the queue has an undo window. */
+void queue_purge_picked(struct queue *queue, struct queue_place place);
 void queue_return_picked(struct queue *queue, struct queue_place place);
 
 /* The copy of a picked message may come to the same queue, so its key for deduplication must not count meanwhile. */

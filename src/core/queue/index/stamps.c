@@ -74,6 +74,23 @@ void stamps_add(struct ring *stamps, const struct stamp *stamp)
     *stamp_at(stamps, at) = *stamp;
 }
 
+/* Several stamps may be of one chunk, and any of them may be empty. */
+uint64_t stamps_end(const struct ring *stamps)
+{
+    uint64_t end = 0;
+
+    for (uint32_t k = stamps->count; k-- > 0;) {
+        const struct stamp *stamp = stamp_at(stamps, k);
+        uint64_t base = stamp->number * ENTRIES_PER_CHUNK;
+
+        if (base + ENTRIES_PER_CHUNK < end)
+            break;
+        for (uint32_t i = 0, stop; bits_next_run(&stamp->bits, &i, &stop); i = stop)
+            end = MAX(end, base + stop);
+    }
+    return end;
+}
+
 struct entry_bits stamps_between(const struct ring *stamps, uint64_t number, uint32_t from_s,
                                  uint32_t to_s)
 {

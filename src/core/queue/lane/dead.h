@@ -57,13 +57,19 @@ void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queu
 /* Returns whether the message at `position` is among those that the queue has given up last. */
 bool lane_has_just_died(const struct lane *lane, uint64_t position);
 
-/* Give up a message in memory that is not counted as ready or unacknowledged any more. */
-static inline void lane_give_up(struct lane *lane, struct gone_run *gone, uint64_t position,
-                                struct message *message, enum queue_death reason)
+/* Tells the lane's observer and the queue's statistics of a death. */
+static inline void lane_count_death(struct lane *lane, uint64_t position, enum queue_death reason)
 {
     if (UNLIKELY(lane_observer_of(lane) != NULL))
         lane_observer_of(lane)->dies(lane, position, reason);
     lane->queue->stats.died[reason]++;
+}
+
+/* Give up a message in memory that is not counted as ready or unacknowledged any more. */
+static inline void lane_give_up(struct lane *lane, struct gone_run *gone, uint64_t position,
+                                struct message *message, enum queue_death reason)
+{
+    lane_count_death(lane, position, reason);
     if (has_dead_letters(lane)) {
         message->state = MESSAGE_UNACKED;
         lane_note_dead(lane, position, 1, reason);

@@ -97,8 +97,9 @@ struct classic_queue {
     uint32_t turn;                        /* it counts the deliveries of a round for that */
     bool is_restoring;                    /* the message that arrives now is from a backup */
     bool has_strict_priorities;           /* it is a quorum queue with PRIORITIES_STRICT */
-    bool must_trim_returns; /* the next dispatch keeps the length before it delivers */
-    uint32_t requeues;      /* it numbers the runs of requeued.h */
+    bool must_trim_returns;  /* the next dispatch keeps the length before it delivers */
+    bool has_moved_arrivals; /* Moved messages have come since it last kept its length. */
+    uint32_t requeues;       /* it numbers the runs of requeued.h */
     struct length_excess excess;
     struct length_credit replaced; /* by uncommitted messages (features/last_value.h) */
     uint8_t last_priority;         /* lanes above it only have messages from before an alteration */

@@ -88,7 +88,7 @@ bool consumers_may_wait(const struct queue *queue)
 
     if (queue->is_urgent)
         return false;
-    if (effective->max_length == QUEUE_NO_LIMIT && effective->max_bytes == QUEUE_NO_LIMIT)
+    if (!effective_limits_length(effective))
         return true;
     if (effective->overflow != OVERFLOW_DROP_HEAD)
         return true; /* it is urgent when it is full */

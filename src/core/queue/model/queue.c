@@ -164,6 +164,7 @@ static void free_commits(struct queue *queue)
 
 void queue_attach(struct queue *queue)
 {
+    queue->attached_s = (uint32_t)(queue->host->shard->now_ms / 1000);
     if (queue->type_ops->attach)
         queue->type_ops->attach(queue);
     queue_tell_configured(queue);

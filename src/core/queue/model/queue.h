@@ -203,6 +203,11 @@ struct queue_stats {
     uint64_t lost_letters; /* dead letters that no queue has taken */
 };
 
+static inline bool effective_limits_length(const struct queue_effective *effective)
+{
+    return effective->max_length != QUEUE_NO_LIMIT || effective->max_bytes != QUEUE_NO_LIMIT;
+}
+
 struct queue_counts {
     uint64_t ready;
     uint64_t unacked;
@@ -247,6 +252,7 @@ struct queue {
     bool has_taken_over;       /* as the leader, since its last sample (broker/stats/sampler.c) */
     bool groups_records;       /* All records of a new message must be in one part of the log. */
     enum queue_state state;
+    uint32_t attached_s; /* This is the second of queue_attach, by the shard's clock. */
     const struct confirm_ticket *ticket; /* on offer during queue_enqueue_with_ticket; else NULL */
     struct str name;                     /* heap */
     struct str vhost;                    /* heap */
@@ -303,6 +309,13 @@ struct enqueue_result {
     bool is_full;    /* it is refused for the queue's length limit */
 };
 
+/* These are the messages of [first, end) in a lane that are ready, or else those that are unacknowledged. */
+struct undo_range {
+    uint64_t first;
+    uint64_t end;
+    bool are_ready;
+};
+
 /* A queue type. All functions run on the queue's shard. The lsn_t that some return is a number of
  * queue->commits, mostly of the log (stage.h): the client's reply waits for it. */
 struct queue_ops {
@@ -336,6 +349,9 @@ struct queue_ops {
     uint64_t (*available)(const struct consumer *consumer);
     /* The consumer is about to leave the queue. This function is optional. */
     void (*detach)(struct consumer *consumer);
+    /* Keeps messages for undo, where the caller would otherwise drop them. `*lsn` rises to the record of that. Returns false,
+     * and does nothing, if the queue has no undo window. This function is optional. */
+    bool (*keep_for_undo)(struct lane *lane, const struct undo_range *range, lsn_t *lsn);
     /* The queue becomes the leader, and its new messages get this term. This function is optional. */
     void (*lead)(struct queue *queue, uint64_t term);
     /* The queue has become a follower. It cancels the consumers that a follower cannot serve. */

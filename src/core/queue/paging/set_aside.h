@@ -8,8 +8,8 @@
 
 /* Such a message counts as unacknowledged, though no consumer has it. So nobody gets it and it does
  * not expire, but it stays on the disk and in checkpoints. After the next start it is ready again,
- * and whole if the file was repaired meanwhile. It is dropped by a purge, with its queue, and by a
- * start with --recover. lane->set_aside has the positions. */
+ * and whole if the file was repaired meanwhile. A purge or the deletion of its queue removes it like any
+ * other message, and a start with --recover drops it. lane->set_aside has the positions. */
 
 /* Set aside those of `entries` in chunk `number` that are ready. `id` is the record that cannot be
  * read (SPILLED: in the spill), `rc` the reason. */
