@@ -9,6 +9,24 @@ GUIDE = [f"ha.queue{i}" for i in range(1, 6)]
 
 
 @check
+def the_checks_before_a_stop_fail_as_soon_as_a_node_hangs():
+    mirror(a, "paired", mode="nodes", params=[a.name, b.name])
+    for queue, arguments, replicas, kind in ("quorum", QUORUM, 3, "quorum"), ("paired", None, 2, "mirror_sync"):
+        a.declare(queue, arguments)
+        until(lambda: len(in_sync(a, queue)) == replicas, "the replicas", 60)
+        until(lambda: a.tool(f"check_if_node_is_{kind}_critical", tool="rabbitmq-queues")[0] == 0, "a safe stop", 60)
+        b.freeze()
+        try:
+            said = tool(a, "queues", f"check_if_node_is_{kind}_critical", code=69)
+        finally:
+            b.thaw()
+        assert f"queue '{queue}'" in said, said
+        a.ctl("delete_queue", queue)
+    a.ctl("clear_policy", "paired")
+    tool(a, "upgrade", "await_online_quorum_plus_one")
+
+
+@check
 def all_nodes_mirror_queues_that_were_there_before():
     with a.visit() as channel:
         for name in GUIDE + ["plain"]:

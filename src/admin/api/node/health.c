@@ -5,6 +5,7 @@
 #include "admin/views/copies.h"
 #include "admin/totals/etcd_voters.h"
 #include "admin/totals/node_rows.h"
+#include "admin/request/missing_nodes.h"
 #include "admin/json/json.h"
 #include "admin/json/protocol_name.h"
 #include "broker/control/administration.h"
@@ -316,18 +317,30 @@ struct queue_check {
     void (*add_others)(const struct request *request, json_t *failed); /* may be NULL */
     struct str vhost;                                                  /* without data: all */
     struct str pattern;
-    uint32_t here;
+    const struct request *request;
     json_t *failed;
 };
+
+/* Returns the replicas as the catalog and the links show them, but those on nodes that have not answered are offline. */
+static struct copies read_answering(const struct request *request, struct copies copies)
+{
+    for (uint32_t i = 0; i < copies.group.count; i++) {
+        struct str name = home_name(request->node, copies.group.members[i].node);
+
+        copies.is_online[i] &= !name.data || !missing_nodes_have(request, name);
+    }
+    return copies;
+}
 
 static void check_queue(const struct visited_queue *queue, void *context)
 {
     struct queue_check *check = context;
     struct str name = queue->exchange ? queue->exchange->name : queue->record->name;
+    struct copies copies = read_answering(check->request, queue->copies);
     char readable[600];
 
     if ((check->vhost.data && !str_equals(check->vhost, queue->vhost->name)) ||
-        !check->fails(&queue->copies, check->here))
+        !check->fails(&copies, check->request->node->home))
         return;
     snprintf(readable, sizeof readable, "%s '%.*s' in vhost '%.*s'",
              queue->exchange ? "exchange" : "queue", STR_ARG(name), STR_ARG(queue->vhost->name));
@@ -341,7 +354,7 @@ static void check_queue(const struct visited_queue *queue, void *context)
 
 static void check_queues(struct request *request, struct queue_check check)
 {
-    check.here = request->node->home;
+    check.request = request;
     check.failed = json_array();
     if (copies_visit(request, STR(""), check.pattern, check_queue, &check) &&
         copies_visit_hidden(request, check.pattern, check_queue, &check)) {
@@ -378,6 +391,14 @@ static void check_in_cluster(struct request *request, struct queue_check check)
                        json_pack("{s:s, s:s}", "status", "ok", "reason", "single node cluster"));
     else
         check_queues(request, check);
+}
+
+/* A node that hangs keeps its link for some seconds, in which a stop must not count on its replicas. So all nodes are asked. */
+static void check_before_stop(struct request *request, struct queue_check check)
+{
+    if (!is_alone(request->node))
+        json_decref(nodes_read(request, NULL, "/api/node"));
+    check_in_cluster(request, check);
 }
 
 /* A drained node is about to stop, so two overlapping stops must not count on each other's replicas. */
@@ -441,9 +462,9 @@ static void check_quorum_critical(struct request *request)
     const char *reason =
         "There are quorum queues that would lose their quorum if the target node is shut down";
 
-    check_in_cluster(request, (struct queue_check){.fails = is_quorum_critical,
-                                                   .reason = reason,
-                                                   .add_others = etcd_voters_add_if_critical});
+    check_before_stop(request, (struct queue_check){.fails = is_quorum_critical,
+                                                    .reason = reason,
+                                                    .add_others = etcd_voters_add_if_critical});
     mention_unreplicated(request);
     mention_sole_copies(request);
 }
@@ -452,7 +473,7 @@ static void check_mirror_sync_critical(struct request *request)
 {
     const char *reason = "There are classic mirrored queues without online synchronised mirrors";
 
-    check_in_cluster(request, (struct queue_check){.fails = is_sync_critical, .reason = reason});
+    check_before_stop(request, (struct queue_check){.fails = is_sync_critical, .reason = reason});
 }
 
 static void check_initial_sync(struct request *request)
