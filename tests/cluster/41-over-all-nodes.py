@@ -98,13 +98,17 @@ def consumers_and_views_of_queues_elsewhere():
 
 
 @check
-def the_tool_deletes_an_exclusive_queue_and_http_does_not():
+def the_tool_purges_and_deletes_an_exclusive_queue_and_http_does_not():
     with b.visit() as channel:
         for node in a, b:
             for name in "private", "":
                 queue = channel.rpc("queue.declare", queue=name, exclusive=True).queue
+                channel.publish("", queue, "backlog")
+                until(lambda: f"{queue}\t1" in node.ctl("list_queues", "name", "messages"), "the queue")
+                assert "exclusive access" in api.delete(f"/queues/%2F/{queue}/contents", 400)["reason"]
+                node.ctl("purge_queue", queue)
+                eq(channel.get(queue), None)
                 channel.consume(queue)
-                until(lambda: queue in node.ctl("list_queues", "name"), "the queue")
                 assert "exclusive access" in api.delete(f"/queues/%2F/{queue}", 400)["reason"]
                 node.ctl("delete_queue", queue)
                 channel.wait("basic.cancel")
@@ -205,6 +209,11 @@ def so_does_a_move_through_an_exchange():
     code, _, said = a.tool("move_messages", "source", "amq.direct", "--to-exchange")
     eq(a.ctl("list_jobs", "-s", "state", "messages_done", "messages_left").split(), ["failed", "0", "1"] * 2)
     assert code == 69 and "queue 'down' is unavailable" in said, (code, said)
+
+
+@check
+def a_queue_that_is_down_is_not_taken_for_deleted():
+    eq((a.tool("delete_queue", "down")[0], a.tool("delete_queue", "absent")[0]), (69, 64))
 
 
 @check

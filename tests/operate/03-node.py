@@ -83,6 +83,11 @@ def health():
     until(lambda: "Free disk space alarm on node" in check_of("alarms"), "the alarm")
     assert f"Free disk space alarm on node {name}\n" in check_of("check_local_alarms", code=69)
     eq(check_of("check_alarms", "-s", code=69), "")
+    for words, member in ((["check_alarms"], "global"), (["check_local_alarms"], "local"),
+                          (["check_port_listener", "1"], "ports"), (["check_protocol_listener", "mqtt"], "protocols")):
+        failure = json.loads(check_of(*words, "--formatter", "json", code=69))
+        assert failure["result"] == "error" and isinstance(failure[member], list), failure
+    eq(json.loads(check_of("check_port_connectivity", "--formatter", "json"))["result"], "ok")
     assert "1000000000000000    # rabbitmqctl" in ctl("environment")
     ctl("set_disk_free_limit", "50MB")
     until(lambda: "no alarms" in check_of("alarms"), "its end")

@@ -112,13 +112,15 @@ void object_refuse(struct request *request, int rc, const struct refusal *refusa
         request_refuse(request, REQUEST_UNAVAILABLE, "The object was deleted or moved meanwhile");
 }
 
-/* AMQP has one code for a missing queue and for one whose node is down. An HTTP client would take a 404 for "already gone". */
+/* AMQP has one code for a missing queue and for one whose node is down. An HTTP client would take a 404 for "already gone", and so
+ * would a script that deletes the queue with a tool. */
 static bool has_met_down_queue(const struct request *request, const struct object_change *change,
                                const struct refusal *refusal)
 {
-    return refusal->code == REFUSAL_NOT_FOUND && !request->caller.is_local &&
-           (change->kind == QUEUE_DECLARE || change->kind == QUEUE_DELETE ||
-            change->kind == QUEUE_PURGE) &&
+    return refusal->code == REFUSAL_NOT_FOUND &&
+           (change->kind == QUEUE_DELETE ||
+            (!request->caller.is_local &&
+             (change->kind == QUEUE_DECLARE || change->kind == QUEUE_PURGE))) &&
            object_exists(request, change->name, true);
 }
 

@@ -76,7 +76,7 @@ static void advise_disk(const struct node *node, struct lines *out)
 
 void advice_add(const struct node *node, struct lines *out)
 {
-    advise_files(out);
     advise_memory(node, out);
     advise_disk(node, out);
+    advise_files(out);
 }

@@ -99,7 +99,8 @@ static void change_queue(struct change_call *ask, struct broker_shard *here, str
     else
         queue_purge_start(here, &(struct queue_purge){.operation = operation_of(ask, on_purged),
                                                       .vhost = vhost,
-                                                      .name = change->name});
+                                                      .name = change->name,
+                                                      .ignores_owner = ask->is_tool});
 }
 
 static void change_exchange(struct change_call *ask, struct broker_shard *here, struct vhost *vhost)

@@ -761,12 +761,27 @@ static void purge_drop(struct operation *operation, struct broker_shard *here)
                 &(struct far_question){.kind = FAR_PURGE,
                                        .queue = purge->queue,
                                        .vhost = purge->vhost->name,
-                                       .name = purge->name},
+                                       .name = purge->name,
+                                       .tag = purge->ignores_owner ? TOOL_NAME : STR("")},
                 purged_far);
     } else {
         refuse_no_queue(&operation->refusal, purge->name, purge->vhost);
         operation_return(operation, here);
     }
+}
+
+static int find_purged_queue(struct broker_shard *here, struct queue_purge *purge)
+{
+    struct operation *operation = &purge->operation;
+    const struct queue_record *queue =
+        find_permitted_queue(here, operation->by, purge->vhost, purge->name, &operation->refusal);
+
+    if (!queue)
+        return ERR_REFUSED;
+    purge->queue = queue->ref;
+    return purge->ignores_owner
+               ? 0
+               : check_owner(queue, operation->by, purge->vhost, &operation->refusal);
 }
 
 void queue_purge_start(struct broker_shard *here, const struct queue_purge *request)
@@ -780,8 +795,7 @@ void queue_purge_start(struct broker_shard *here, const struct queue_purge *requ
     operation->is_audited = true;
     if (check_undivided(here, operation->by, purge->vhost, purge->name, "purge",
                         &operation->refusal) != 0 ||
-        find_readable_queue(here, operation->by, purge->vhost, purge->name, &purge->queue,
-                            &operation->refusal) != 0 ||
+        find_purged_queue(here, purge) != 0 ||
         streams_check_not_one(purge->queue, "queue.purge", purge->name, purge->vhost,
                               &operation->refusal) != 0)
         operation_return(operation, here);

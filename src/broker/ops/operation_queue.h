@@ -63,6 +63,7 @@ struct queue_purge {
     struct operation operation;
     struct vhost *vhost;
     struct str name;
+    bool ignores_owner; /* The tools may purge an exclusive queue, as RabbitMQ's do. */
 
     uint32_t message_count; /* result: messages dropped */
 

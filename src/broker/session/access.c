@@ -82,17 +82,28 @@ int check_topic(struct requester by, const struct vhost *vhost, enum permission 
                   rights_disclosure(by.identity->rights, (char[ANSWER_TEXT_MAX]){0}));
 }
 
-int find_readable_queue(struct broker_shard *here, struct requester by, const struct vhost *vhost,
-                        struct str name, struct queue_ref *out, struct refusal *refusal)
+const struct queue_record *find_permitted_queue(struct broker_shard *here, struct requester by,
+                                                const struct vhost *vhost, struct str name,
+                                                struct refusal *refusal)
 {
     const struct queue_record *queue;
 
     if (check_permission(by, vhost, PERMISSION_READ, "queue", name, refusal) != 0)
-        return ERR_REFUSED;
+        return NULL;
     queue = by.identity ? view_find_queue(broker_view(here, vhost), name)
                         : view_find_any_queue(broker_view(here, vhost), name);
     if (!queue)
-        return refuse_no_queue(refusal, name, vhost);
+        (void)refuse_no_queue(refusal, name, vhost);
+    return queue;
+}
+
+int find_readable_queue(struct broker_shard *here, struct requester by, const struct vhost *vhost,
+                        struct str name, struct queue_ref *out, struct refusal *refusal)
+{
+    const struct queue_record *queue = find_permitted_queue(here, by, vhost, name, refusal);
+
+    if (!queue)
+        return ERR_REFUSED;
     *out = queue->ref;
     return check_owner(queue, by, vhost, refusal);
 }

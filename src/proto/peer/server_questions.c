@@ -366,7 +366,9 @@ static void count(struct peer_server *server, struct vhost *vhost,
 static void purge(struct peer_server *server, struct vhost *vhost,
                   const struct peer_question *question)
 {
-    struct queue_purge purge = {.vhost = vhost, .name = question->queue};
+    struct queue_purge purge = {.vhost = vhost,
+                                .name = question->queue,
+                                .ignores_owner = str_equals(question->tag, TOOL_NAME)};
 
     purge.operation = operation_for(server, question, on_purged);
     queue_purge_start(server->links->here, &purge);

@@ -45,6 +45,14 @@ def read_json(text):
     return json.loads(re.sub(r"(?<=:)([A-Z_]+_PORT|OS_PID)\b", "0", text))
 
 
+def last_object(text):
+    """Returns the JSON object in the last line of an error, or None."""
+    try:
+        return read_json(text.strip().rpartition("\n")[2])
+    except ValueError:
+        return None
+
+
 def shape_of(value, place=""):
     """Yields the place and type of each value. Numbers of all kinds are one type."""
     yield place, {float: "int"}.get(type(value), type(value).__name__)
@@ -75,6 +83,8 @@ def compare(words, theirs, ours):
     """Yields each difference. The words of an error are not compared, because RabbitMQ's are often Erlang terms."""
     if theirs.code != ours.code:
         yield f"exit {theirs.code} against {ours.code}"
+    elif theirs.code != 0 and "json" in words and (expected := last_object(theirs.errors)):
+        yield from compare_json(expected, last_object(ours.errors))
     elif theirs.code != 0:
         yield from ["fails without a word"] * (not (ours.output + ours.errors).strip())
     elif "json" in words:

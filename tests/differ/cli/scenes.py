@@ -40,6 +40,15 @@ SCENES = [
         ctl await_online_nodes 1
         ctl wait --pid OS_PID
     """),
+    scene("failures", stages.empty, """
+        diagnostics check_port_listener 1 --formatter json
+        diagnostics check_protocol_listener amqps --formatter json
+        ctl set_disk_free_limit 1000000GB
+        ctl await_startup
+        diagnostics check_alarms --formatter json
+        diagnostics check_local_alarms --formatter json
+        ctl set_disk_free_limit 50MB
+    """),
     scene("switches", stages.empty, """
         ctl --dry-run add_vhost dry
         ctl add_vhost wet -d described --no-dry-run

@@ -171,11 +171,12 @@ bool node_runs(struct invocation *invocation)
 }
 
 /* RabbitMQ's tools have one exit code for all errors that are told as JSON. */
-static int refuse_as_json(const struct invocation *invocation, const char *reason)
+int refuse_as_json(const struct invocation *invocation, const char *reason, json_t *details)
 {
-    json_t *error = json_pack("{s:s, s:s, s:s}", "result", "error", "node", invocation->node_name,
-                              "message", reason);
+    json_t *error = json_pack("{s:s, s:s, s:o}", "result", "error", "node", invocation->node_name,
+                              "message", json_of_text(str_from_c(reason)));
 
+    (void)json_object_update_new(error, details);
     json_print(stderr, error, JSON_COMPACT);
     fputc('\n', stderr);
     json_decref(error);
@@ -259,6 +260,7 @@ int refuse_answer(const struct invocation *invocation, const struct command *com
         {"not_found", command->missing ? command->missing : EXIT_UNAVAILABLE},
         {"exists", EXIT_SOFTWARE},
         {"timeout", EXIT_TIMEOUT},
+        {"unavailable", EXIT_UNAVAILABLE},
         {"stopped", EXIT_USAGE},
         {"not_supported", EXIT_USAGE},
     };
@@ -281,7 +283,7 @@ int refuse_answer(const struct invocation *invocation, const struct command *com
         reason = text;
     }
     if (is_json)
-        return refuse_as_json(invocation, reason);
+        return refuse_as_json(invocation, reason, NULL);
     fputs(is_bare ? "" : "Error:\n", stderr);
     print_reason(invocation, answer, reason);
     for (size_t i = 0; word && i < ARRAY_LEN(codes); i++)

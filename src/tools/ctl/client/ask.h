@@ -49,5 +49,7 @@ void print_error(const char *line) __asm__("ctl_print_error");
 PRINTF_LIKE(1, 2) void print_errorf(const char *format, ...);
 /* What an import has left out, on stderr. */
 void print_notes(const char *notes);
+/* Prints an error as one JSON object on standard error, and returns the exit code. Takes `details`, further members or NULL. */
+int refuse_as_json(const struct invocation *invocation, const char *reason, json_t *details);
 
 #endif

@@ -29,17 +29,21 @@ static const char boots[] = "RabbitMQ on node $N is booting";
 static const char boots_not[] = "RabbitMQ on node $N is fully booted (check with is_running), "
                                 "stopped or has not started booting yet";
 
-PRINTF_LIKE(2, 3) static int fail(const struct invocation *invocation, const char *format, ...)
+/* Takes `details`, the members that the JSON form has beside the message. They may be NULL. */
+PRINTF_LIKE(3, 4)
+static int fail(const struct invocation *invocation, json_t *details, const char *format, ...)
 {
     char line[3000];
     va_list args;
 
-    if (invocation->is_silent)
-        return EXIT_UNAVAILABLE;
     va_start(args, format);
     vsnprintf(line, sizeof line, format, args);
     va_end(args);
-    print_error(line);
+    if (invocation->format == FORMAT_JSON)
+        return refuse_as_json(invocation, line, details);
+    if (!invocation->is_silent)
+        print_error(line);
+    json_decref(details);
     return EXIT_UNAVAILABLE;
 }
 
@@ -74,9 +78,9 @@ int check_running(struct invocation *invocation, const struct command *command)
     if (has_state(node, "running"))
         print_result(invocation, command);
     else if (json_object_get(node, "pause_reason"))
-        code = fail(invocation, "%s: %s", text, json_string_in(node, "pause_reason"));
+        code = fail(invocation, NULL, "%s: %s", text, json_string_in(node, "pause_reason"));
     else
-        code = fail(invocation, "%s", text);
+        code = fail(invocation, NULL, "%s", text);
     json_decref(node);
     return code;
 }
@@ -120,34 +124,64 @@ static void add_peer_alarms(json_t *status)
 
 enum trouble { LOCAL_ALARMS, CLUSTER_ALARMS, LOCAL_ALARMS_AND_PARTITIONS };
 
+static json_t *alarm_lines(const json_t *alarms)
+{
+    json_t *lines = json_array();
+    const json_t *alarm;
+    char text[500];
+    size_t i;
+
+    json_array_foreach(alarms, i, alarm)
+    {
+        alarm_text(alarm, text, sizeof text);
+        json_array_append_new(lines, json_string(text));
+    }
+    return lines;
+}
+
+static int fail_for_alarms(const struct invocation *invocation, const json_t *status,
+                           const json_t *remote)
+{
+    const json_t *local = json_object_get(status, "alarms");
+
+    if (invocation->format == FORMAT_JSON)
+        return fail(invocation,
+                    json_pack("{s:o, s:o*}", "local", alarm_lines(local), "global",
+                              remote ? alarm_lines(remote) : NULL),
+                    "Node %s reported %salarms", invocation->node_name, remote ? "" : "local ");
+    if (invocation->is_silent)
+        return EXIT_UNAVAILABLE;
+    for (size_t i = 0; i < json_array_size(local); i++)
+        print_alarm(json_array_get(local, i), stderr);
+    for (size_t i = 0; i < json_array_size(remote); i++)
+        print_alarm(json_array_get(remote, i), stderr);
+    if (json_array_size(local) > 0) /* The advice is about the node that was asked. */
+        print_advice(status, stderr);
+    return EXIT_UNAVAILABLE;
+}
+
 static int fail_on(struct invocation *invocation, const struct command *command,
                    enum trouble trouble)
 {
     json_t *status;
-    const json_t *alarm;
-    size_t i;
+    const json_t *remote;
     int code = ask_node(invocation, command, &status);
 
     if (code != EXIT_SUCCESS)
         return code;
-    if (trouble == CLUSTER_ALARMS)
-        add_peer_alarms(status);
+    remote = trouble == CLUSTER_ALARMS ? json_object_get(status, "peer_alarms") : NULL;
     if (trouble == LOCAL_ALARMS_AND_PARTITIONS &&
         json_array_size(json_object_get(status, "partitions")) > 0)
-        code = fail(invocation,
+        code = fail(invocation, NULL,
                     "cluster partition in effect: node %s cannot reach all running nodes (see "
                     "cluster_status)",
                     invocation->node_name);
-    json_array_foreach(json_object_get(status, "alarms"), i, alarm)
-    {
-        code = EXIT_UNAVAILABLE;
-        if (!invocation->is_silent)
-            print_alarm(alarm, stderr);
-    }
+    /* A script reads only one JSON object. */
+    if (json_array_size(json_object_get(status, "alarms")) + json_array_size(remote) > 0 &&
+        (code == EXIT_SUCCESS || invocation->format != FORMAT_JSON))
+        code = fail_for_alarms(invocation, status, remote);
     if (code == EXIT_SUCCESS)
         print_result(invocation, command);
-    else if (!invocation->is_silent)
-        print_advice(status, stderr);
     json_decref(status);
     return code;
 }
@@ -165,21 +199,6 @@ int check_cluster_alarms(struct invocation *invocation, const struct command *co
 int check_health(struct invocation *invocation, const struct command *command)
 {
     return fail_on(invocation, command, LOCAL_ALARMS_AND_PARTITIONS);
-}
-
-static json_t *alarm_lines(const json_t *alarms)
-{
-    json_t *lines = json_array();
-    const json_t *alarm;
-    char text[500];
-    size_t i;
-
-    json_array_foreach(alarms, i, alarm)
-    {
-        alarm_text(alarm, text, sizeof text);
-        json_array_append_new(lines, json_string(text));
-    }
-    return lines;
 }
 
 /* As RabbitMQ's tool has it for scripts. */
@@ -272,9 +291,12 @@ static void text_of_listener(const json_t *listener, const char *member, char *t
 }
 
 static int check_listener(struct invocation *invocation, const struct command *command,
-                          const char *member, const char *wanted, const char *title)
+                          const char *member, const char *wanted)
 {
+    bool is_port = strcmp(member, "port") == 0;
     json_t *status;
+    json_t *listeners;
+    json_t *values;
     const json_t *listener;
     char found[500] = "";
     size_t len = 0;
@@ -284,24 +306,30 @@ static int check_listener(struct invocation *invocation, const struct command *c
 
     if (code != EXIT_SUCCESS)
         return code;
-    json_array_foreach(json_object_get(status, "listeners"), i, listener)
+    listeners = json_object_get(status, "listeners");
+    values = json_array();
+    json_array_foreach(listeners, i, listener)
     {
         char text[60];
         text_of_listener(listener, member, text, sizeof text);
         is_there |= strcmp(text, wanted) == 0;
-        if (!text_list_has(str_from_c(found), str_from_c(text)) && len < sizeof found)
-            len += (size_t)snprintf(found + len, sizeof found - len, "%s%s", len ? ", " : "", text);
+        if (text_list_has(str_from_c(found), str_from_c(text)) || len >= sizeof found)
+            continue;
+        len += (size_t)snprintf(found + len, sizeof found - len, "%s%s", len ? ", " : "", text);
+        json_array_append(values, json_object_get(listener, member));
     }
-    json_decref(status);
     if (is_there)
         print_result(invocation, command);
     else
         code =
-            fail(invocation, "No listener for %s %s is active on node %s. Found listeners %s: %s",
-                 title, wanted, invocation->node_name,
-                 strcmp(title, "port") == 0 ? "that use the following ports"
-                                            : "for the following protocols",
-                 found);
+            fail(invocation,
+                 json_pack("{s:o, s:O, s:O*}", "missing", json_of_text(str_from_c(wanted)),
+                           is_port ? "ports" : "protocols", values, "listeners", listeners),
+                 "No listener for %s %s is active on node %s. Found listeners %s: %s", member,
+                 wanted, invocation->node_name,
+                 is_port ? "that use the following ports" : "for the following protocols", found);
+    json_decref(values);
+    json_decref(status);
     return code;
 }
 
@@ -313,7 +341,7 @@ int check_port_listener(struct invocation *invocation, const struct command *com
         tell_arguments(invocation, "Bad argument: Argument must be a positive integer");
         return EXIT_DATA;
     }
-    return check_listener(invocation, command, "port", port, "port");
+    return check_listener(invocation, command, "port", port);
 }
 
 /* Older names stand for the same protocol. */
@@ -321,7 +349,7 @@ int check_protocol_listener(struct invocation *invocation, const struct command 
 {
     struct str name = protocol_listed_name(str_from_c(invocation->arguments[0]));
 
-    return check_listener(invocation, command, "protocol", name.data, "protocol");
+    return check_listener(invocation, command, "protocol", name.data);
 }
 
 /* One that listens on all addresses is reached by this machine's own. */
@@ -349,13 +377,40 @@ static bool can_connect(const char *interface, int port)
     return is_connected;
 }
 
+static int tell_connectivity(const struct invocation *invocation, json_t *listeners,
+                             json_t *failures)
+{
+    char ports[200] = "";
+    size_t len = 0;
+    json_t *answer;
+
+    if (json_array_size(failures) > 0) {
+        (void)fail(invocation, json_pack("{s:O}", "failures", failures),
+                   "Connection to ports of the following listeners on node %s failed: ",
+                   invocation->node_name);
+        for (size_t i = 0; invocation->format != FORMAT_JSON && !invocation->is_silent &&
+                           i < json_array_size(failures);
+             i++)
+            print_listener(json_array_get(failures, i), stderr);
+        return EXIT_UNAVAILABLE;
+    }
+    for (size_t i = 0; i < json_array_size(listeners) && len < sizeof ports; i++)
+        len += (size_t)snprintf(ports + len, sizeof ports - len, "%s%lld", i ? ", " : "",
+                                json_integer_in(json_array_get(listeners, i), "port"));
+    answer = json_pack("{s:s, s:s, s:O*}", "result", "ok", "node", invocation->node_name,
+                       "listeners", listeners);
+    if (!print_as_data(invocation, answer) && !invocation->is_silent)
+        printf("Successfully connected to ports %s on node %s.\n", ports, invocation->node_name);
+    json_decref(answer);
+    return EXIT_SUCCESS;
+}
+
 int check_connectivity(struct invocation *invocation, const struct command *command)
 {
     const char *address = invocation_option(invocation, "address");
     json_t *status;
-    const json_t *listener;
-    char ports[200] = "";
-    size_t len = 0;
+    json_t *failures;
+    json_t *listener;
     size_t i;
     int code;
 
@@ -364,24 +419,16 @@ int check_connectivity(struct invocation *invocation, const struct command *comm
     code = ask_node(invocation, command, &status);
     if (code != EXIT_SUCCESS)
         return code;
+    failures = json_array();
     json_array_foreach(json_object_get(status, "listeners"), i, listener)
     {
-        const char *interface = json_string_value(json_object_get(listener, "interface"));
-        int port = (int)json_integer_value(json_object_get(listener, "port"));
-        if (len < sizeof ports)
-            len += (size_t)snprintf(ports + len, sizeof ports - len, "%s%d", i ? ", " : "", port);
-        if (can_connect(address ? address : interface, port))
-            continue;
-        if (code == EXIT_SUCCESS)
-            code = fail(invocation,
-                        "Connection to ports of the following listeners on node %s failed: ",
-                        invocation->node_name);
-        if (!invocation->is_silent)
-            print_listener(listener, stderr);
+        if (!can_connect(address ? address : json_string_in(listener, "interface"),
+                         (int)json_integer_in(listener, "port")))
+            json_array_append(failures, listener);
     }
+    code = tell_connectivity(invocation, json_object_get(status, "listeners"), failures);
+    json_decref(failures);
     json_decref(status);
-    if (code == EXIT_SUCCESS && !invocation->is_silent)
-        printf("Successfully connected to ports %s on node %s.\n", ports, invocation->node_name);
     return code;
 }
 

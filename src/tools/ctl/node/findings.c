@@ -48,7 +48,11 @@ int show_findings(struct invocation *invocation, const struct command *command)
     } else if (json_array_size(findings) == 0 && answer.lacks_nodes) {
         print_error("not all nodes have answered, so their findings are unknown");
     } else if (json_array_size(findings) == 0) {
-        print_result(invocation, command);
+        struct command chosen = *command;
+
+        if (invocation_option(invocation, "critical"))
+            chosen.done = "Node $N reported no findings that are critical";
+        print_result(invocation, &chosen);
     } else {
         for (size_t i = 0; i < json_array_size(findings); i++)
             print_finding(json_array_get(findings, i));
