@@ -78,15 +78,15 @@ def names_of_dots() -> None:
         eq(api.get(f"/queues/{vhost}/{name}")["name"], name)
 
 
-def idle_queues_can_sort_last() -> None:
+def idle_queues_sort_last() -> None:
     message = {"routing_key": "q", "payload": "", "payload_encoding": "string", "properties": {}}
     api.post(f"/exchanges/{vhost}/amq.default/publish", message)
     busiest = f"/queues/{vhost}?page=1&sort=message_stats.publish&sort_reverse=true"
-    until(lambda: api.get(busiest)["items"][-1]["name"] == "q", "RabbitMQ's order")
+    until(lambda: api.get(busiest)["items"][0]["name"] == "q", "RabbitMQ's order")
     eq(api.get(busiest + "&missing_as_zero=true")["items"][0]["name"], "q")
 
 
 for each in (settings_and_their_sources, a_policy_wins_for_a_stream, if_none_match_only_adds, names_of_dots,
-             so_it_does_for_permissions_limits_and_traces, idle_queues_can_sort_last):
+             so_it_does_for_permissions_limits_and_traces, idle_queues_sort_last):
     only("tokkimq")(each)
 main()

@@ -9,6 +9,7 @@ if not TOKKI:
 
 broker = start_ours()
 site = Site(broker)
+unused_channel = site.ch.c.channel(9)
 QUEUES = {
     "expiring": {"x_message_ttl": 0},
     "expiring-quorum": {"x_message_ttl": 0, "x_queue_type": "quorum"},
@@ -33,7 +34,13 @@ def sampled(queue):
 def each_publish_to_an_idle_queue_is_sampled():
     for name, arguments in QUEUES.items():
         site.queue(name, **arguments)
+    site.queue("unused")
+    site.queue("polled")
     site.ch.consume("immediate", no_ack=True)
+    publish("polled")
+    for _ in range(3):
+        message = until(lambda: site.ch.get("polled", no_ack=False))
+        site.ch.send("basic.reject", delivery_tag=message.delivery_tag, requeue=True)
     publish("deduplicating")
     until(lambda: sampled("deduplicating") == 1, "the sample that follows the declarations", 30)
     for name in QUEUES:
@@ -49,6 +56,20 @@ def messages_that_expire_on_arrival_are_reported():
         return {entry["name"] for entry in site.api.get("/findings") if entry.get("cause") == "ttl"}
 
     until(lambda: dropping() == {"expiring", "expiring-quorum"}, "the findings", 30)
+
+
+@check
+def gets_count_their_redeliveries_but_are_no_loop():
+    [channel] = [row for row in site.api.get("/channels") if row.get("message_stats", {}).get("get")]
+    eq([row["message_stats"]["redeliver"] for row in (site.api.get(f"/queues/{site.vhost}/polled"), channel)], [2, 2])
+    eq([entry for entry in site.api.get("/findings") if entry["name"] == "polled" and "loop" in entry["kind"]], [])
+
+
+@check
+def what_was_never_used_is_idle():
+    until(lambda: "idle_since" in site.api.get(f"/queues/{site.vhost}/unused"), "an idle queue", 30)
+    until(lambda: any("idle_since" in row and "message_stats" not in row for row in site.api.get("/channels")),
+          "an idle channel", 30)
 
 
 @check

@@ -284,34 +284,26 @@ void row_add_queue_stats(const struct request *request, json_t *row,
     row_add_message_stats(row, stats);
 }
 
-static counter_set find_rate(const char *path, const struct stat *stats, size_t count,
-                             counter_set *group)
+static counter_set find_rate(const char *path, const struct stat *stats, size_t count)
 {
-    counter_set found = 0;
-
-    *group = 0;
     for (size_t i = 0; i < count; i++) {
         size_t len = strlen(stats[i].name);
-        *group |= stats[i].counters;
         if (strncmp(path, stats[i].name, len) == 0 && strcmp(path + len, "_details.rate") == 0)
-            found = stats[i].counters;
+            return stats[i].counters;
     }
-    return found;
+    return 0;
 }
 
-counter_set queue_rate_find(const char *path, counter_set *needed)
+counter_set queue_rate_find(const char *path)
 {
     static const char stats[] = "message_stats.";
     counter_set found;
 
-    if (strncmp(path, stats, sizeof stats - 1) != 0) {
-        found = find_rate(path, lengths, ARRAY_LEN(lengths), needed);
-        *needed = 0;
-        return found;
-    }
+    if (strncmp(path, stats, sizeof stats - 1) != 0)
+        return find_rate(path, lengths, ARRAY_LEN(lengths));
     path += sizeof stats - 1;
-    found = find_rate(path, publishes, 1, needed);
-    return found ? found : find_rate(path, deliveries, ARRAY_LEN(deliveries), needed);
+    found = find_rate(path, publishes, 1);
+    return found ? found : find_rate(path, deliveries, ARRAY_LEN(deliveries));
 }
 
 static void row_add_all_messages(const struct request *request, json_t *row,

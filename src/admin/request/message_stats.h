@@ -20,9 +20,9 @@ bool stats_sort_needs_samples(const struct request *request);
 /* idle_since, message_stats, and details of messages, messages_ready and messages_unacknowledged. */
 void row_add_queue_stats(const struct request *request, json_t *row,
                          const struct statistics *statistics);
-/* The counters whose rates add up to what stands at `path` of such a row ("message_stats.ack_details.rate"), and in `needed`
- * those of which one must have counted something for it to be there (0: it always is). 0: it is no rate. */
-counter_set queue_rate_find(const char *path, counter_set *needed);
+/* The counters whose rates add up to what stands at `path` of such a row ("message_stats.ack_details.rate").
+ * 0: it is no rate. */
+counter_set queue_rate_find(const char *path);
 /* idle_since and message_stats. */
 void row_add_channel_stats(const struct request *request, json_t *row,
                            const struct statistics *statistics);

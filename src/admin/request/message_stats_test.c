@@ -117,19 +117,13 @@ static void samples_come_newest_first(void **state)
 /* Long lists are sorted by what this finds, without JSON. */
 static void rates_are_found_by_their_place(void **state)
 {
-    counter_set needed;
-
     (void)state;
-    assert_int_equal(queue_rate_find("message_stats.ack_details.rate", &needed),
-                     COUNTER_BIT(COUNTER_ACK));
-    assert_true(needed & COUNTER_BIT(COUNTER_DELIVER));
-    assert_int_equal(queue_rate_find("message_stats.publish_details.rate", &needed),
+    assert_int_equal(queue_rate_find("message_stats.ack_details.rate"), COUNTER_BIT(COUNTER_ACK));
+    assert_int_equal(queue_rate_find("message_stats.publish_details.rate"),
                      COUNTER_BIT(COUNTER_PUBLISH));
-    assert_int_equal(needed, COUNTER_BIT(COUNTER_PUBLISH));
-    assert_int_equal(queue_rate_find("messages_details.rate", &needed), COUNTER_LENGTHS);
-    assert_int_equal(needed, 0);
-    assert_int_equal(queue_rate_find("message_stats.ack", &needed), 0);
-    assert_int_equal(queue_rate_find("messages", &needed), 0);
+    assert_int_equal(queue_rate_find("messages_details.rate"), COUNTER_LENGTHS);
+    assert_int_equal(queue_rate_find("message_stats.ack"), 0);
+    assert_int_equal(queue_rate_find("messages"), 0);
 }
 
 int main(void)

@@ -23,7 +23,8 @@ struct wish {
     struct pattern pattern; /* likewise, as a regular expression */
     const char *sort;       /* messages_details.rate; NULL: as they come */
     bool is_reversed;
-    bool is_missing_zero; /* else rows without the value sort above all numbers, as in RabbitMQ */
+    bool
+        is_missing_zero; /* Null counts as 0 too. Otherwise it sorts above all numbers, as in RabbitMQ. */
 };
 
 /* False: it is there and no number. */
@@ -133,11 +134,12 @@ struct sorted {
     bool is_reversed;
 };
 
+/* A value that a row lacks counts as 0, as in RabbitMQ. */
 static struct page_value read_value(const json_t *value)
 {
     if (json_is_string(value))
         return (struct page_value){.kind = PAGE_TEXT, .text = json_text(value)};
-    if (json_is_number(value))
+    if (!value || json_is_number(value))
         return (struct page_value){.kind = PAGE_NUMBER, .number = json_number_value(value)};
     return (struct page_value){.kind = PAGE_OTHER, .number = json_is_true(value)};
 }

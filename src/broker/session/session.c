@@ -80,6 +80,7 @@ void session_open(struct session *session, struct broker_shard *broker,
     session->vhost = vhost;
     session->identity = identity;
     session->connection = connection;
+    session->opened_s = (uint32_t)(broker->shard->now_ms / 1000);
     list_init(&session->subscriptions);
     list_init(&session->confirming);
     list_init(&session->link);

@@ -276,11 +276,12 @@ struct session {
     struct subscription *reply; /* the newest direct reply-to consumer, until it ends */
     struct route_cache *route;  /* heap; NULL until the first publish */
     struct session_counts counts;
-    struct published *published;       /* published.h; NULL: nothing was sampled */
-    struct history *history;           /* of what it has counted; NULL: it never did anything */
-    struct list link;                  /* on connection->sessions */
-    struct session_trace *trace;       /* trace.h; NULL: nobody wants copies */
-    struct leases *leases;             /* lease.h; NULL: none */
+    struct published *published; /* published.h; NULL: nothing was sampled */
+    struct history *history;     /* of what it has counted; NULL: it never did anything */
+    uint32_t opened_s;           /* This is the second of session_open, by the shard's clock. */
+    struct list link;            /* on connection->sessions */
+    struct session_trace *trace; /* trace.h; NULL: nobody wants copies */
+    struct leases *leases;       /* lease.h; NULL: none */
     struct session_holdings *holdings; /* remote/holdings.h; NULL: it never had any */
     struct offset_tracker *trackers;   /* ops/offset_tracking.h; a list */
     uint64_t over_quota_until_ms;      /* throttle.h */

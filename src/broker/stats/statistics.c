@@ -219,6 +219,11 @@ void statistics_clear(struct statistics *statistics)
     memset(statistics->samples, 0, statistics->sample_count * sizeof(uint64_t));
 }
 
+void statistics_add_unused(struct statistics *statistics, const struct node *node, uint32_t made_s)
+{
+    statistics->changed_s = node_date_s(node, node_steady_ms(node, made_s * 1000ULL) / 1000U);
+}
+
 void statistics_add(struct statistics *statistics, const struct reading *reading)
 {
     const uint64_t *samples;

@@ -8,6 +8,7 @@
 
 struct connection;
 struct listing;
+struct node;
 struct pair_count;
 struct queue;
 struct session;
@@ -100,5 +101,8 @@ void statistics_add(struct statistics *statistics, const struct reading *reading
 
 const struct sample_range *statistics_range(const struct sample_ranges *ranges,
                                             counter_set counter);
+
+/* An object without a reading has been idle since it was made, at `made_s` by the shards' clock. */
+void statistics_add_unused(struct statistics *statistics, const struct node *node, uint32_t made_s);
 
 #endif

@@ -112,7 +112,12 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
                               COUNTER_BIT(COUNTER_GET_NO_ACK),
                           now, QUEUE_TICKS);
     out->rejected = slope(history, COUNTER_BIT(COUNTER_DEAD_REJECTED), now, QUEUE_TICKS);
-    out->redelivered = slope(history, COUNTER_BIT(COUNTER_REDELIVER), now, QUEUE_TICKS);
+    /* An operator who looks at messages gets and requeues them, which is no loop. */
+    out->redelivered =
+        MAX(slope(history, COUNTER_BIT(COUNTER_REDELIVER), now, QUEUE_TICKS) -
+                slope(history, COUNTER_BIT(COUNTER_GET) | COUNTER_BIT(COUNTER_GET_NO_ACK), now,
+                      QUEUE_TICKS),
+            0.0);
     out->growth =
         slope(history, COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED), now, QUEUE_TICKS);
     out->keeps_up = keeps_up(history, now);

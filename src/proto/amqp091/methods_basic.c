@@ -261,6 +261,10 @@ static void send_message(struct amqp_channel *channel, struct get *get)
     else
         session->counts.got++;
     session_count_by_type(session, get->queue, get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET, 1);
+    if (ok.redelivered) {
+        session->counts.redelivered++;
+        session_count_by_type(session, get->queue, COUNTER_REDELIVER, 1);
+    }
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
         holdings_note_get(

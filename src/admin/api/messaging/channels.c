@@ -27,6 +27,7 @@ struct channel_row {
     uint64_t prefetch;
     uint64_t global_prefetch;
     const struct reading *counted;
+    uint32_t opened_s;
 };
 
 static void add_channel(struct listing *listing, const struct session *session)
@@ -52,6 +53,7 @@ static void add_channel(struct listing *listing, const struct session *session)
     row->prefetch = session->prefetch;
     row->global_prefetch = session->places.limit;
     row->counted = session_reading(listing, session);
+    row->opened_s = session->opened_s;
 }
 
 static const struct collector channels = {.row_bytes = sizeof(struct channel_row),
@@ -146,6 +148,8 @@ static json_t *describe_all(struct request *request, const struct connection_fil
         json = describe(request, &rows[i]);
         statistics_clear(&statistics);
         statistics_add(&statistics, rows[i].counted);
+        if (!rows[i].counted)
+            statistics_add_unused(&statistics, request->node, rows[i].opened_s);
         row_add_channel_stats(request, json, &statistics);
         json_array_append_new(array, json);
     }

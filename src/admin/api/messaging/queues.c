@@ -42,6 +42,7 @@ struct queue_row {
     uint64_t messages;
     uint64_t history; /* acknowledged messages that are kept */
     uint32_t consumers;
+    uint32_t attached_s;
     double capacity;
     bool has_exclusive_consumer;
     enum queue_type type;
@@ -97,6 +98,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
     }
     row->is_one_at_a_time = queue->settings.single_active_consumer;
     row->counted = queue_reading(listing, queue);
+    row->attached_s = queue->attached_s;
     if (row->type == QUEUE_STREAM) {
         row->stream = listing_reserve(listing, sizeof *row->stream);
         *row->stream = stream_figures_of(queue);
@@ -329,7 +331,6 @@ struct queue_rows {
     struct statistics statistics;
     counter_set
         sort_rate; /* rows are sorted by the rate of these (queue_rate_find); 0: by something else */
-    counter_set sort_needs;
     bool is_measured;
     bool is_part;        /* of the list of a cluster */
     struct str declarer; /* Only this user's queues are listed; without data: everybody's. */
@@ -414,6 +415,8 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     all->statistics.complete_s =
         row->counted ? node_date_s(request->node, request->node->started_s) : clock_wall_s();
     statistics_add(&all->statistics, row->counted);
+    if (!row->counted)
+        statistics_add_unused(&all->statistics, request->node, row->attached_s);
     add_replica_readers(json, row, &all->statistics);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);
@@ -436,9 +439,7 @@ static struct page_value rate_of(const struct queue_rows *all, const struct read
 {
     struct page_value value = {.kind = PAGE_NUMBER};
 
-    if (all->sort_needs && !(counted && (counted->columns & all->sort_needs)))
-        value.kind = PAGE_OTHER; /* it has no such member */
-    else if (counted)
+    if (counted)
         COUNTERS_FOR_EACH (counter, counted->columns & all->sort_rate)
             value.number += counted->rates[counter_place(counted->columns, counter)];
     return value;
@@ -674,7 +675,7 @@ static void answer(struct request *request, struct str vhost, struct str name, s
         find_owners(request, listing, &all.owners)) {
         all.rows = listing->rows;
         if (request->sort)
-            all.sort_rate = queue_rate_find(request->sort, &all.sort_needs);
+            all.sort_rate = queue_rate_find(request->sort);
         statistics_init(&all.statistics, &listing->ranges);
         find_replica_readers(request, listing, &all.ranges);
         reclaim_pin(request->node->reclaim, &all.pin);
