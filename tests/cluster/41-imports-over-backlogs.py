@@ -69,9 +69,9 @@ def a_limit_finds_the_dead_letter_queue_of_its_file():
         await_counts(nodes[0], {parked: len(names) * (BACKLOG - 5)} | dict.fromkeys(names, 5))
 
 
-@check
-def a_target_grows_before_its_source_shrinks():
-    api, prefix = Api(single.http_port()), unique("pair")
+def make_pairs(api):
+    """Returns the prefix of sources with a backlog, and the counts that their short targets must get."""
+    prefix = unique("pair")
     sources = [f"{prefix}-source-{number}" for number in range(8)]
     api.put("/policies/%2F/targets", policy("targets", f"^{prefix}-target", 0, SHORT))
     for name in sources:
@@ -80,9 +80,24 @@ def a_target_grows_before_its_source_shrinks():
         fill(single, name, numbers(0, BACKLOG))
     for name in sources:
         single.declare(name.replace("source", "target"))
+    return prefix, {name.replace("source", "target"): BACKLOG - 5 for name in sources}
+
+
+@check
+def a_target_grows_before_its_source_shrinks():
+    api = Api(single.http_port())
+    prefix, counts = make_pairs(api)
     rules = [policy("targets", f"^{prefix}-target", 0, LONG), policy("sources", f"^{prefix}-source", 0, SHORT)]
     api.post("/definitions", {"policies": rules}, 204)
-    await_counts(single, {name.replace("source", "target"): BACKLOG - 5 for name in sources})
+    await_counts(single, counts)
+
+
+@check
+def so_it_does_when_one_policy_changes():
+    api = Api(single.http_port())
+    prefix, counts = make_pairs(api)
+    api.put("/policies/%2F/targets", policy("targets", f"^{prefix}-source", 0, SHORT))
+    await_counts(single, counts)
 
 
 @check

@@ -24,11 +24,6 @@ static struct import_barrier *barrier_of(const struct broker_shard *here)
     return here->services[SERVICE_IMPORT_BARRIER];
 }
 
-bool import_barrier_is_closed(const struct broker_shard *here)
-{
-    return timer_is_running(&barrier_of(here)->stall);
-}
-
 void import_barrier_open(struct broker_shard *here)
 {
     struct import_barrier *barrier = barrier_of(here);
@@ -96,7 +91,7 @@ void import_barrier_pass(struct operation *operation, struct broker_shard *here,
 {
     struct import_barrier *barrier = barrier_of(here);
 
-    if (!import_barrier_is_closed(here)) {
+    if (!timer_is_running(&barrier->stall)) {
         step(operation, here);
         return;
     }

@@ -18,7 +18,6 @@ static inline bool import_barrier_holds(enum setting_kind kind)
            kind == SETTING_VHOST_LIMITS;
 }
 
-bool import_barrier_is_closed(const struct broker_shard *here);
 /* Goes on with `step` at once, or when the imports have ended or stalled. The operation's change must be committed. */
 void import_barrier_pass(struct operation *operation, struct broker_shard *here,
                          operation_step step);

@@ -129,8 +129,7 @@ static void change_applied(struct operation *operation, struct broker_shard *her
         change->setting.kind == SETTING_POLICY || change->setting.kind == SETTING_OPERATOR_POLICY;
 
     change->status = result->status;
-    change->only_loosens =
-        import_barrier_holds(change->setting.kind) && import_barrier_is_closed(here);
+    change->only_loosens = import_barrier_holds(change->setting.kind);
     if (change->skips_disk)
         operation_wait_for(operation, here, 0);
     if (change->status == CATALOG_DONE && watcher)

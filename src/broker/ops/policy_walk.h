@@ -9,8 +9,8 @@
  * A queue gets what holds when it is visited, so it does not matter which of two changes comes last, nor what is declared
  * or deleted meanwhile: a new queue is made with the policies of its moment.
  *
- * With `only_loosens`, the queues get only higher length limits and longer TTLs. An import walks like that first, because a queue
- * that it shortens may dead-letter into one that it lengthens. */
+ * With `only_loosens`, the queues get only higher length limits and longer TTLs. A change walks like that first, because a
+ * queue that it shortens may dead-letter into one that it lengthens. */
 void policy_walk_join(struct setting_change *change, struct broker_shard *here,
                       operation_step step);
 
