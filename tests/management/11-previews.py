@@ -152,7 +152,7 @@ def fill_with_each_state(ch, queue, arguments=None):
 def the_preview_equals_the_loss():
     changes = [KEEPING, {"alert-length": 99}, {"max-length": 3}, {"max-length": 1}, {**KEEPING, "overflow": "drop-head"}]
     c, left = connect(vhost=vhost), {}
-    for i, (definition, lost) in enumerate(zip(changes, [0, 1, 4, 5, 1])):
+    for i, (definition, lost) in enumerate(zip(changes, [0, 1, 2, 4, 1])):
         name = f"mixed{i}"
         api.put(f"/policies/{vhost}/{name}", {"pattern": name, "definition": KEEPING})
         fill_with_each_state(c.channel(i + 1), name)

@@ -112,3 +112,13 @@ def jobs_keep_a_message_delivered_early(site):
     site.ctl("undelete_queue", purged)
     site.expect(purged, [b"early"])
     eq(payloads(waiting(site, purged)), ["stays"])
+
+
+@scenario
+def delayed_messages_push_out_no_new_ones(site):
+    queue = site.declare({"x-max-length": 3})
+    site.fill(queue, numbers(0, 5), **{"x-opt-delivery-delay": HOUR_MS})
+    site.fill(queue, numbers(5, 9))
+    until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_ready"] == 3, "the newest messages")
+    site.expect(queue, numbers(6, 9))
+    eq(len(waiting(site, queue)), 5)

@@ -114,7 +114,6 @@ static void count_loss(struct preview *preview, const struct queue_record *recor
 {
     const struct queue_effective effective =
         policy_queue_effective(&preview->after, preview->view, record->name, record->arguments);
-    uint64_t room;
 
     match->is_unknown = !row;
     match->messages = row ? row->messages : 0;
@@ -134,8 +133,7 @@ static void count_loss(struct preview *preview, const struct queue_record *recor
         match->may_drop |= effective_limits_length(&effective);
         return;
     }
-    room = effective.max_length - MIN(effective.max_length, row->counts.delayed);
-    match->dropped += row->counts.ready - MIN(row->counts.ready, room);
+    match->dropped += row->counts.ready - MIN(row->counts.ready, effective.max_length);
     match->dropped_bytes =
         row->counts.ready_bytes - MIN(row->counts.ready_bytes, effective.max_bytes);
 }

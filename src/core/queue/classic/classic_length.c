@@ -25,13 +25,12 @@ static uint64_t beyond(uint64_t amount, uint64_t limit)
     return amount - MIN(amount, limit);
 }
 
-/* Messages that wait for their time count, as in RabbitMQ, but are not dropped. */
 static bool is_over(struct queue *queue, uint64_t more, uint64_t more_bytes)
 {
     const struct queue_effective *effective = &queue->settings.effective;
     struct queue_counts counts = queue_count(queue);
 
-    return beyond(counts.ready + counts.delayed + counted_dead(queue, &counts) + more,
+    return beyond(counted_for_length(effective, &counts) + counted_dead(queue, &counts) + more,
                   effective->max_length) > classic_of(queue)->replaced.messages ||
            beyond(counts.ready_bytes + more_bytes, effective->max_bytes) >
                classic_of(queue)->replaced.bytes;
@@ -70,7 +69,7 @@ static bool must_drop(struct queue *queue)
 
     if (output_wait_fits(queue, 0, 0))
         return false;
-    return beyond(counts.ready + counts.delayed, effective->max_length) >
+    return beyond(counts.ready, effective->max_length) >
                classic->excess.messages + classic->replaced.messages ||
            (surplus > 0 && !queue_request_sizes(queue));
 }

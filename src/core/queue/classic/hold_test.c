@@ -151,7 +151,7 @@ static void their_time_to_live_begins_then(void **state)
     end(&p);
 }
 
-/* They count, but only ready ones are dropped. */
+/* They count for drop-head only when they are due. */
 static void length_limits(void **state)
 {
     struct paging p;
@@ -162,10 +162,10 @@ static void length_limits(void **state)
     put_delayed(&p, 3, now + 1000);
     put(&p, 3, 50, 0);
     turn(&p);
-    assert_waiting(&p, 2, 0, 3);
+    assert_waiting(&p, 3, 0, 3);
     put_delayed(&p, 4, now + 1000);
     turn(&p);
-    assert_waiting(&p, 0, 0, 7);
+    assert_waiting(&p, 3, 0, 7);
     at(&p, now + 1100);
     assert_waiting(&p, 5, 0, 0);
     end(&p);

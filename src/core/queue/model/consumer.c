@@ -93,8 +93,7 @@ bool consumers_may_wait(const struct queue *queue)
     if (effective->overflow != OVERFLOW_DROP_HEAD)
         return true; /* it is urgent when it is full */
     counts = queue_count(queue);
-    return counts.ready + counts.delayed <= effective->max_length &&
-           counts.ready_bytes <= effective->max_bytes;
+    return counts.ready <= effective->max_length && counts.ready_bytes <= effective->max_bytes;
 }
 
 static bool waits_for_turn(const struct queue *queue, const struct consumer *consumer)

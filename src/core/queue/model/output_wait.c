@@ -121,7 +121,7 @@ bool output_wait_fits(const struct queue *queue, uint64_t more, uint64_t more_by
         return false;
     counts = queue_count(queue);
     bytes = counts.ready_bytes + more_bytes;
-    return is_within(counts.ready + counts.delayed + more,
+    return is_within(counted_for_length(effective, &counts) + more,
                      bytes > effective->max_bytes ? 0 : effective->max_length,
                      queue->output_wait.room) &&
            is_within(bytes, effective->max_bytes, SPARED_BYTES_MAX);

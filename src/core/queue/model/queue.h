@@ -216,6 +216,14 @@ struct queue_counts {
     uint64_t delayed;     /* they wait for their time */
 };
 
+/* Returns how many messages count for max-length. Delayed ones do, unless the overflow is drop-head: it cannot drop them, so they
+ * would make it drop the newest messages instead of the oldest. */
+static inline uint64_t counted_for_length(const struct queue_effective *effective,
+                                          const struct queue_counts *counts)
+{
+    return counts->ready + (effective->overflow == OVERFLOW_DROP_HEAD ? 0 : counts->delayed);
+}
+
 struct lane;
 struct queue_copy;
 struct queue_extension;
