@@ -11,7 +11,7 @@ import stomp_client
 from broker import free_port
 from configured import Configured
 from harness import check, eq, main, until
-from tenants import KIB, KINDS, MIB, PERSISTENT, Tenant, fill, offer, resume
+from tenants import KIB, KINDS, MIB, PERSISTENT, REASON, Tenant, fill, offer, resume
 
 MQTT, STOMP = free_port(), free_port()
 broker = Configured(
@@ -72,6 +72,25 @@ def a_delayed_exchange_counts_until_it_is_deleted():
     is_held_by(tenant, "delayed")
     tenant.channel().rpc("exchange.delete", exchange=exchange)
     tenant.await_usage(delayed=0)
+
+
+@check
+def a_job_waits_at_the_limit_and_says_so():
+    for action in "fork", "copy":
+        tenant = Tenant(broker)
+        publisher, queue = tenant.channel(), tenant.queue()
+        for _ in range(30):
+            eq(offer(publisher, "", queue, bytes(32 * KIB)), "ack")
+        if action == "fork":
+            job = tenant.api.post(f"/queues/{tenant.name}/{queue}/fork", {"destination": (target := "fork")}, 201)
+        else:
+            order = {"action": "copy", "destination": (target := tenant.queue())}
+            job = tenant.api.post(f"/queues/{tenant.name}/{queue}/jobs", order, 201)
+        until(lambda: REASON in tenant.api.get(f"/jobs/{job['id']}")["reason"], "the reason")
+        assert tenant.usage()["bytes"] < MIB + 128 * KIB, tenant.usage()
+        tenant.set_limit(4 * MIB)
+        done = until(lambda: (row := tenant.api.get(f"/jobs/{job['id']}"))["state"] == "done" and row, "the job's end")
+        eq((done["messages_done"], done["reason"], publisher.count(target)), (30, "", 30))
 
 
 @check

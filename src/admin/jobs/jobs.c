@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <time.h>
 #include "base/thread.h"
+#include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
 #include "broker/ops/undo.h"
 
@@ -57,6 +58,7 @@ struct job {
     struct job_share share;
     bool must_stop;
     enum job_state state;
+    uint32_t alarms; /* The job waits for the end of these. */
     uint64_t read;
     uint64_t done;
     uint64_t left;   /* chosen, but delayed or taken by no queue */
@@ -173,7 +175,11 @@ static json_t *describe(const struct job *job)
     json_object_set_new(json, "messages_read", json_integer((json_int_t)job->read));
     json_object_set_new(json, "messages_done", json_integer((json_int_t)job->done));
     json_object_set_new(json, "messages_left", json_integer((json_int_t)job->left));
-    json_object_set_new(json, "reason", json_of_text(str_from_c(job->reason)));
+    json_object_set_new(
+        json, "reason",
+        job->state == JOB_RUNS && job->alarms != 0
+            ? json_sprintf("the job waits, as publishers do: %s", alarm_reason(job->alarms))
+            : json_of_text(str_from_c(job->reason)));
     json_object_set_new(json, "warning", describe_warning(job));
     json_object_set_new(json, "started_by", json_of_text(str_from_c(user)));
     if (!mandate_has_user(&job->mandate))
@@ -276,13 +282,23 @@ static bool has_room_for_undo(struct job *job, const struct browsing *browsing)
     return true;
 }
 
+/* Returns whether an alarm blocks the job, and notes it for the job's description. */
+static bool is_blocked(struct job *job)
+{
+    uint32_t alarms =
+        vhost_alarms_by_name(job->node, json_text(json_object_get(job->order, "vhost")));
+
+    pthread_mutex_lock(&job->jobs->mutex);
+    job->alarms = alarms;
+    pthread_mutex_unlock(&job->jobs->mutex);
+    return alarms != 0;
+}
+
 static bool may_go_on(struct job *job, const struct browsing *browsing)
 {
-    struct str vhost = json_text(json_object_get(job->order, "vhost"));
-
     if (job->choice.action == JOB_UNDO && !has_room_for_undo(job, browsing))
         return false;
-    while (job_publishes(job->choice.action) && vhost_alarms_by_name(job->node, vhost) != 0)
+    while (job_publishes(job->choice.action) && is_blocked(job))
         if (!pause_for_room(job, browsing) || !has_rights(job))
             return false;
     return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);
@@ -384,19 +400,20 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
                                     .queue = browsing->queue,
                                     .is_of_past = browsing->scope.is_past,
-                                    .list = list,
-                                    .count = count,
+                                    .may_pause = job_publishes(job->choice.action),
                                     .on_target = on_target,
                                     .context = job};
-    int rc;
+    int rc = 0;
 
-    if (count == 0 || !may_go_on(job, browsing))
-        return 0;
-    rc = messages_change(job->node, &change);
-    if (job->rate > 0)
-        job->due_ns = MAX(job->due_ns, clock_mono_ns() - 1000000000U / PARTS_PER_SECOND) +
-                      count * 1000000000ULL / job->rate;
-    note_results(job, &change);
+    for (uint32_t at = 0; rc == 0 && at < count && may_go_on(job, browsing); at += change.count) {
+        change.list = list + at;
+        change.count = count - at;
+        rc = messages_change(job->node, &change);
+        if (job->rate > 0)
+            job->due_ns = MAX(job->due_ns, clock_mono_ns() - 1000000000U / PARTS_PER_SECOND) +
+                          change.count * 1000000000ULL / job->rate;
+        note_results(job, &change);
+    }
     return rc;
 }
 

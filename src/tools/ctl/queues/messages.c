@@ -300,6 +300,8 @@ int run_job(struct invocation *invocation, const struct command *command)
                 "Error:\nthe timeout is over, but the job goes on; 'stop_job %lld' cancels it. "
                 "The messages that it has not reached yet are not counted as left\n",
                 json_integer_in(job, "id"));
+        if (reason && *reason)
+            escape_print_line(stderr, "%s", reason);
         code = EXIT_TIMEOUT;
     } else if (reason && *reason) {
         print_error(reason);
