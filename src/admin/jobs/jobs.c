@@ -381,6 +381,23 @@ static void on_target(void *context, struct str queue)
     json_object_setn_new_nocheck(job->targets, queue.data, queue.len, json_null());
 }
 
+/* Returns how many of the messages max-bytes lets the job copy at once, but at least one. */
+static uint32_t count_fitting(const struct job *job, const struct chosen_message *list,
+                              uint32_t count)
+{
+    uint64_t room_bytes =
+        share_room_for_batch(job->node, json_text(json_object_get(job->order, "vhost")));
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (i > 0 && bytes >= room_bytes)
+            return i;
+        bytes += MAX(list[i].logged.entry.image_len, list[i].logged.entry.body_bytes) +
+                 list[i].draft.properties.len + list[i].draft.body.len;
+    }
+    return count;
+}
+
 /* Returns what messages_change returned. */
 static int change_part(struct job *job, const struct browsing *browsing,
                        struct chosen_message *list, uint32_t count)
@@ -400,14 +417,14 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
                                     .queue = browsing->queue,
                                     .is_of_past = browsing->scope.is_past,
-                                    .may_pause = job_publishes(job->choice.action),
                                     .on_target = on_target,
                                     .context = job};
     int rc = 0;
 
     for (uint32_t at = 0; rc == 0 && at < count && may_go_on(job, browsing); at += change.count) {
         change.list = list + at;
-        change.count = count - at;
+        change.count =
+            job_publishes(job->choice.action) ? count_fitting(job, list + at, count - at) : count;
         rc = messages_change(job->node, &change);
         if (job->rate > 0)
             job->due_ns = MAX(job->due_ns, clock_mono_ns() - 1000000000U / PARTS_PER_SECOND) +

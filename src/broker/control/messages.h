@@ -139,8 +139,6 @@ struct message_change {
     struct sender_id sender;
     struct chosen_message *list;
     uint32_t count;
-    bool
-        may_pause; /* If the copies fill their vhost, the change ends early and lowers `count`, to at least 1. */
     /* The shard calls this, unless it is NULL, for each queue that a copy is sent to. */
     void (*on_target)(void *context, struct str queue);
     void *context;

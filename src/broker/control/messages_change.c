@@ -478,11 +478,6 @@ static void go_on(struct call *call, struct shard *shard)
     if (queue && queue->copy)
         (void)replica_keep_lead(replica_of(queue), KEEP_LEAD_MS);
     while (ask->next < ask->change->count) {
-        if (ask->change->may_pause && ask->next > 0 && !ask->is_picked &&
-            (vhost_alarms(ask->session.broker->node, vhost) & ALARMS_OF_VHOST)) {
-            ask->change->count = ask->next;
-            break;
-        }
         if (waits_for_checkpoint(ask) || waits_for_replicas(ask, queue)) {
             timer_start(&shard->timers, &ask->watch, shard->now_ms + CHECKPOINT_POLL_MS);
             return;

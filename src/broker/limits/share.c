@@ -10,6 +10,8 @@
 #include "broker/state/peers.h"
 #include "broker/state/service.h"
 
+/* A job copies at most this part of the limit at once. */
+#define BATCHES_PER_LIMIT 16U
 /* Open transactions may exceed the limit while together they hold less than this part of it. So a publisher of small
  * transactions is blocked between two of them, and is not refused in the middle of one. */
 #define TRANSACTIONS_PART 8U
@@ -247,6 +249,27 @@ uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
     alarms = vhost_alarms(node, catalog_find_vhost(node->catalog, vhost));
     reclaim_unpin(node->reclaim, &pin);
     return alarms;
+}
+
+uint64_t share_room_for_batch(struct node *node, struct str vhost)
+{
+    uint64_t room_bytes = UINT64_MAX;
+    const struct vhost *found;
+    const struct share *share;
+    struct reclaim_pin pin;
+
+    reclaim_pin(node->reclaim, &pin);
+    found = catalog_find_vhost(node->catalog, vhost);
+    share = found ? share_if_limited(found) : NULL;
+    if (share) {
+        uint64_t limit_bytes = atomic_load(&share->limit_bytes);
+        uint64_t used_bytes = atomic_load(&share->firm_bytes);
+
+        room_bytes =
+            MIN(limit_bytes - MIN(used_bytes, limit_bytes), limit_bytes / BATCHES_PER_LIMIT);
+    }
+    reclaim_unpin(node->reclaim, &pin);
+    return room_bytes;
 }
 
 /* ---- counting ---- */

@@ -123,6 +123,9 @@ void share_note_output_change(struct share *share);
 uint64_t shares_output_changes(const struct node *node);
 /* vhost_alarms for a thread that is no shard. */
 uint32_t vhost_alarms_by_name(struct node *node, struct str vhost);
+/* Returns how many bytes such a thread may publish before it looks at the alarms again. That is never more than a small part
+ * of the limit, because the queues may be on a node that has less room. */
+uint64_t share_room_for_batch(struct node *node, struct str vhost);
 
 /* ---- definitions ---- */
 
