@@ -44,7 +44,7 @@ SCENES = [
         diagnostics check_port_listener 1 --formatter json
         diagnostics check_protocol_listener amqps --formatter json
         ctl set_disk_free_limit 1000000GB
-        ctl await_startup
+        diagnostics consume_event_stream --duration 2 --pattern absent
         diagnostics check_alarms --formatter json
         diagnostics check_local_alarms --formatter json
         ctl set_disk_free_limit 50MB

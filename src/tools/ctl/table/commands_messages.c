@@ -17,7 +17,8 @@ static const struct command commands[] = {
      .run = browse_messages,
      .has_csv = true,
      .help = "show messages without consuming them; a filter is TEXT, routing_key=TEXT, "
-             "header.NAME=VALUE, body=TEXT or death_reason=TEXT"},
+             "header.NAME=VALUE, body=TEXT or death_reason=TEXT; TEXT alone and body=TEXT also "
+             "match a part"},
     {.name = "move_messages",
      .usage = "[-p <vhost>] <queue> <destination> [--to-exchange] [--filter <text>] [--rate <n>]",
      .options = "to-exchange filter= rate=",
