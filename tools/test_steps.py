@@ -16,7 +16,7 @@ JOBS = os.environ.get("JOBS") or str(CORES)
 SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, "amqp10": 3, "mqtt": 3, "links": 3,
           "beyond": 3, "crash": 2, "management": 3, "page": 3, "clients": 3, "stomp": 3, "cluster": 3}
 # These suites mostly wait, so two of them run together even under a sanitizer.
-LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
+LIGHT_SUITES = ("hostile", "crash", "amqp091", "mqtt", "management", "clients", "stomp")
 # These suites take too long under a sanitizer, so CI runs them on the release build. The first three mostly start
 # tools, browsers and clients. Their files in medium.list still run under ASan in CI.
 ASAN_ONLY_IN_TORTURE = ("operate", "page", "clients", "durable", "links")
