@@ -42,8 +42,23 @@ static void all_are_found_in_any_order(void **state)
     check_order(1237);
 }
 
+/* The newest stamp of a chunk need not have its last entry, and the last chunk's stamp may be empty. */
+static void the_end_is_behind_the_last_entry(void **state)
+{
+    struct ring stamps = {0};
+
+    assert_int_equal(stamps_end(&stamps), 0);
+    stamps_add(&stamps, &(struct stamp){.number = 1, .bits = bits_range(0, 128), .second = 1});
+    stamps_add(&stamps, &(struct stamp){.number = 2, .bits = bits_range(70, 90), .second = 1});
+    stamps_add(&stamps, &(struct stamp){.number = 2, .bits = bits_range(3, 5), .second = 2});
+    stamps_add(&stamps, &(struct stamp){.number = 5, .second = 2});
+    assert_int_equal(stamps_end(&stamps), 2 * ENTRIES_PER_CHUNK + 90);
+    mem_free(stamps.items);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(all_are_found_in_any_order)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(all_are_found_in_any_order),
+                                       cmocka_unit_test(the_end_is_behind_the_last_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
