@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Streams as operators see them: tools, HTTP API, metrics, TLS, alarms, definitions and import-from.
 import json
+import socket
 import urllib.parse
 import urllib.request
 
@@ -93,9 +94,15 @@ def metrics_count_entries():
     wanted = {
         "rabbitmq_stream_segments 1",
         "rabbitmq_stream_consumer_max_offset_lag 0",
+        "rabbitmq_queue_messages_paged_out 0",
+        "rabbitmq_queue_consumer_utilisation 1.000000",
         'rabbitmq_global_messages_received_total{protocol="stream"} 30',
     }
     until(lambda: wanted <= metrics(), wanted)
+    hung = server.client()
+    hung.subscribe("busy", credit=1)
+    until(lambda: "rabbitmq_stream_consumer_max_offset_lag 30" in metrics(), "the lag of a consumer without credit")
+    hung.sock.shutdown(socket.SHUT_RDWR)
     ch = server.amqp()
     ch.rpc("basic.qos", prefetch_count=1)
     ch.rpc("basic.consume", queue="busy", arguments={"x-stream-offset": 5})

@@ -316,8 +316,11 @@ static bool measure_queue(struct listing *listing, const struct queue *queue)
     figures->ready_in_memory += found->ready_in_memory;
     figures->unacked_in_memory += found->unacked_in_memory;
     figures->bytes_in_memory += found->bytes_in_memory;
-    figures->paged_out += messages - MIN(in_memory, messages);
-    figures->paged_out_bytes += bytes - MIN(found->bytes_in_memory, bytes);
+    if (queue->ref.type !=
+        QUEUE_STREAM) { /* A stream is on the disk without any shortage of memory. */
+        figures->paged_out += messages - MIN(in_memory, messages);
+        figures->paged_out_bytes += bytes - MIN(found->bytes_in_memory, bytes);
+    }
     figures->memory += found->memory;
     figures->head_timestamp = found->head_timestamp;
     return false;

@@ -39,6 +39,7 @@ void reader_deliver(struct stream_reader *reader, struct message *message, uint6
     if (consumer->window != CONSUMER_NO_WINDOW)
         consumer->window--;
     consumer->unacked++;
+    reader->former_offset = reader->last_offset;
     reader->last_offset = position;
     consumer->events->deliver(consumer, message, position);
     message_unref(host->shard, &host->descriptors, message);

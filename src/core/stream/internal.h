@@ -25,11 +25,12 @@ struct stream_reader {
     struct list paused; /* The reader is on host->paused_readers while its next chunk must wait. */
     uint64_t paused_bytes; /* That chunk has this size. */
     struct tape_cursor cursor;
-    uint64_t last_offset; /* where its last delivery began */
-    uint64_t from_offset; /* it passes over earlier records ... */
-    uint64_t from_ms;     /* ... and chunks */
-    uint64_t mark;        /* This is the offset of STREAM_MARK, or STREAM_NONE. */
-    bool wants_times;     /* Its deliveries have STREAM_WRITTEN_HEADER. */
+    uint64_t last_offset;   /* where its last delivery began */
+    uint64_t former_offset; /* The delivery before the last began here. */
+    uint64_t from_offset;   /* it passes over earlier records ... */
+    uint64_t from_ms;       /* ... and chunks */
+    uint64_t mark;          /* This is the offset of STREAM_MARK, or STREAM_NONE. */
+    bool wants_times;       /* Its deliveries have STREAM_WRITTEN_HEADER. */
     bool wants_chunks;
     bool is_unlisted;
     bool joins_data; /* amqp10_incoming.joins_data */

@@ -192,8 +192,14 @@ static uint64_t max_lag(const struct list *consumers, const struct tape_point *e
 
     LIST_FOR_EACH (link, consumers) {
         const struct stream_reader *reader = CONTAINER_OF(link, struct consumer, link)->reader;
-        if (!reader->group && reader->consumer->unacked > 0 &&
-            reader->cursor.position < end->position)
+        uint64_t unacked = reader->consumer->unacked;
+
+        if (reader->group || unacked == 0)
+            continue;
+        /* Chunks are acknowledged when they are sent. Until then up to two deliveries wait for the client's credit. */
+        if (reader->wants_chunks)
+            slowest = MIN(slowest, unacked > 1 ? reader->former_offset : reader->last_offset);
+        else if (reader->cursor.position < end->position)
             slowest = MIN(slowest, reader->last_offset);
     }
     return end->offset - slowest;

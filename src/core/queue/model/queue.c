@@ -220,6 +220,9 @@ void queue_begin_delete(struct queue *queue)
 
 double queue_capacity(const struct queue *queue)
 {
+    /* A slow reader holds up nothing in a stream, and the leader does not know the readers of other replicas. */
+    if (queue->ref.type == QUEUE_STREAM)
+        return 1;
     return queue->consumer_count > 0 ? capacity_at(&queue->capacity, queue->host->shard->now_ms)
                                      : 0;
 }
