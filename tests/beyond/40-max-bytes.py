@@ -94,6 +94,18 @@ def a_job_waits_at_the_limit_and_says_so():
 
 
 @check
+def a_job_stops_before_the_limit_ends_the_undo_that_it_relies_on():
+    tenant = Tenant(broker)
+    publisher, source, short = tenant.channel(), tenant.queue(), tenant.queue({"x-max-length": 1})
+    for _ in range(20):
+        eq(offer(publisher, "", source, bytes(32 * KIB)), "ack")
+    job = tenant.api.post(f"/queues/{tenant.name}/{source}/jobs", {"action": "copy", "destination": short}, 201)
+    job = until(lambda: (row := tenant.api.get(f"/jobs/{job['id']}"))["state"] != "running" and row, "the job's end")
+    assert job["state"] == "failed" and "no room to keep for undo" in job["reason"], job
+    eq([row["messages"] for row in tenant.api.get(f"/deleted-queues/{tenant.name}")], [job["messages_done"] - 1])
+
+
+@check
 def a_history_counts():
     tenant = Tenant(broker)
     queue, consumer = tenant.queue({"x-history": "7d"}), tenant.channel(None)

@@ -20,7 +20,7 @@ def the_checks_before_a_stop_fail_as_soon_as_a_node_hangs():
             said = tool(a, "queues", f"check_if_node_is_{kind}_critical", code=69)
         finally:
             b.thaw()
-        assert f"queue '{queue}'" in said, said
+        assert f"queue '{queue}'" in said and "lacks the data" not in said, said
         a.ctl("delete_queue", queue)
     a.ctl("clear_policy", "paired")
     tool(a, "upgrade", "await_online_quorum_plus_one")

@@ -66,6 +66,7 @@ struct job {
     char reason[REFUSAL_TEXT_MAX];
     char warning[JOB_WARNING_MAX]; /* of the order, or of a rewind's check */
     struct drop_risk risk;
+    bool relies_on_undo; /* See struct message_change. Only the job's thread uses this. */
 };
 
 static const char *const actions[] = {
@@ -263,7 +264,8 @@ static bool pause_for_room(struct job *job, const struct browsing *browsing)
            wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS);
 }
 
-/* An undo writes copies, which must not shrink the undo window: that would drop what other queues keep.
+/* An undo writes copies, which must not shrink the undo window: that would drop what other queues keep. Neither must a job
+ * that relies on undo.
  * The first batch always goes, so that a small queue comes back at once. */
 static bool has_room_for_undo(struct job *job, const struct browsing *browsing)
 {
@@ -296,8 +298,18 @@ static bool is_blocked(struct job *job)
 
 static bool may_go_on(struct job *job, const struct browsing *browsing)
 {
-    if (job->choice.action == JOB_UNDO && !has_room_for_undo(job, browsing))
+    if ((job->choice.action == JOB_UNDO || job->relies_on_undo) &&
+        !has_room_for_undo(job, browsing))
         return false;
+    /* An undo frees as much as it keeps. */
+    if (job->relies_on_undo && job->choice.action != JOB_UNDO &&
+        share_is_about_to_end_undo(job->node, json_text(json_object_get(job->order, "vhost")))) {
+        refuse(&job->refusal, REFUSAL_PRECONDITION_FAILED,
+               "max-bytes leaves no room to keep for undo what the destination may drop, so the "
+               "remaining messages stay; raise "
+               "the limit, or make room with forget_deleted_queue");
+        return false;
+    }
     while (job_publishes(job->choice.action) && is_blocked(job))
         if (!pause_for_room(job, browsing) || !has_rights(job))
             return false;
@@ -320,6 +332,7 @@ static void note_results(struct job *job, const struct message_change *change)
 {
     uint64_t left_before = job->left;
 
+    job->relies_on_undo |= change->relies_on_undo;
     pthread_mutex_lock(&job->jobs->mutex);
     for (uint32_t i = 0; i < change->count; i++) {
         job->done += change->list[i].result == CHOSEN_IS_DONE;

@@ -145,6 +145,7 @@ struct message_change {
     struct refusal
         refusal;           /* why the last one stays; code 0: a queue was full, or there was none */
     struct drop_risk risk; /* It is filled. */
+    bool relies_on_undo;   /* This is set if only undo keeps what a target may drop. */
 };
 
 /* Change all of them, and wait until the copies are safe. A moved message leaves its queue only then: a crash in between may

@@ -219,14 +219,21 @@ const char *drop_risk_text(const struct drop_risk *risk)
     return texts[risk->kind];
 }
 
+static void set_risk(struct drop_risk *risk, enum drop_kind kind, struct str queue)
+{
+    if (kind == DROPS_NOTHING || drop_risk_is_final(risk))
+        return;
+    risk->kind = kind;
+    (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(queue));
+}
+
 static enum drop_kind find_drop_kind(const struct message_change *change,
                                      const struct chosen_message *chosen,
                                      const struct queue_record *target,
                                      const struct queue_effective *rules)
 {
     /* Numbered messages are from a backup, and pass any length limit (remote/restored.h). */
-    if (change->first_number == 0 && rules->overflow == OVERFLOW_DROP_HEAD &&
-        effective_limits_length(rules))
+    if (change->first_number == 0 && effective_drops_oldest(rules))
         return DROPS_OLDEST;
     if (rules->deduplicates)
         return DROPS_DUPLICATES;
@@ -245,13 +252,12 @@ static enum drop_kind find_drop_kind(const struct message_change *change,
 static bool needs_original(const struct queue *source, const struct chosen_message *chosen,
                            const struct queue_record *target, const struct queue_effective *rules)
 {
-    bool drops_head = rules->overflow == OVERFLOW_DROP_HEAD && effective_limits_length(rules);
-
     if (rules->deduplicates || (chosen->is_stored && !target->ref.is_durable))
         return true;
     return !rules->dead_letter_exchange.data &&
            (rules->ttl_ms < queue_undo_window_ms(source) ||
-            (drops_head && (!target->ref.is_durable || rules->undo_window_ms == 0)));
+            (effective_drops_oldest(rules) &&
+             (!target->ref.is_durable || rules->undo_window_ms == 0)));
 }
 
 static void note_risk_of(struct change_call *ask, struct chosen_message *chosen,
@@ -261,7 +267,6 @@ static void note_risk_of(struct change_call *ask, struct chosen_message *chosen,
     const struct vhost_view *view = broker_route_view(here, vhost);
     const struct queue_record *target = view_find_queue(view, name);
     const struct queue *source = picks(ask->change) ? queue_of(ask) : NULL;
-    struct drop_risk *risk = &ask->change->risk;
     struct queue_effective rules;
     enum drop_kind kind;
 
@@ -272,10 +277,9 @@ static void note_risk_of(struct change_call *ask, struct chosen_message *chosen,
     rules = policy_queue_effective(&here->policies, view, target->name, target->arguments);
     kind = find_drop_kind(ask->change, chosen, target, &rules);
     chosen->is_at_risk |= source && needs_original(source, chosen, target, &rules);
-    if (kind == DROPS_NOTHING || drop_risk_is_final(risk))
-        return;
-    risk->kind = kind;
-    (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
+    ask->change->relies_on_undo |=
+        chosen->is_at_risk || (kind == DROPS_OLDEST && !rules.dead_letter_exchange.data);
+    set_risk(&ask->change->risk, kind, name);
 }
 
 static void note_target(struct change_call *ask, struct chosen_message *chosen,
@@ -414,6 +418,8 @@ static void change_delayed(struct change_call *ask, struct queue *queue)
         return;
     if (!deletes)
         queue_note_release(queue, chosen->place, peer_has_disk_alarm(node, node->home));
+    if (!deletes && effective_drops_oldest(&queue->settings.effective))
+        set_risk(&ask->change->risk, DROPS_OLDEST, queue->name);
     lsn = commit_changes(queue);
     if (lsn == 0) {
         finish_message(ask, chosen, true);

@@ -251,9 +251,9 @@ uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
     return alarms;
 }
 
-uint64_t share_room_for_batch(struct node *node, struct str vhost)
+/* A share is freed only with its node, so it outlasts the pin. Returns NULL if there is no such vhost, or it has no limit. */
+static const struct share *find_limited(struct node *node, struct str vhost)
 {
-    uint64_t room_bytes = UINT64_MAX;
     const struct vhost *found;
     const struct share *share;
     struct reclaim_pin pin;
@@ -261,15 +261,32 @@ uint64_t share_room_for_batch(struct node *node, struct str vhost)
     reclaim_pin(node->reclaim, &pin);
     found = catalog_find_vhost(node->catalog, vhost);
     share = found ? share_if_limited(found) : NULL;
-    if (share) {
-        uint64_t limit_bytes = atomic_load(&share->limit_bytes);
-        uint64_t used_bytes = atomic_load(&share->firm_bytes);
-
-        room_bytes =
-            MIN(limit_bytes - MIN(used_bytes, limit_bytes), limit_bytes / BATCHES_PER_LIMIT);
-    }
     reclaim_unpin(node->reclaim, &pin);
-    return room_bytes;
+    return share;
+}
+
+uint64_t share_room_for_batch(struct node *node, struct str vhost)
+{
+    const struct share *share = find_limited(node, vhost);
+    uint64_t limit_bytes;
+    uint64_t used_bytes;
+
+    if (!share)
+        return UINT64_MAX;
+    limit_bytes = share->limit_bytes;
+    used_bytes = share->firm_bytes;
+    return MIN(limit_bytes - MIN(used_bytes, limit_bytes), limit_bytes / BATCHES_PER_LIMIT);
+}
+
+/* The margin is two batches, because a batch may exceed its size by a message. */
+bool share_is_about_to_end_undo(struct node *node, struct str vhost)
+{
+    const struct share *share = find_limited(node, vhost);
+    uint64_t limit_bytes = share ? share->limit_bytes : 0;
+
+    return share && share->bytes[SHARE_UNDO] > 0 &&
+           share->firm_bytes + share->bytes[SHARE_UNDO] >=
+               limit_bytes - limit_bytes / BATCHES_PER_LIMIT * 2;
 }
 
 /* ---- counting ---- */

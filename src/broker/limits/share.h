@@ -126,6 +126,8 @@ uint32_t vhost_alarms_by_name(struct node *node, struct str vhost);
 /* Returns how many bytes such a thread may publish before it looks at the alarms again. That is never more than a small part
  * of the limit, because the queues may be on a node that has less room. */
 uint64_t share_room_for_batch(struct node *node, struct str vhost);
+/* Returns whether one more such batch could make the vhost discard the messages that it keeps for undo. */
+bool share_is_about_to_end_undo(struct node *node, struct str vhost);
 
 /* ---- definitions ---- */
 

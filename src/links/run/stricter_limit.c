@@ -9,9 +9,7 @@
 
 bool stricter_limit_is_possible(const struct queue_effective *local)
 {
-    return local->ttl_ms != QUEUE_NO_TTL ||
-           (local->overflow == OVERFLOW_DROP_HEAD &&
-            (local->max_length != QUEUE_NO_LIMIT || local->max_bytes != QUEUE_NO_LIMIT));
+    return local->ttl_ms != QUEUE_NO_TTL || effective_drops_oldest(local);
 }
 
 const char *stricter_limit_find(const struct queue_effective *local, struct str remote,

@@ -115,3 +115,20 @@ def undo_keeps_the_originals_of_a_move_that_may_lose_them(site):
     site.ctl("undelete_queue", source)
     site.expect(source, numbers(0, 8))
     site.expect(harmless, numbers(8, 10))
+
+
+@scenario
+def undo_keeps_what_a_move_pushes_out_later(site):
+    source, short, rescued = site.declare(), site.declare({"x-max-length": 2}), site.declare()
+    site.fill(short, [b"held"])
+    holder = site.channel()
+    until(lambda: holder.get(short, no_ack=False))
+    site.fill(source, numbers(0, 2))
+    site.ctl("move_messages", source, short)
+    holder.close()
+    until(lambda: kept(site, short) == [("purged", 1)], "the requeued message")
+    site.fill(short, [b"early"], **{"x-opt-delivery-delay": 3_600_000})
+    assert "length limit" in site.node.tool("deliver_delayed", short, "--filter", "early")[2]
+    until(lambda: kept(site, short) == [("purged", 2)], "the released message")
+    site.ctl("undelete_queue", short, "--destination", rescued)
+    eq(sorted(bodies(empty(site.node, rescued)) + bodies(empty(site.node, short))), [b"0", b"1", b"early", b"held"])

@@ -399,6 +399,7 @@ static void check_before_stop(struct request *request, struct queue_check check)
     if (!is_alone(request->node))
         json_decref(nodes_read(request, NULL, "/api/node"));
     check_in_cluster(request, check);
+    json_object_clear(request->missing_nodes); /* The answer lacks nothing of those nodes. */
 }
 
 /* A drained node is about to stop, so two overlapping stops must not count on each other's replicas. */

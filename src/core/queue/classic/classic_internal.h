@@ -73,6 +73,8 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
 /* Give up messages that are too many. `has_returns`: some have just come back. If their time is over, too, they die of the
  * length, as in RabbitMQ. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns);
+/* An operator has added a message to the queue, or has made one ready (struct moved_arrivals). */
+void classic_note_moved_arrival(struct queue *queue);
 /* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
  * yet. */
 bool classic_waits_for_copies(const struct queue *queue);

@@ -92,11 +92,10 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
     lane_give_up_in_page(lane, entries_page(&lane->entries, position), number, &one, gone, reason);
 }
 
-/* An operator who moves or restores messages may have overlooked the limit, so undo keeps what these push out. A dead-letter
- * exchange already saves it. */
+/* A dead-letter exchange saves the messages without undo. */
 static bool keeps_dropped(const struct lane *lane)
 {
-    return UNLIKELY(classic_of(lane->queue)->has_moved_arrivals) && !has_dead_letters(lane);
+    return UNLIKELY(classic_of(lane->queue)->moved.is_keeping) && !has_dead_letters(lane);
 }
 
 /* A replica never gets a message that is gone before it was sent. So one that undo is to keep waits for the replicas, as if
@@ -120,8 +119,10 @@ static bool may_drop_now(struct lane *lane, uint64_t position, uint64_t *budget)
 
 static void drop_for_length(struct lane *lane, uint64_t position, struct gone_run *gone)
 {
+    struct moved_arrivals *moved = &classic_of(lane->queue)->moved;
     lsn_t lsn = 0;
 
+    moved->count -= moved->count > 0;
     if (!keeps_dropped(lane) ||
         !lane_keep_for_undo(lane, (struct undo_range){position, position + 1, true}, &lsn))
         lane_give_up_first(lane, position, gone, DEATH_MAXLEN);
@@ -206,11 +207,26 @@ static bool is_held_up(struct queue *queue)
     return classic_waits_for_copies(queue) || is_catching_up(queue);
 }
 
+void classic_note_moved_arrival(struct queue *queue)
+{
+    struct moved_arrivals *moved = &classic_of(queue)->moved;
+
+    if (effective_drops_oldest(&queue->settings.effective))
+        moved->count += moved->count < UINT32_MAX;
+}
+
 /* A queue that waits for its replicas, for a socket or for the sizes of its messages makes room later. */
 static void forget_moved_arrivals(struct classic_queue *classic)
 {
-    if (UNLIKELY(classic->has_moved_arrivals) && !is_over(&classic->queue, 0, 0))
-        classic->has_moved_arrivals = false;
+    struct queue_counts counts;
+
+    if (LIKELY(classic->moved.count == 0 && !classic->moved.is_keeping) ||
+        is_over(&classic->queue, 0, 0))
+        return;
+    counts = queue_count(&classic->queue);
+    classic->moved.is_keeping = false;
+    if (counts.ready + counts.unacked + counts.delayed == 0)
+        classic->moved.count = 0;
 }
 
 /* From the head, as RabbitMQ: messages go in the order in which they would be delivered. */
@@ -234,6 +250,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     }
     if (!queue_serves(queue) || is_held_up(queue))
         return;
+    classic->moved.is_keeping |= classic->moved.count > 0;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
     if (classic->has_strict_priorities)
@@ -282,13 +299,13 @@ static bool fits_after_output_wait(struct queue *queue, const struct message *me
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
-    struct classic_queue *classic = classic_of(queue);
+    const struct classic_queue *classic = classic_of(queue);
 
     if (queue->settings.effective.overflow == OVERFLOW_DROP_HEAD) {
         /* A migration may forward all of a queue's traffic, and a backup's messages push nothing out. */
         if (effective_limits_length(&queue->settings.effective) && image_is_moved(message) &&
             !image_is_migrated(message) && !classic->is_restoring)
-            classic->has_moved_arrivals = true;
+            classic_note_moved_arrival(queue);
         /* Where priorities take turns, a later message would change which of the earlier ones are dropped. */
         if (classic->has_weights && weighted_is_mixed(classic, lane) && is_over(queue, 0, 0))
             dispatch_now(queue);

@@ -85,6 +85,7 @@ bool queue_release_delayed(struct queue *queue, struct queue_place place)
         return false;
     flush_held(lane, &(struct held_run){place.position, queue->host->shard->now_ms, 1, true});
     lane_release_range(lane, place.position, place.position + 1);
+    classic_note_moved_arrival(queue);
     return true;
 }
 

@@ -87,6 +87,14 @@ struct length_credit {
     uint64_t bytes;
 };
 
+/* An operator who moves or restores messages may have overlooked a length limit, so undo keeps what they push out
+ * (classic_length.c). That can happen later, as when delayed or unacknowledged messages become ready. */
+struct moved_arrivals {
+    uint32_t
+        count; /* So many have come since the queue was empty, and have not pushed one out yet. */
+    bool is_keeping; /* Undo keeps all that is dropped until the queue is within its limit again. */
+};
+
 /* The classic queue. Every queue that has lanes begins with this struct. */
 struct classic_queue {
     struct queue queue;
@@ -97,9 +105,9 @@ struct classic_queue {
     uint32_t turn;                        /* it counts the deliveries of a round for that */
     bool is_restoring;                    /* the message that arrives now is from a backup */
     bool has_strict_priorities;           /* it is a quorum queue with PRIORITIES_STRICT */
-    bool must_trim_returns;  /* the next dispatch keeps the length before it delivers */
-    bool has_moved_arrivals; /* Moved messages have come since it last kept its length. */
-    uint32_t requeues;       /* it numbers the runs of requeued.h */
+    bool must_trim_returns; /* the next dispatch keeps the length before it delivers */
+    uint32_t requeues;      /* it numbers the runs of requeued.h */
+    struct moved_arrivals moved;
     struct length_excess excess;
     struct length_credit replaced; /* by uncommitted messages (features/last_value.h) */
     uint8_t last_priority;         /* lanes above it only have messages from before an alteration */

@@ -208,6 +208,11 @@ static inline bool effective_limits_length(const struct queue_effective *effecti
     return effective->max_length != QUEUE_NO_LIMIT || effective->max_bytes != QUEUE_NO_LIMIT;
 }
 
+static inline bool effective_drops_oldest(const struct queue_effective *effective)
+{
+    return effective->overflow == OVERFLOW_DROP_HEAD && effective_limits_length(effective);
+}
+
 struct queue_counts {
     uint64_t ready;
     uint64_t unacked;

@@ -256,13 +256,15 @@ static json_t *wait_for(const struct invocation *invocation, json_t *job)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
     uint64_t began_ms = clock_mono_ms();
+    struct invocation polling = *invocation;
     char path[60];
 
+    polling.is_silent = true; /* Each answer would warn of the same nodes that are down. */
     snprintf(path, sizeof path, "/api/jobs/%lld", json_integer_in(job, "id"));
     while (job && is_running(job) && !invocation_has_timed_out(invocation, began_ms)) {
         struct answer answer;
         (void)nanosleep(&pause, NULL);
-        client_request(invocation, "GET", path, NULL, false, &answer);
+        client_request(&polling, "GET", path, NULL, false, &answer);
         json_decref(job);
         job = answer.status == 200 ? answer.body : NULL;
         if (answer.status != 200)
