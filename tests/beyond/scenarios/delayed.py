@@ -122,3 +122,20 @@ def delayed_messages_push_out_no_new_ones(site):
     until(lambda: site.api.get(f"/queues/%2F/{queue}")["messages_ready"] == 3, "the newest messages")
     site.expect(queue, numbers(6, 9))
     eq(len(waiting(site, queue)), 5)
+
+
+@scenario
+def delayed_messages_count_for_a_byte_limit_that_refuses(site):
+    queue = site.declare({"x-max-length-bytes": 300_000, "x-overflow": "reject-publish"})
+
+    def is_taken(size):
+        channel = site.channel()
+        channel.rpc("confirm.select")
+        channel.publish("", queue, bytes(size), PERSISTENT)
+        return channel.wait("basic.ack", "basic.nack").name == "basic.ack"
+
+    site.fill(queue, [b"short" + bytes(495), b"long" + bytes(1496)] * 150, **{"x-opt-delivery-delay": HOUR_MS})
+    yield
+    eq(is_taken(1), False)
+    site.ctl("delete_delayed", queue, "--filter", "long")
+    eq([is_taken(225_001), is_taken(225_000)], [False, True])

@@ -734,6 +734,7 @@ struct queue_counts classic_count(const struct queue *queue)
         counts.dead += lane->dead;
         counts.delayed += lane->held;
         counts.ready_bytes += lane->ready_bytes;
+        counts.delayed_bytes += lane->held_bytes;
     }
     return counts;
 }

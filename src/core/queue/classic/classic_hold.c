@@ -32,11 +32,41 @@ struct lane *classic_delay_lane(struct classic_queue *classic)
 
 /* ---- holding ---- */
 
+static uint64_t body_bytes_of(const struct lane *lane, uint64_t number,
+                              const struct entry_bits *entries)
+{
+    uint64_t base = number * ENTRIES_PER_CHUNK;
+    const struct entry_page *page = entries_page(&lane->entries, base);
+    uint64_t bytes = 0;
+
+    if (page)
+        return page_body_bytes(page, entries);
+    for (uint32_t i = bits_next(entries, 0); i < ENTRIES_PER_CHUNK; i = bits_next(entries, i + 1))
+        bytes += entries_at(&lane->entries, base + i)->body_bytes;
+    return bytes;
+}
+
 void lane_hold(struct lane *lane, uint64_t position, uint64_t until_ms)
 {
+    const struct entry_bits one = bits_from(position, position + 1);
+
     entries_hold(&lane->entries, &lane->host->store, position, until_ms);
     lane->unacked++;
     lane->held++;
+    lane->held_bytes += body_bytes_of(lane, position / ENTRIES_PER_CHUNK, &one);
+}
+
+/* A page that lacks its sizes gives estimates, whose errors end with the last held message. */
+void lane_end_holds(struct lane *lane, uint64_t number, const struct entry_bits *entries)
+{
+    uint32_t count = bits_count(entries);
+
+    entries_release(&lane->entries, &lane->host->store, number * ENTRIES_PER_CHUNK, entries);
+    lane->held -= count;
+    if (lane->held == 0)
+        lane->held_bytes = 0;
+    else if (count > 0)
+        lane->held_bytes -= MIN(body_bytes_of(lane, number, entries), lane->held_bytes);
 }
 
 static uint64_t own_ttl(const struct message *message)
@@ -167,14 +197,13 @@ void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *e
     struct entry_page *page = entries_page(&lane->entries, base);
     uint32_t count = bits_count(entries);
 
-    entries_release(&lane->entries, &lane->host->store, base, entries);
+    lane_end_holds(lane, number, entries);
     if (count == 0)
         return;
     if (page)
         release_in_page(lane, page, entries);
     else
         release_in_chunk(lane, entries_chunk(&lane->entries, base), entries);
-    lane->held -= count;
     lane->unacked -= count;
     lane->ready += count;
     for (uint32_t i = 0, end; bits_next_run(entries, &i, &end); i = end)

@@ -98,6 +98,8 @@ lsn_t classic_note_key(struct lane *lane, uint64_t position, const struct messag
 
 /* Hold an entry that is MESSAGE_UNACKED and not counted. */
 void lane_hold(struct lane *lane, uint64_t position, uint64_t until_ms);
+/* These entries of chunk `number` are not held any more, but stay unacknowledged. */
+void lane_end_holds(struct lane *lane, uint64_t number, const struct entry_bits *entries);
 /* Append a new message that is ready at `until_ms`. Takes its reference. */
 lsn_t lane_append_held(struct lane *lane, struct message *message, uint64_t until_ms);
 /* When does a message expire that is ready at `until_ms`? Its time to live begins then. 0: never. */

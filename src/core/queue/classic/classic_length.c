@@ -32,7 +32,7 @@ static bool is_over(struct queue *queue, uint64_t more, uint64_t more_bytes)
 
     return beyond(counted_for_length(effective, &counts) + counted_dead(queue, &counts) + more,
                   effective->max_length) > classic_of(queue)->replaced.messages ||
-           beyond(counts.ready_bytes + more_bytes, effective->max_bytes) >
+           beyond(counted_for_bytes(effective, &counts) + more_bytes, effective->max_bytes) >
                classic_of(queue)->replaced.bytes;
 }
 

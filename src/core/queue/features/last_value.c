@@ -137,8 +137,7 @@ static void drop_waiting(struct lane *lane, struct lane_key *key)
     if (is_held(lane, key->position) && !lane->queue->scheduler) {
         const struct entry_bits one = bits_from(key->position, key->position + 1);
 
-        entries_release(&lane->entries, &lane->host->store, key->position, &one);
-        lane->held--;
+        lane_end_holds(lane, key->position / ENTRIES_PER_CHUNK, &one);
     }
     lane_drop(lane, key->position, key->position + 1);
     key_table_remove(table_of(lane), key);

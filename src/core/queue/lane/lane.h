@@ -41,6 +41,7 @@ struct lane {
     uint64_t retired; /* of the unacknowledged ones: gone for clients, but kept (retired.h) */
     struct lane_past *past; /* NULL: none is retired */
     uint64_t ready_bytes;   /* body bytes of ready messages */
+    uint64_t held_bytes;    /* These are the body bytes of held messages. */
     uint64_t unmoved_from;  /* no entry before it is in a receive block (relocate.h) */
     uint64_t ahead_from;    /* chunks [ahead_from, ahead_to) were requested (load.h) ... */
     uint64_t ahead_to;      /* ... 0: none */

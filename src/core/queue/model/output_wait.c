@@ -120,7 +120,7 @@ bool output_wait_fits(const struct queue *queue, uint64_t more, uint64_t more_by
     if (LIKELY(queue->output_wait.room == 0) || queue->consumer_count == 0)
         return false;
     counts = queue_count(queue);
-    bytes = counts.ready_bytes + more_bytes;
+    bytes = counted_for_bytes(effective, &counts) + more_bytes;
     return is_within(counted_for_length(effective, &counts) + more,
                      bytes > effective->max_bytes ? 0 : effective->max_length,
                      queue->output_wait.room) &&

@@ -219,6 +219,7 @@ struct queue_counts {
     uint64_t ready_bytes; /* bodies */
     uint64_t dead;        /* given up; their dead letters are on the way */
     uint64_t delayed;     /* they wait for their time */
+    uint64_t delayed_bytes;
 };
 
 /* Returns how many messages count for max-length. Delayed ones do, unless the overflow is drop-head: it cannot drop them, so they
@@ -227,6 +228,14 @@ static inline uint64_t counted_for_length(const struct queue_effective *effectiv
                                           const struct queue_counts *counts)
 {
     return counts->ready + (effective->overflow == OVERFLOW_DROP_HEAD ? 0 : counts->delayed);
+}
+
+/* Returns the same for max-length-bytes. */
+static inline uint64_t counted_for_bytes(const struct queue_effective *effective,
+                                         const struct queue_counts *counts)
+{
+    return counts->ready_bytes +
+           (effective->overflow == OVERFLOW_DROP_HEAD ? 0 : counts->delayed_bytes);
 }
 
 struct lane;
