@@ -132,8 +132,10 @@ void queue_check(const struct sim *sim, const struct sim_queue *at)
         dead += live->is_dead;
         returned -=
             !live->is_unacked && !live->is_dead && (live->position & LANE_REST) < lane->next;
-        CHECK(sim, knows_expiry(queue, live), "queue %u: a page does not know of the end of %llu",
-              at->name, (unsigned long long)live->position);
+        CHECK(sim, knows_expiry(queue, live),
+              "queue %u: %llu expires at %llu, but its page says %llu", at->name,
+              (unsigned long long)live->position, (unsigned long long)live->expires_ms,
+              (unsigned long long)page_at(queue, live->position)->expires_ms);
         CHECK(sim, is_flagged(queue, live->position) == live->is_redelivered,
               "queue %u: message %u at %llu is %sflagged redelivered", at->name, live->number,
               (unsigned long long)live->position, live->is_redelivered ? "not " : "");

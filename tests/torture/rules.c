@@ -101,9 +101,10 @@ uint64_t rules_expiry(const struct sim_queue *queue, uint64_t expires_ms)
 
     if (ttl_ms != QUEUE_NO_TTL && (expires_ms == 0 || expires_ms > limit))
         expires_ms = limit;
-    if (expires_ms != 0 && holds_back(&queue->queue->settings.effective))
-        return MAX(expires_ms, queue->sim->now_ms + 1);
-    return expires_ms;
+    /* A message whose time has passed on its way counts as one with a TTL of 0. */
+    if (expires_ms != 0)
+        return MAX(expires_ms, queue->sim->now_ms + holds_back(&queue->queue->settings.effective));
+    return 0;
 }
 
 /* ---- length ---- */
