@@ -265,8 +265,7 @@ static bool pause_for_room(struct job *job, const struct browsing *browsing)
 }
 
 /* An undo writes copies, which must not shrink the undo window: that would drop what other queues keep. Neither must a job
- * that relies on undo.
- * The first batch always goes, so that a small queue comes back at once. */
+ * that relies on undo. The first batch always goes, so that a small queue comes back at once. */
 static bool has_room_for_undo(struct job *job, const struct browsing *browsing)
 {
     uint64_t end_ms = clock_mono_ms() + UNDO_PATIENCE_MS;
@@ -306,8 +305,7 @@ static bool may_go_on(struct job *job, const struct browsing *browsing)
         share_is_about_to_end_undo(job->node, json_text(json_object_get(job->order, "vhost")))) {
         refuse(&job->refusal, REFUSAL_PRECONDITION_FAILED,
                "max-bytes leaves no room to keep for undo what the destination may drop, so the "
-               "remaining messages stay; raise "
-               "the limit, or make room with forget_deleted_queue");
+               "remaining messages stay; raise the limit, or make room with forget_deleted_queue");
         return false;
     }
     while (job_publishes(job->choice.action) && is_blocked(job))

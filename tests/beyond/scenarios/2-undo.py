@@ -132,3 +132,14 @@ def undo_keeps_what_a_move_pushes_out_later(site):
     until(lambda: kept(site, short) == [("purged", 2)], "the released message")
     site.ctl("undelete_queue", short, "--destination", rescued)
     eq(sorted(bodies(empty(site.node, rescued)) + bodies(empty(site.node, short))), [b"0", b"1", b"early", b"held"])
+
+
+@scenario
+def undo_keeps_no_more_than_a_move_has_added(site):
+    source, short = site.declare(), site.declare({"x-max-length-bytes": 100})
+    site.fill(short, [bytes(10)] * 9)
+    site.fill(source, [bytes(40)])
+    site.ctl("move_messages", source, short)
+    site.fill(short, [bytes(10)] * 300)
+    until(lambda: site.api.get(f"/queues/%2F/{short}")["messages"] == 10, "the limit")
+    eq(kept(site, short), [("purged", 4)])

@@ -74,7 +74,7 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
  * length, as in RabbitMQ. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns);
 /* An operator has added a message to the queue, or has made one ready (struct moved_arrivals). */
-void classic_note_moved_arrival(struct queue *queue);
+void classic_note_moved_arrival(struct queue *queue, uint64_t body_bytes);
 /* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
  * yet. */
 bool classic_waits_for_copies(const struct queue *queue);

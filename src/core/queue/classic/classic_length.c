@@ -92,10 +92,15 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
     lane_give_up_in_page(lane, entries_page(&lane->entries, position), number, &one, gone, reason);
 }
 
+static bool has_moved_arrivals(const struct classic_queue *classic)
+{
+    return UNLIKELY((classic->moved.messages | classic->moved.bytes) != 0);
+}
+
 /* A dead-letter exchange saves the messages without undo. */
 static bool keeps_dropped(const struct lane *lane)
 {
-    return UNLIKELY(classic_of(lane->queue)->moved.is_keeping) && !has_dead_letters(lane);
+    return has_moved_arrivals(classic_of(lane->queue)) && !has_dead_letters(lane);
 }
 
 /* A replica never gets a message that is gone before it was sent. So one that undo is to keep waits for the replicas, as if
@@ -120,14 +125,16 @@ static bool may_drop_now(struct lane *lane, uint64_t position, uint64_t *budget)
 static void drop_for_length(struct lane *lane, uint64_t position, struct gone_run *gone)
 {
     struct moved_arrivals *moved = &classic_of(lane->queue)->moved;
+    uint64_t ready_bytes = lane->ready_bytes;
     lsn_t lsn = 0;
 
-    moved->count -= moved->count > 0;
     if (!keeps_dropped(lane) ||
         !lane_keep_for_undo(lane, (struct undo_range){position, position + 1, true}, &lsn))
         lane_give_up_first(lane, position, gone, DEATH_MAXLEN);
     else
         lane_count_death(lane, position, DEATH_MAXLEN);
+    moved->messages = beyond(moved->messages, 1);
+    moved->bytes = beyond(moved->bytes, beyond(ready_bytes, lane->ready_bytes));
 }
 
 static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
@@ -207,26 +214,23 @@ static bool is_held_up(struct queue *queue)
     return classic_waits_for_copies(queue) || is_catching_up(queue);
 }
 
-void classic_note_moved_arrival(struct queue *queue)
+void classic_note_moved_arrival(struct queue *queue, uint64_t body_bytes)
 {
     struct moved_arrivals *moved = &classic_of(queue)->moved;
 
-    if (effective_drops_oldest(&queue->settings.effective))
-        moved->count += moved->count < UINT32_MAX;
+    if (!effective_drops_oldest(&queue->settings.effective))
+        return;
+    moved->messages++;
+    if (queue->settings.effective.max_bytes != QUEUE_NO_LIMIT)
+        moved->bytes += body_bytes;
 }
 
-/* A queue that waits for its replicas, for a socket or for the sizes of its messages makes room later. */
-static void forget_moved_arrivals(struct classic_queue *classic)
+static COLD void forget_moved_if_empty(struct classic_queue *classic)
 {
-    struct queue_counts counts;
+    struct queue_counts counts = queue_count(&classic->queue);
 
-    if (LIKELY(classic->moved.count == 0 && !classic->moved.is_keeping) ||
-        is_over(&classic->queue, 0, 0))
-        return;
-    counts = queue_count(&classic->queue);
-    classic->moved.is_keeping = false;
     if (counts.ready + counts.unacked + counts.delayed == 0)
-        classic->moved.count = 0;
+        classic->moved = (struct moved_arrivals){0};
 }
 
 /* From the head, as RabbitMQ: messages go in the order in which they would be delivered. */
@@ -244,13 +248,9 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     if (UNLIKELY(!classic->excess.is_known || (classic->excess.messages | classic->excess.bytes)) &&
         queue_serves(queue))
         measure_excess(classic);
-    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue)) {
-        forget_moved_arrivals(classic);
+    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
+        !queue_serves(queue) || is_held_up(queue))
         return;
-    }
-    if (!queue_serves(queue) || is_held_up(queue))
-        return;
-    classic->moved.is_keeping |= classic->moved.count > 0;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
     if (classic->has_strict_priorities)
@@ -263,7 +263,6 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     /* Requeued messages of a higher lane may have waited for those that are dropped now. */
     if (budget == 0 || (budget < whole_budget && must_drop(queue)))
         queue_mark_dirty(queue);
-    forget_moved_arrivals(classic);
 }
 
 /* Consumers may take some of those that wait. */
@@ -299,13 +298,15 @@ static bool fits_after_output_wait(struct queue *queue, const struct message *me
 bool classic_has_room(struct lane *lane, const struct message *message)
 {
     struct queue *queue = lane->queue;
-    const struct classic_queue *classic = classic_of(queue);
+    struct classic_queue *classic = classic_of(queue);
 
     if (queue->settings.effective.overflow == OVERFLOW_DROP_HEAD) {
+        if (has_moved_arrivals(classic))
+            forget_moved_if_empty(classic);
         /* A migration may forward all of a queue's traffic, and a backup's messages push nothing out. */
         if (effective_limits_length(&queue->settings.effective) && image_is_moved(message) &&
             !image_is_migrated(message) && !classic->is_restoring)
-            classic_note_moved_arrival(queue);
+            classic_note_moved_arrival(queue, message->body_bytes);
         /* Where priorities take turns, a later message would change which of the earlier ones are dropped. */
         if (classic->has_weights && weighted_is_mixed(classic, lane) && is_over(queue, 0, 0))
             dispatch_now(queue);

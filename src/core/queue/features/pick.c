@@ -80,12 +80,14 @@ bool queue_delete_delayed(struct queue *queue, struct queue_place place)
 bool queue_release_delayed(struct queue *queue, struct queue_place place)
 {
     struct lane *lane = queue_lane(queue, place.lane);
+    uint64_t ready_bytes;
 
     if (!lane || !is_held(lane, place.position))
         return false;
     flush_held(lane, &(struct held_run){place.position, queue->host->shard->now_ms, 1, true});
+    ready_bytes = lane->ready_bytes;
     lane_release_range(lane, place.position, place.position + 1);
-    classic_note_moved_arrival(queue);
+    classic_note_moved_arrival(queue, lane->ready_bytes - ready_bytes);
     return true;
 }
 

@@ -88,12 +88,12 @@ struct length_credit {
     uint64_t bytes;
 };
 
-/* An operator who moves or restores messages may have overlooked a length limit, so undo keeps what they push out
- * (classic_length.c). That can happen later, as when delayed or unacknowledged messages become ready. */
+/* An operator who moves or restores messages may have overlooked a length limit, so undo keeps as much of what the queue drops
+ * as they have added (classic_length.c). The drops can come later, as when delayed or unacknowledged messages become ready.
+ * This is what has come since the queue was empty, less what was dropped since. */
 struct moved_arrivals {
-    uint32_t
-        count; /* So many have come since the queue was empty, and have not pushed one out yet. */
-    bool is_keeping; /* Undo keeps all that is dropped until the queue is within its limit again. */
+    uint64_t messages;
+    uint64_t bytes; /* Only a queue with max-length-bytes counts them. */
 };
 
 /* The classic queue. Every queue that has lanes begins with this struct. */
