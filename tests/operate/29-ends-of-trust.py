@@ -375,7 +375,7 @@ def a_returned_letter_claims_only_what_the_user_may_send():
 
 
 @check
-def a_return_prefers_real_deaths_and_warns_of_others():
+def a_return_warns_of_queues_that_only_a_publisher_has_named():
     tenant = Tenant()
     for queue in "payouts", "dead", "parked":
         tenant.fill(queue)
@@ -398,10 +398,8 @@ def a_return_prefers_real_deaths_and_warns_of_others():
     for is_parked in False, True:
         eq(returned("work", {}, is_parked), (False, 1, 0))
     eq(returned("work", {"x-death": [death]}), (False, 1, 0))
-    forged = {"x-death": [death], "x-first-death-queue": "payouts"}
-    eq(returned("dead", forged), (True, 0, 1))
-    eq(returned("work", forged), (False, 1, 0))
-    eq(returned("work", {"x-first-death-queue": "payouts"}), (False, 1, 0))
+    for key in "dead", "work":
+        eq(returned(key, {"x-death": [death], "x-first-death-queue": "payouts"}), (True, 0, 1))
 
 
 @check

@@ -119,41 +119,6 @@ static bool find_home(struct str headers, struct str *queue)
            table_find_longstr(headers, STR("x-last-death-queue"), queue);
 }
 
-/* Finds the oldest of the first `count` entries of x-death, and its queue. */
-static bool find_oldest_death(struct str headers, uint32_t count, struct str *out,
-                              struct str *queue)
-{
-    struct table_value deaths;
-    struct table_value death = {0};
-    struct table_iter iter;
-
-    if (!table_find(headers, STR("x-death"), &deaths) || deaths.tag != 'A')
-        return false;
-    table_iter_init(&iter, deaths.bytes);
-    for (uint32_t i = 0; i < count; i++)
-        if (!array_next(&iter, &death))
-            return false;
-    *out = death.bytes;
-    return death.tag == 'F' && table_find_longstr(death.bytes, STR("queue"), queue);
-}
-
-/* A publisher can name any queue in the headers. So if the broker has seen the message die, but not in that queue, the message
- * returns to where it died first after its publish. */
-static bool find_origin(const struct message_copy *copy, struct str headers,
-                        struct chosen_message *out, struct str *death)
-{
-    uint32_t index = 0;
-
-    if (!find_home(headers, &out->queue) || !find_first_death(headers, out->queue, death, &index))
-        index = UINT32_MAX;
-    if (index < copy->trusted_deaths)
-        return true;
-    if (copy->trusted_deaths > 0)
-        return find_oldest_death(headers, copy->trusted_deaths, death, &out->queue);
-    out->is_named_by_publisher = true;
-    return index != UINT32_MAX;
-}
-
 /* It says again what it said when it came to that queue. */
 static bool send_back(const struct message_copy *copy, struct chosen_message *out)
 {
@@ -163,10 +128,13 @@ static bool send_back(const struct message_copy *copy, struct chosen_message *ou
     struct table_iter iter;
     struct str death;
     struct str exchange;
+    uint32_t index = 0;
 
     if (content_props_parse(copy->properties, &props) != 0 ||
-        !find_origin(copy, props.headers, out, &death))
+        !find_home(props.headers, &out->queue) ||
+        !find_first_death(props.headers, out->queue, &death, &index))
         return false;
+    out->is_named_by_publisher = index >= copy->trusted_deaths;
     if (table_find_longstr(death, STR("exchange"), &exchange) && is_name(exchange))
         out->draft.exchange = exchange;
     if (!table_find(death, STR("routing-keys"), &keys) || keys.tag != 'A')
