@@ -139,3 +139,11 @@ def delayed_messages_count_for_a_byte_limit_that_refuses(site):
     eq(is_taken(1), False)
     site.ctl("delete_delayed", queue, "--filter", "long")
     eq([is_taken(225_001), is_taken(225_000)], [False, True])
+
+
+@scenario
+def a_delayed_last_value_is_replaced_at_a_byte_limit(site):
+    queue = site.declare({"x-last-value-key": "key", "x-max-length-bytes": 3, "x-overflow": "reject-publish"})
+    for body in b"old", b"new":
+        site.fill(queue, [body], key="same", **{"x-opt-delivery-delay": HOUR_MS})
+    until(lambda: payloads(waiting(site, queue)) == ["new"], "the new value")

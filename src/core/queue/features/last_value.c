@@ -197,13 +197,13 @@ static struct length_credit credit_for(struct last_value old)
     const uint64_t position = old.key->position;
     const struct entry_page *page = entries_page(&old.lane->entries, position);
     const struct entry_bits one = bits_from(position, position + 1);
+    const bool drops_head = old.lane->queue->settings.effective.overflow == OVERFLOW_DROP_HEAD;
 
-    if (!lane_is_ready(old.lane, position))
-        return (struct length_credit){is_held(old.lane, position), 0};
+    if (!lane_is_ready(old.lane, position) && (drops_head || !is_held(old.lane, position)))
+        return (struct length_credit){0};
     if (!page)
         return (struct length_credit){1, entries_at(&old.lane->entries, position)->body_bytes};
-    if (page->sizing != PAGE_SIZES_KNOWN &&
-        old.lane->queue->settings.effective.overflow == OVERFLOW_DROP_HEAD)
+    if (page->sizing != PAGE_SIZES_KNOWN && drops_head)
         return (struct length_credit){1, UINT32_MAX};
     return (struct length_credit){1, page_body_bytes(page, &one)};
 }
