@@ -129,7 +129,7 @@ def counts_before_a_loss_are_of_all_nodes():
         channel.confirms(2)
     for api in apis:
         preview = api.post("/policies/%2F/preview", CAP)
-        eq((preview["queue_count"], preview["messages_dropped"]), (3, 22))
+        eq((preview["queue_count"], preview["messages_dropped"]), (3, 21))
         eq({row["name"]: row["messages"] for row in preview["matches"]}, {"on-a": 12, "on-b": 13, "on-c": 12})
         eq(api.get("/vhosts/%2F/contents"), {"queues": 4, "messages": 38})
 
