@@ -320,6 +320,7 @@ def its_node_stops():
     for name in kept, shared:
         a.publish(name, b"kept")
         remote.consume(name)
+    remote.deliveries(2)
     local.consume(shared)
     local.bind(local.queue("", exclusive=True), "amq.direct")
     events, keys = unique("events"), set()
@@ -329,7 +330,8 @@ def its_node_stops():
     a.start()
     for name in kept, shared:
         until(lambda: is_known(name, "is down or inaccessible"))
-        eq(remote.drain(name), ["kept"])
+        # Because b was frozen just before, its consumers resume if none of its attempts to connect was refused.
+        eq((remote.get(name) or remote.delivery()).body, b"kept")
     while event := remote.get(events):
         keys.add(event.routing_key)
     eq({"connection.closed", "channel.closed", "consumer.deleted", "queue.deleted", "binding.deleted"} - keys, set())
