@@ -330,8 +330,9 @@ def its_node_stops():
     a.start()
     for name in kept, shared:
         until(lambda: is_known(name, "is down or inaccessible"))
-        # Because b was frozen just before, its consumers resume if none of its attempts to connect was refused.
+        # Because b was frozen just before, its consumers may resume if none of its attempts to connect is refused.
         eq((remote.get(name) or remote.delivery()).body, b"kept")
+        eq(remote.drain(name), [])
     while event := remote.get(events):
         keys.add(event.routing_key)
     eq({"connection.closed", "channel.closed", "consumer.deleted", "queue.deleted", "binding.deleted"} - keys, set())
