@@ -251,7 +251,7 @@ uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
     return alarms;
 }
 
-/* A share is freed only with its node, so it outlasts the pin. Returns NULL if there is no such vhost, or it has no limit. */
+/* Returns the vhost's usage, or NULL if there is no such vhost or it has no max-bytes. It stays valid until the node stops. */
 static const struct share *find_limited(struct node *node, struct str vhost)
 {
     const struct vhost *found;

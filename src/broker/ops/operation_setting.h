@@ -13,7 +13,7 @@ struct setting_change {
     struct catalog_setting setting;
     bool is_deletion;
     bool skips_disk;   /* it ends when readers see the change, which may not be durable yet */
-    bool only_loosens; /* For now, queues get only its higher limits (policy_walk.h). */
+    bool only_loosens; /* Its first walk only raises limits (policy_walk.h). */
 
     /* Results. */
     enum catalog_status status; /* CATALOG_EXISTED is a refusal with SETTING_MUST_BE_NEW only */

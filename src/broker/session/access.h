@@ -38,7 +38,7 @@ bool queue_is_open_to(const struct queue_record *queue, struct requester by);
 /* 405 unless it is. */
 MUST_CHECK int check_owner(const struct queue_record *queue, struct requester by,
                            const struct vhost *vhost, struct refusal *refusal);
-/* Returns a queue that the requester has the permission to read, whoever owns it. NULL: it is refused with 403 or 404. */
+/* Returns the queue if the requester may read it, even another connection's exclusive one. Else it refuses with 403 or 404. */
 const struct queue_record *find_permitted_queue(struct broker_shard *here, struct requester by,
                                                 const struct vhost *vhost, struct str name,
                                                 struct refusal *refusal);

@@ -381,7 +381,7 @@ uint64_t lane_purge_unready(struct lane *lane, struct position_run run, enum que
 
     (void)lane_keep_for_undo(lane, (struct undo_range){run.first, run.first + run.count, false},
                              lsn);
-    /* A settle passes over the messages that were kept, but a dispatch policy must learn of them too. */
+    /* This drops only what undo has not kept, but it frees the message groups of all of them. */
     *lsn = MAX(*lsn, lane_settle(lane, run.first, run.count, how));
     return before - (lane->unacked - lane->retired);
 }

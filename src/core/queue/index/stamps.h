@@ -30,7 +30,7 @@ void stamps_add(struct ring *stamps, const struct stamp *stamp);
 /* The entries of chunk `number` that were stamped in the seconds [from_s, to_s]. */
 struct entry_bits stamps_between(const struct ring *stamps, uint64_t number, uint32_t from_s,
                                  uint32_t to_s);
-/* Returns the position behind the last stamped entry, or 0 if there is none. */
+/* Returns the position after the last message that these stamps mark as purged or acknowledged, or 0 if there is none. */
 uint64_t stamps_end(const struct ring *stamps);
 /* Remove the empty ones among the first `count`. */
 void stamps_compact(struct ring *stamps, uint32_t count);

@@ -331,7 +331,7 @@ struct enqueue_result {
     bool is_full;    /* it is refused for the queue's length limit */
 };
 
-/* These are the messages of [first, end) in a lane that are ready, or else those that are unacknowledged. */
+/* Selects messages for undo among the positions [first, end): the ready ones with `are_ready`, and else the unacknowledged. */
 struct undo_range {
     uint64_t first;
     uint64_t end;
