@@ -36,4 +36,13 @@ def the_last_replica_counts_the_messages():
         eq(channel.wait("queue.delete-ok", patience=4 * PATIENCE).message_count, 10)
 
 
+@check
+def a_refused_deletion_is_not_taken_for_a_missing_queue():
+    b.declare("stays")
+    c.kill()
+    b.await_log("no majority of the cluster answers")
+    code, _, said = b.tool("delete_queue", "stays")
+    assert code == 69 and "majority" in said, (code, said)
+
+
 main()

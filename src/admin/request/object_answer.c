@@ -96,13 +96,12 @@ static void refuse_change(struct request *request, const struct refusal *refusal
 /* An HTTP client would take a 400 for its own fault, and not try again. */
 static bool lacks_majority(const struct request *request, const struct refusal *refusal)
 {
-    return refusal->code == REFUSAL_INTERNAL_ERROR && !request->caller.is_local &&
-           agreed_lacks_majority(request->node);
+    return refusal->code == REFUSAL_INTERNAL_ERROR && agreed_lacks_majority(request->node);
 }
 
 void object_refuse(struct request *request, int rc, const struct refusal *refusal)
 {
-    if (rc == ERR_REFUSED && lacks_majority(request, refusal))
+    if (rc == ERR_REFUSED && !request->caller.is_local && lacks_majority(request, refusal))
         request_refuse(request, REQUEST_UNAVAILABLE, "%s", refusal->text);
     else if (rc == ERR_REFUSED)
         refuse_change(request, refusal);
@@ -131,7 +130,8 @@ bool object_change_make(struct request *request, const struct object_change *cha
     int rc = objects_change(request->node, caller_identity(&request->caller), request->names[0],
                             change, dropped, &refusal);
 
-    if (rc == ERR_REFUSED && has_met_down_queue(request, change, &refusal))
+    if (rc == ERR_REFUSED && (has_met_down_queue(request, change, &refusal) ||
+                              (change->kind == QUEUE_DELETE && lacks_majority(request, &refusal))))
         request_refuse(request, REQUEST_UNAVAILABLE, "%s", refusal.text);
     else if (rc != 0)
         object_refuse(request, rc, &refusal);
